@@ -22,10 +22,12 @@ Runs a PaxosStore cluster on this machine, to try things out and to measure.
   scripts/cluster.sh down        stop all nodes and remove their data
 
 Node i listens for clients on 2379, 22379, 32379, ... and for its peers on 2380, 22380, 32380, ...
+With PAXOSSTORE_CONSUL=1 it serves Consul's API on 8500, 28500, 38500, ... and its DNS on 8600, 28600, 38600, ...
 
 Environment:
   PAXOSSTORE_DIR            data, logs and process ids   ($dir)
   PAXOSSTORE_FLAGS          more flags for every node, such as "--heartbeat-interval 50"
+  PAXOSSTORE_CONSUL         1 switches Consul's API on
   PAXOSSTORE_SERVER_DLL     run this server instead of building one
   PAXOSSTORE_READY_SECONDS  how long "up" and "start" wait   ($ready_seconds)
 TEXT
@@ -37,6 +39,7 @@ die() { echo "cluster.sh: $*" >&2; exit 1; }
 base() { if [ "$1" = 1 ]; then echo 2370; else echo $((2370 + 10000 * $1)); fi; }
 client_port() { echo $(($(base "$1") + 9)); }
 peer_port() { echo $(($(base "$1") + 10)); }
+consul_port() { if [ "$1" = 1 ]; then echo 8500; else echo $((8500 + 10000 * $1)); fi; }
 client_endpoints() { local i; for ((i = 1; i <= $1; i++)); do printf '%s127.0.0.1:%s' "$([ "$i" = 1 ] || echo ,)" "$(client_port "$i")"; done; }
 
 size() { cat "$dir/size" 2>/dev/null || echo 0; }
@@ -85,10 +88,16 @@ wait_serving() {
 port_taken() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
 start_node() {
-  local i=$1 n members='' j port
+  local i=$1 n members='' j port ports consul=()
   n=$(size)
   for ((j = 1; j <= n; j++)); do members+="${members:+,}n$j=http://127.0.0.1:$(peer_port "$j")"; done
-  for port in $(client_port "$i") $(peer_port "$i"); do
+  ports=("$(client_port "$i")" "$(peer_port "$i")")
+  if [ "${PAXOSSTORE_CONSUL:-}" = 1 ]; then
+    port=$(consul_port "$i")
+    ports+=("$port" $((port + 100)))
+    consul=(--consul-listen-urls "http://127.0.0.1:$port" --consul-dns-port $((port + 100)))
+  fi
+  for port in "${ports[@]}"; do
     ! port_taken "$port" || die "port $port is taken, so node $i can't start; stop the process that listens there"
   done
   rotate "$dir/n$i.log"
@@ -98,7 +107,7 @@ start_node() {
     --listen-client-urls "http://127.0.0.1:$(client_port "$i")" --advertise-client-urls "http://127.0.0.1:$(client_port "$i")" \
     --listen-peer-urls "http://127.0.0.1:$(peer_port "$i")" --initial-advertise-peer-urls "http://127.0.0.1:$(peer_port "$i")" \
     --initial-cluster "$members" --initial-cluster-token cluster.sh \
-    ${PAXOSSTORE_FLAGS:-} >>"$dir/n$i.log" 2>&1 </dev/null 3>&- 4>&- &
+    "${consul[@]}" ${PAXOSSTORE_FLAGS:-} >>"$dir/n$i.log" 2>&1 </dev/null 3>&- 4>&- &
   echo $! >"$dir/n$i.pid"
   disown
   for ((j = 0; j < 50; j++)); do pid_of "$i" >/dev/null && break || sleep 0.02; done
@@ -126,6 +135,7 @@ up() {
   for ((i = 1; i <= n; i++)); do wait_serving "$i"; done
   [ "$started" -gt 0 ] && echo "started $started of $n node(s), all serve" || echo "all $n node(s) ran already and serve"
   echo "  etcdctl --endpoints $(client_endpoints "$n") endpoint status -w table"
+  [ "${PAXOSSTORE_CONSUL:-}" != 1 ] || echo "  consul catalog nodes   (CONSUL_HTTP_ADDR is 127.0.0.1:8500 by default)"
 }
 
 down() {
