@@ -81,6 +81,8 @@ public sealed class KvView
     /// <summary>The leader's wall clock at the last batch.</summary>
     internal long WallClockUnixMs { get; }
 
+    internal MvccReader Reader => _reader;
+
     internal KeyNode? Root => _reader.Root;
 
     internal TrimMark Trim => _reader.Trim;

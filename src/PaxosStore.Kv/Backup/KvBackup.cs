@@ -11,8 +11,8 @@ public sealed class KvBackup : IStoreBackup
 {
     // Fields that etcd does not know, and passes over.
 
-    /// <summary>Field of a lease: it belongs to the catalog.</summary>
-    internal const int OfCatalog = 15;
+    /// <summary>Field of a lease: its <see cref="LeaseEnding"/>.</summary>
+    internal const int Ending = 15;
 
     /// <summary>Fields of a key: see <see cref="KeyAttributes"/>.</summary>
     internal const int Flags = 14;
@@ -113,7 +113,7 @@ public sealed class KvBackup : IStoreBackup
     {
         Protobuf.Number(writer, 1, lease.Id);
         Protobuf.Number(writer, 2, lease.TtlSeconds);
-        Protobuf.Number(writer, OfCatalog, lease.Ending == LeaseEnding.Catalog ? 1 : 0);
+        Protobuf.Number(writer, Ending, (long)lease.Ending);
     }));
 
     private static BoltEntry Entry(AuthUser user) => new(Name(user.Name), Message(writer =>

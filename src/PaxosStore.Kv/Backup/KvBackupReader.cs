@@ -76,8 +76,10 @@ public sealed class KvBackupReader
         foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
         {
             var (id, ttl) = (BigEndian(key.Span), NumberOf(value, 2));
-            if (NumberOf(value, KvBackup.OfCatalog) == 0) state.Store.Leases.Grant(id, ttl, state.LogTime);
-            else state.Store.Leases.Set(id, ttl == 0 ? TimeSpan.MaxValue : KeyLeases.After(state.LogTime, ttl), state.LogTime);
+            var ending = (LeaseEnding)NumberOf(value, KvBackup.Ending);
+            if (!Enum.IsDefined(ending)) throw new FormatException($"lease {id} is of an unknown kind; restore the backup with the version that wrote it");
+            if (ending == LeaseEnding.Delete) state.Store.Leases.Grant(id, ttl, state.LogTime);
+            else state.Store.Leases.Set(id, ttl == 0 ? TimeSpan.MaxValue : KeyLeases.After(state.LogTime, ttl), state.LogTime, ending);
         }
 
         var revision = ReadVersions(state.Store);

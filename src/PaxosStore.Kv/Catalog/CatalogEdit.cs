@@ -32,7 +32,7 @@ internal sealed class CatalogEdit(KvState state)
         foreach (var mark in _marks) Keys.Put(mark, new KeyContent(Number(Keys.Revision)));
         foreach (var (id, deadline) in _leases)
         {
-            if (deadline is { } until) state.Store.Leases.Set(id, until, state.LogTime);
+            if (deadline is { } until) state.Store.Leases.Set(id, until, state.LogTime, LeaseEnding.Catalog);
             else state.Store.Leases.Remove(id);
         }
 

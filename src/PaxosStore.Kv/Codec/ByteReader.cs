@@ -69,6 +69,10 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         return (long)(value >> 1) ^ -(long)(value & 1);
     }
 
+    public int Int() => Signed() is >= int.MinValue and <= int.MaxValue and var value ? (int)value : throw Malformed("number is out of range");
+
+    public ReadOnlyMemory<byte>? OptionalBytes() => Flag() ? Bytes() : default(ReadOnlyMemory<byte>?);
+
     public ulong Fixed64()
     {
         if (Remaining < 8) throw Malformed("ends too early");

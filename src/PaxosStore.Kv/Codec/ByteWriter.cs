@@ -77,6 +77,8 @@ internal sealed class ByteWriter(int capacity)
         return this;
     }
 
+    public ByteWriter OptionalBytes(ReadOnlyMemory<byte>? value) => value is { } bytes ? Flag(true).Bytes(bytes.Span) : Flag(false);
+
     public ByteWriter Bytes(ReadOnlySpan<byte> value)
     {
         Unsigned((uint)value.Length);

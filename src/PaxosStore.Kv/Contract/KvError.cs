@@ -7,7 +7,7 @@ public enum KvErrorCode
     None = 0,
 
     // The request itself or the state refused it: it did not happen.
-    /// <summary>The key does not exist: a put was to keep its value or lease, or it is the parent of a new znode.</summary>
+    /// <summary>The key does not exist: a put was to keep its value or lease.</summary>
     KeyNotFound = 2,
     /// <summary>The revision has been compacted.</summary>
     Compacted = 7,

@@ -89,7 +89,7 @@ internal static class SnapshotRecord
         new(reader.Signed(), reader.Signed(), new TimeSpan(reader.Signed()), ReadEnding(ref reader), KeyLeases.NoKeys);
 
     private static LeaseEnding ReadEnding(ref ByteReader reader) =>
-        reader.Skip((byte)LeaseEnding.Catalog) ? LeaseEnding.Catalog : LeaseEnding.Delete;
+        reader.Skip((byte)LeaseEnding.Catalog) ? LeaseEnding.Catalog : reader.Skip((byte)LeaseEnding.Znodes) ? LeaseEnding.Znodes : LeaseEnding.Delete;
 
     /// <summary>The flag in the tag of a version that tells its space.</summary>
     public static SnapshotTag SpaceOf(KeyVersion version) => version.Space == KeySpace.User ? 0 : SnapshotTag.WithSpace;

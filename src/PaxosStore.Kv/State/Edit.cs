@@ -31,7 +31,7 @@ internal sealed class Edit(MvccStore store)
     public KeyContent? Find(byte[] key) => _changes.TryGetValue(key, out var changed) ? changed : Before(key) is { } live ? KeyContent.Of(live) : null;
 
     /// <summary>The key as it was before the command; null when there was none.</summary>
-    public KeyVersion? Before(byte[] key) => KeyTree.Find(store.Root, key) is { IsTombstone: false } live ? live : null;
+    public KeyVersion? Before(byte[] key) => store.Find(key);
 
     /// <summary>Revisions that the key will have after the command: of its creation and its last change.</summary>
     public (long Create, long Mod) Revisions(byte[] key)

@@ -18,6 +18,9 @@ internal enum LeaseEnding : byte
 
     /// <summary>The records on it say so: it belongs to a session, a check or a withheld lock of the catalog.</summary>
     Catalog = 1,
+
+    /// <summary>Znodes are deleted: it belongs to a ZooKeeper session, a container or a TTL node.</summary>
+    Znodes = 2,
 }
 
 /// <summary>A key's time to live.</summary>
@@ -51,13 +54,13 @@ internal sealed class KeyLeases
 
     public void Grant(long id, long ttlSeconds, TimeSpan now) => Restore(new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys));
 
-    /// <summary>Grants a lease of the catalog, or moves its deadline. Its TTL tells only with how much time it starts anew in another cluster.</summary>
+    /// <summary>Grants a lease that is no client's, or moves its deadline. Its TTL tells only with how much time it starts anew in another cluster.</summary>
     /// <param name="deadline">The greatest there is stands for never.</param>
-    public void Set(long id, TimeSpan deadline, TimeSpan now)
+    public void Set(long id, TimeSpan deadline, TimeSpan now, LeaseEnding ending)
     {
         var ttl = deadline == TimeSpan.MaxValue ? 0 : (long)Math.Ceiling((deadline - now).TotalSeconds);
         if (Table.TryGetValue(id, out var lease)) Replace(lease, lease with { TtlSeconds = ttl, Deadline = deadline });
-        else Restore(new KeyLease(id, ttl, deadline, LeaseEnding.Catalog, NoKeys));
+        else Restore(new KeyLease(id, ttl, deadline, ending, NoKeys));
     }
 
     /// <summary>Gives every lease its full time.</summary>

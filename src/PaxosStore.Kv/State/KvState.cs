@@ -55,19 +55,24 @@ internal sealed class KvState
         }
     }
 
-    /// <summary>The time of a lease is up: its keys go in one revision, or what the catalog makes of it happens in one.</summary>
+    /// <summary>Ends a lease. All that follows from it happens in one revision.</summary>
     public void EndLease(long id)
     {
         var lease = Store.Leases.Table[id];
-        if (lease.Ending == LeaseEnding.Delete)
+        switch (lease.Ending)
         {
-            Store.Revoke(id);
-            return;
+            case LeaseEnding.Delete:
+                Store.Revoke(id);
+                break;
+            case LeaseEnding.Znodes:
+                ZnodeEdit.EndLease(this, id);
+                break;
+            case LeaseEnding.Catalog:
+                var edit = new CatalogEdit(this);
+                edit.Lapse(lease);
+                edit.Commit();
+                break;
         }
-
-        var edit = new CatalogEdit(this);
-        edit.Lapse(lease);
-        edit.Commit();
     }
 
     public KvView TakeView() => new(this);

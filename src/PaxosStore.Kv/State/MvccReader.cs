@@ -71,20 +71,18 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     }
 
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
-    public List<KeyVersion> Live(in KeyRange range)
+    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInner(), Newest);
+
+    /// <summary>The same at any revision, for a range of keys with their space.</summary>
+    public List<KeyVersion> LiveAt(in KeyRange inner, long revision)
     {
         var collector = new LiveCollector();
-        KeyTree.Walk(Root, range.ToInner(), Newest, ref collector);
+        KeyTree.Walk(Root, inner, revision, ref collector);
         return collector.Versions;
     }
 
     /// <summary>Live versions whose keys, with their space, begin with <paramref name="prefix"/>.</summary>
-    public List<KeyVersion> LiveUnder(byte[] prefix)
-    {
-        var collector = new LiveCollector();
-        WalkUnder(prefix, ref collector);
-        return collector.Versions;
-    }
+    public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), Newest);
 
     /// <summary>Shows a visitor the same versions one by one; false when it ended the walk.</summary>
     public bool WalkUnder<TVisitor>(byte[] prefix, ref TVisitor visitor)

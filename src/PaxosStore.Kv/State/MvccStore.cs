@@ -55,6 +55,9 @@ internal sealed class MvccStore
     /// <summary>Whether there is compacted history below <paramref name="pinned"/> to trim.</summary>
     public bool HasToTrim(long pinned) => History.HasToCut(Math.Min(CompactRevision, pinned));
 
+    /// <summary>The live version of a key with its space, or null.</summary>
+    public KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
+
     public void Begin() => _writing = Revision + 1;
 
     /// <summary>Ends a request. The revision grows by one if the request changed anything.</summary>
@@ -71,7 +74,7 @@ internal sealed class MvccStore
         if (op.IgnoreValue || op.IgnoreLease)
         {
             // The key existed before the transaction. If an earlier operation of the transaction deleted it, nothing is left to keep.
-            kept = KeyTree.Find(Root, key) is { IsTombstone: false } head ? head : null;
+            kept = Find(key);
             if (op.IgnoreLease) lease = kept?.Lease ?? 0;
         }
 

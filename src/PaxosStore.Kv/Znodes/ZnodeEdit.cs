@@ -1,0 +1,125 @@
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// The changes of znodes that one request prepares, and then writes at one revision or drops. Later steps see earlier ones. Unlike <see cref="Edit"/> it
+/// writes every step in its order, because watchers get an event for each.
+/// </summary>
+internal sealed class ZnodeEdit(KvState state)
+{
+    /// <summary>How long a container, or a TTL node whose time is up, stays after its last child. Recipes reuse their parents in that time.</summary>
+    private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
+
+    private readonly MvccStore _store = state.Store;
+    private readonly Dictionary<string, Znode?> _seen = [];
+    private readonly List<Action> _steps = [];
+    private int _leasesDrawn;
+
+    /// <summary>The revision at which the changes will be written.</summary>
+    public long Zxid => _store.Revision + 1;
+
+    /// <summary>The tree without the steps that are not written yet.</summary>
+    private ZnodeTree Stored => new(_store.Reader, Zxid);
+
+    /// <summary>Ends a lease in one revision: a session goes with its ephemeral znodes, a timer with its znode if that has no children.</summary>
+    public static void EndLease(KvState state, long id)
+    {
+        var edit = new ZnodeEdit(state);
+        foreach (var key in state.Store.Leases.Remove(id)!.Keys)
+        {
+            if (key[1] != ZnodeKeys.Sessions && ZnodeKeys.PathOf(key) is var path && edit.Find(path) is { Children.Count: 0 }) edit.Delete(path);
+            else edit._steps.Add(() => edit.Remove(key));
+        }
+
+        edit.Commit();
+    }
+
+    /// <summary>The znode after the steps so far; null when there is none.</summary>
+    public Znode? Find(string path) => _seen.TryGetValue(path, out var node) ? node : _seen[path] = Stored.Find(path);
+
+    /// <summary>Adds a znode whose parent exists.</summary>
+    public Znode Create(string path, Znode node)
+    {
+        node = node with { Czxid = Zxid, Mzxid = Zxid, Ctime = _store.WallClockUnixMs, Mtime = _store.WallClockUnixMs };
+        Put(path, node, ZnodeChange.Created);
+        CountChild(path, +1);
+        ZnodeQuota.Charge(this, path, 1, node.Length);
+        if (ZnodeQuota.CountedBy(path) is { } counted) _steps.Add(() => Write(path, node with { Data = ZnodeQuota.Usage(Stored, counted) }, ZnodeChange.None));
+        return node;
+    }
+
+    /// <summary>Sets the data of a znode that exists.</summary>
+    public Znode SetData(string path, ReadOnlyMemory<byte>? data)
+    {
+        var before = Find(path)!;
+        var node = before with { Data = data, Version = before.Version + 1, Mzxid = Zxid, Mtime = _store.WallClockUnixMs };
+        Put(path, node, ZnodeChange.Data);
+        ZnodeQuota.Charge(this, path, 0, node.Length - before.Length);
+        return node;
+    }
+
+    /// <summary>Writes the record of a znode. A change that fires watches also restarts the znode's TTL.</summary>
+    public void Put(string path, Znode node, ZnodeChange change)
+    {
+        _seen[path] = node;
+        _steps.Add(() =>
+        {
+            Write(path, node, change);
+            if (node.TtlMs > 0 && change != ZnodeChange.None) StartTimer(path, TimeSpan.FromMilliseconds(node.TtlMs), restarts: true);
+        });
+    }
+
+    /// <summary>Deletes a znode that exists and has no children.</summary>
+    public void Delete(string path)
+    {
+        var node = Find(path)!;
+        _seen[path] = null;
+        _steps.Add(() =>
+        {
+            Remove(ZnodeKeys.Node(path));
+            Remove(ZnodeKeys.Of(ZnodeKeys.Counters, path));
+            if (Remove(ZnodeKeys.Of(ZnodeKeys.Timers, path)) is { } timer) _store.Leases.Remove(timer.Lease);
+        });
+        CountChild(path, -1);
+        ZnodeQuota.Charge(this, path, -1, -node.Length);
+    }
+
+    /// <summary>Writes all steps. The revision grows by one if there are any.</summary>
+    public void Commit()
+    {
+        _store.Begin();
+        foreach (var step in _steps) step();
+        _store.Commit();
+    }
+
+    private void CountChild(string child, int added)
+    {
+        var path = ZnodePaths.Parent(child);
+        var parent = Find(path)!;
+        var counters = new ChildCounters(parent.Children.Created + Math.Max(0, added), parent.Children.Count + added, Zxid);
+        _seen[path] = parent with { Children = counters };
+        _steps.Add(() =>
+        {
+            _store.Put(ZnodeKeys.Of(ZnodeKeys.Counters, path), counters.Encode(), 0, null);
+            if (counters.Count == 0 && (parent.IsContainer || parent.TtlMs > 0)) StartTimer(path, Linger, restarts: false);
+        });
+    }
+
+    private void Write(string path, Znode node, ZnodeChange change) => _store.Put(ZnodeKeys.Node(path), node.Encode(change), node.Owner, null);
+
+    private KeyVersion? Remove(byte[] key)
+    {
+        var live = _store.Find(key);
+        if (live is not null) _store.Delete(live);
+        return live;
+    }
+
+    private void StartTimer(string path, TimeSpan time, bool restarts)
+    {
+        var key = ZnodeKeys.Of(ZnodeKeys.Timers, path);
+        var running = _store.Find(key);
+        if (running is not null && !restarts) return;
+        var lease = running?.Lease ?? state.DrawLeaseId((int)Zxid + _leasesDrawn++);
+        _store.Leases.Set(lease, state.LogTime + time, state.LogTime, LeaseEnding.Znodes);
+        if (running is null) _store.Put(key, default, lease, null);
+    }
+}

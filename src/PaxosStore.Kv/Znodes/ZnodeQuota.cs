@@ -1,0 +1,66 @@
+using System.Globalization;
+using System.Text;
+
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// ZooKeeper's quotas. A client sets one on <c>/q</c> by creating <c>/zookeeper/quota/q/zookeeper_limits</c> and <c>zookeeper_stats</c> beside it. The state
+/// machine keeps the usage in the latter.
+/// </summary>
+internal static class ZnodeQuota
+{
+    private const string Limits = "/zookeeper_limits";
+    private const string Stats = "/zookeeper_stats";
+
+    /// <summary>Whether so many more znodes and bytes at a path would exceed a hard limit.</summary>
+    public static bool Exceeds(ZnodeEdit edit, string path, int count, int bytes)
+    {
+        if ((count <= 0 && bytes <= 0) || Nearest(edit, path) is not { } quota || edit.Find(quota + Stats) is not { } stats) return false;
+        var limits = edit.Find(quota + Limits)!;
+        return IsOver(count, "count", "countHardLimit") || IsOver(bytes, "bytes", "byteHardLimit");
+
+        bool IsOver(int added, string used, string limit) => added > 0 && Field(limits, limit) is >= 0 and var most && Field(stats, used) + added > most;
+    }
+
+    /// <summary>Adds znodes and bytes at a path to the usage of its quota.</summary>
+    public static void Charge(ZnodeEdit edit, string path, int count, int bytes)
+    {
+        if ((count == 0 && bytes == 0) || Nearest(edit, path) is not { } quota || edit.Find(quota + Stats) is not { } stats) return;
+        edit.Put(quota + Stats, stats with { Data = Text(Field(stats, "count") + count, Field(stats, "bytes") + bytes) }, ZnodeChange.None);
+    }
+
+    /// <summary>The path whose usage the znode at <paramref name="path"/> shows; null for an ordinary znode.</summary>
+    public static string? CountedBy(string path) =>
+        path.StartsWith(ZnodePaths.Quotas + '/', StringComparison.Ordinal) && path.EndsWith(Stats, StringComparison.Ordinal)
+            ? path[ZnodePaths.Quotas.Length..^Stats.Length]
+            : null;
+
+    /// <summary>Counts the usage of a subtree.</summary>
+    public static byte[] Usage(ZnodeTree tree, string path) =>
+        tree.Find(path) is { } top ? Text(1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path)) : Text(0, 0);
+
+    /// <summary>The znode that holds the innermost quota over a path; null when there is none.</summary>
+    private static string? Nearest(ZnodeEdit edit, string path)
+    {
+        if (edit.Find(ZnodePaths.Quotas)!.Children.Count == 0) return null;
+        var (place, nearest) = (ZnodePaths.Quotas, default(string));
+        foreach (var name in path.Split('/').Skip(1))
+        {
+            place += "/" + name;
+            if (edit.Find(place) is null) break;
+            if (edit.Find(place + Limits) is not null) nearest = place;
+        }
+
+        return nearest;
+    }
+
+    /// <summary>A number from data such as <c>count=-1,bytes=-1=;byteHardLimit=5</c>; −1 when it is missing.</summary>
+    private static long Field(Znode node, string name)
+    {
+        var words = Encoding.UTF8.GetString(node.Data.GetValueOrDefault().Span).Split(',', ';', '=');
+        var value = words.SkipWhile(word => word != name).ElementAtOrDefault(1);
+        return long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number : -1;
+    }
+
+    private static byte[] Text(long count, long bytes) => Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"count={count},bytes={bytes}"));
+}
