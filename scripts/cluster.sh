@@ -23,11 +23,13 @@ Runs a PaxosStore cluster on this machine, to try things out and to measure.
 
 Node i listens for clients on 2379, 22379, 32379, ... and for its peers on 2380, 22380, 32380, ...
 With PAXOSSTORE_CONSUL=1 it serves Consul's API on 8500, 28500, 38500, ... and its DNS on 8600, 28600, 38600, ...
+With PAXOSSTORE_ZOOKEEPER=1 it serves ZooKeeper's protocol on 2181, 22181, 32181, ...
 
 Environment:
   PAXOSSTORE_DIR            data, logs and process ids   ($dir)
   PAXOSSTORE_FLAGS          more flags for every node, such as "--heartbeat-interval 50"
   PAXOSSTORE_CONSUL         1 switches Consul's API on
+  PAXOSSTORE_ZOOKEEPER      1 switches ZooKeeper's protocol on
   PAXOSSTORE_SERVER_DLL     run this server instead of building one
   PAXOSSTORE_READY_SECONDS  how long "up" and "start" wait   ($ready_seconds)
 TEXT
@@ -40,6 +42,7 @@ base() { if [ "$1" = 1 ]; then echo 2370; else echo $((2370 + 10000 * $1)); fi; 
 client_port() { echo $(($(base "$1") + 9)); }
 peer_port() { echo $(($(base "$1") + 10)); }
 consul_port() { if [ "$1" = 1 ]; then echo 8500; else echo $((8500 + 10000 * $1)); fi; }
+zookeeper_port() { echo $(($(base "$1") - 2370 + 2181)); }
 client_endpoints() { local i; for ((i = 1; i <= $1; i++)); do printf '%s127.0.0.1:%s' "$([ "$i" = 1 ] || echo ,)" "$(client_port "$i")"; done; }
 
 size() { cat "$dir/size" 2>/dev/null || echo 0; }
@@ -88,14 +91,18 @@ wait_serving() {
 port_taken() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
 start_node() {
-  local i=$1 n members='' j port ports consul=()
+  local i=$1 n members='' j port ports apis=()
   n=$(size)
   for ((j = 1; j <= n; j++)); do members+="${members:+,}n$j=http://127.0.0.1:$(peer_port "$j")"; done
   ports=("$(client_port "$i")" "$(peer_port "$i")")
   if [ "${PAXOSSTORE_CONSUL:-}" = 1 ]; then
     port=$(consul_port "$i")
     ports+=("$port" $((port + 100)))
-    consul=(--consul-listen-urls "http://127.0.0.1:$port" --consul-dns-port $((port + 100)))
+    apis+=(--consul-listen-urls "http://127.0.0.1:$port" --consul-dns-port $((port + 100)))
+  fi
+  if [ "${PAXOSSTORE_ZOOKEEPER:-}" = 1 ]; then
+    ports+=("$(zookeeper_port "$i")")
+    apis+=(--zookeeper-listen-urls "tcp://127.0.0.1:$(zookeeper_port "$i")")
   fi
   for port in "${ports[@]}"; do
     ! port_taken "$port" || die "port $port is taken, so node $i can't start; stop the process that listens there"
@@ -107,7 +114,7 @@ start_node() {
     --listen-client-urls "http://127.0.0.1:$(client_port "$i")" --advertise-client-urls "http://127.0.0.1:$(client_port "$i")" \
     --listen-peer-urls "http://127.0.0.1:$(peer_port "$i")" --initial-advertise-peer-urls "http://127.0.0.1:$(peer_port "$i")" \
     --initial-cluster "$members" --initial-cluster-token cluster.sh \
-    "${consul[@]}" ${PAXOSSTORE_FLAGS:-} >>"$dir/n$i.log" 2>&1 </dev/null 3>&- 4>&- &
+    "${apis[@]}" ${PAXOSSTORE_FLAGS:-} >>"$dir/n$i.log" 2>&1 </dev/null 3>&- 4>&- &
   echo $! >"$dir/n$i.pid"
   disown
   for ((j = 0; j < 50; j++)); do pid_of "$i" >/dev/null && break || sleep 0.02; done
@@ -136,6 +143,7 @@ up() {
   [ "$started" -gt 0 ] && echo "started $started of $n node(s), all serve" || echo "all $n node(s) ran already and serve"
   echo "  etcdctl --endpoints $(client_endpoints "$n") endpoint status -w table"
   [ "${PAXOSSTORE_CONSUL:-}" != 1 ] || echo "  consul catalog nodes   (CONSUL_HTTP_ADDR is 127.0.0.1:8500 by default)"
+  [ "${PAXOSSTORE_ZOOKEEPER:-}" != 1 ] || echo "  zkCli.sh -server 127.0.0.1:2181 ls /"
 }
 
 down() {

@@ -70,7 +70,8 @@ public static class OptionKind
     private static T[]? List<T>(string text, Func<string, T> read) =>
         OptionValue.Split(text) is var parts && (parts.Length > 0 || text.Length == 0) ? [.. parts.Select(read)] : null;
 
-    private static bool HasAddress(Uri url) => url.DnsSafeHost == "localhost" || IPAddress.TryParse(url.DnsSafeHost, out _);
+    /// <summary>Whether a server can listen on the URL without looking up a name.</summary>
+    public static bool HasAddress(Uri url) => url.DnsSafeHost == "localhost" || IPAddress.TryParse(url.DnsSafeHost, out _);
 
     private static Uri Url(string text, string expected) =>
         !text.Contains("://", StringComparison.Ordinal) ? throw new FormatException($"'{text}' lacks its scheme; expected http://{text} or https://{text}")

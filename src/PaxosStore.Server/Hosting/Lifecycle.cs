@@ -165,6 +165,7 @@ internal static class Lifecycle
             LineFormatter.Quoted(node.DataDirectory),
             status.MemberId.ToString("x"), status.ClusterId.ToString("x"), (long)sinceStart.TotalMilliseconds);
         logger.Hint($"etcdctl --endpoints={Reachable(node.ListenClientUrls[0])} put hello world");
+        if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url)) logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
     }
 
     private static string Reachable(Uri url)

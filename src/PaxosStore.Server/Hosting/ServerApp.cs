@@ -9,6 +9,7 @@ using Microsoft.Extensions.Logging.Console;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
+using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Node;
 using PaxosStore.Server.Logging;
 using PaxosStore.Server.Options;
@@ -51,6 +52,7 @@ internal static class ServerApp
         });
         builder.Services.AddAutoCompaction(options.AutoCompaction);
         AddConsul(builder.Services, options);
+        AddZooKeeper(builder.Services, options);
         return builder.Build();
     }
 
@@ -59,6 +61,7 @@ internal static class ServerApp
     {
         HttpAccessControl.Use(app, options);
         if (options.ConsulUrls.Count > 0) app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);
+        if (options.ZooKeeperUrls.Count > 0) app.MapZooKeeperCommands();
         app.MapEtcdApi();
     }
 
@@ -72,6 +75,19 @@ internal static class ServerApp
         foreach (var url in options.ConsulUrls.DistinctBy(url => url.Host)) services.AddConsulDns(new IPEndPoint(Ports.Address(url), port));
     }
 
+    private static void AddZooKeeper(IServiceCollection services, ServerOptions options)
+    {
+        if (options.ZooKeeperUrls is not [var first, ..]) return;
+        services.AddZooKeeperApi(api =>
+        {
+            api.ClientPort = first.Port;
+            api.TickTime = options.Get(ZooKeeperFlags.TickTime);
+            api.MaxRequestBytes = options.Get(ZooKeeperFlags.MaxRequestBytes);
+            api.EnforceQuota = options.Get(ZooKeeperFlags.EnforceQuota);
+            api.SuperDigest = options.Get(ZooKeeperFlags.SuperDigest);
+        });
+    }
+
     private static void Listen(KestrelServerOptions kestrel, ServerOptions options)
     {
         kestrel.SetServerLimits();
@@ -82,7 +98,8 @@ internal static class ServerApp
         foreach (var url in Cleartext(options.Node.ListenClientUrls)) kestrel.ListenShared(Ports.Address(url), url.Port);
         foreach (var url in Cleartext(CrossChecks.Http1Urls(options)))
             kestrel.Listen(Ports.Address(url), url.Port, port => port.Protocols = HttpProtocols.Http1);
-        foreach (var url in CrossChecks.TlsUrls(options)) kestrel.Listen(Ports.Address(url), url.Port, tls.Use);
+        foreach (var url in CrossChecks.TlsUrls(options).Except(options.ZooKeeperUrls)) kestrel.Listen(Ports.Address(url), url.Port, tls.Use);
+        foreach (var url in options.ZooKeeperUrls) kestrel.Listen(Ports.Address(url), url.Port, port => port.UseZooKeeper(NodeSettings.IsTls(url) ? tls : null));
     }
 
     private static IEnumerable<Uri> Cleartext(IEnumerable<Uri> urls) => urls.Where(url => !NodeSettings.IsTls(url));

@@ -22,12 +22,13 @@ internal static class CrossChecks
         .. options.Get(OptionTable.ListenHttpUrls).Select(url => (OptionTable.ListenHttpUrls.Flag, url)),
         .. options.Get(OptionTable.ListenMetricsUrls).Select(url => (OptionTable.ListenMetricsUrls.Flag, url)),
         .. options.ConsulUrls.Select(url => (OptionTable.ConsulListenUrls.Flag, url)),
+        .. options.ZooKeeperUrls.Select(url => (ZooKeeperFlags.ListenUrls.Flag, url)),
         (NodeOptions.ListenPeerUrls.Flag, options.Node.ListenPeerUrl),
     ];
 
-    /// <summary>The https addresses of the client and metrics ports.</summary>
+    /// <summary>The addresses of the client and metrics ports that use TLS.</summary>
     internal static IEnumerable<Uri> TlsUrls(ServerOptions options) =>
-        options.Node.ListenClientUrls.Concat(Http1Urls(options)).Where(NodeSettings.IsTls);
+        options.Node.ListenClientUrls.Concat(Http1Urls(options)).Concat(options.ZooKeeperUrls).Where(NodeSettings.IsTls);
 
     /// <summary>The addresses for clients, scrapers and probes that speak HTTP/1.1 only.</summary>
     internal static IEnumerable<Uri> Http1Urls(ServerOptions options) =>
@@ -38,7 +39,7 @@ internal static class CrossChecks
         var (client, peer) = (options.ClientTls.Settings, options.Node.PeerTls);
         foreach (var url in TlsUrls(options)) client.Check(url);
 
-        if (client.HasFiles && !options.Node.ListenClientUrls.Any(NodeSettings.IsTls))
+        if (client.HasFiles && !TlsUrls(options).Any())
         {
             notices.Add($"{TlsOptions.CertFile.Flag} and {TlsOptions.KeyFile.Flag} have no effect: no address in {NodeOptions.ListenClientUrls.Flag} is https");
         }

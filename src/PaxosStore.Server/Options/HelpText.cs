@@ -14,7 +14,7 @@ internal static class HelpText
         var text = new StringBuilder();
         text.Append(
             """
-            PaxosStore: a distributed consensus store that etcd's clients can use.
+            PaxosStore: a distributed consensus store for the clients of etcd, Consul and ZooKeeper.
 
             Usage: PaxosStore.Server [--flag value | --flag=value]...
 

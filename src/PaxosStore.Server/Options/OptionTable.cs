@@ -77,7 +77,8 @@ internal static class OptionTable
 
     internal static readonly ConfigOption<string> AutoCompactionRetention = Path(History, "auto-compaction-retention", "LENGTH",
         "How much history of the keys to keep; the leader compacts what is older. 0 keeps all history until a client compacts. Periodic: hours, or a " +
-        "duration such as 30m. Revision: a number of revisions. Leave it at 0 for Kubernetes, which compacts itself.")
+        "duration such as 30m. Revision: a number of revisions. Leave it at 0 for Kubernetes, which compacts itself. With the Consul or the " +
+        "ZooKeeper API on, the default is 5m, because their clients never compact.")
         with { Default = "0", Expected = "a number such as 8, or a duration such as 30m" };
 
     internal static readonly ConfigOption<LogLevel> Level = Choice("Logging", "log-level", "LEVEL",
@@ -86,7 +87,8 @@ internal static class OptionTable
         ("dpanic", LogLevel.Critical), ("panic", LogLevel.Critical), ("fatal", LogLevel.Critical)) with { Default = "info" };
 
     /// <summary>Every option, in the order of the help.</summary>
-    internal static IReadOnlyList<ConfigOption> All { get; } = [.. NodeOptions.All, .. ConfigOption.In(typeof(TlsOptions)), .. ConfigOption.In(typeof(OptionTable))];
+    internal static IReadOnlyList<ConfigOption> All { get; } =
+        [.. NodeOptions.All, .. ConfigOption.In(typeof(TlsOptions)), .. ConfigOption.In(typeof(OptionTable)), .. ConfigOption.In(typeof(ZooKeeperFlags))];
 
     private static readonly Dictionary<string, ConfigOption> Names = All.Concat(EtcdFlags.All).ToDictionary(option => option.Name, StringComparer.Ordinal);
 

@@ -7,6 +7,7 @@ namespace PaxosStore.Server.Options;
 internal sealed record ServerOptions
 {
     private const int ConsulPort = 8500;
+    private const int ZooKeeperPort = 2181;
 
     /// <summary>Settings of the node.</summary>
     internal required NodeSettings Node { get; init; }
@@ -24,10 +25,10 @@ internal sealed record ServerOptions
     internal required IReadOnlyList<string> Notices { get; init; }
 
     /// <summary>Where Consul's HTTP API is served; empty when it is not.</summary>
-    internal IReadOnlyList<Uri> ConsulUrls =>
-        Get(OptionTable.ConsulListenUrls) is { Length: > 0 } given ? given
-        : Get(OptionTable.Consul) ? [.. Node.ListenClientUrls.Select(url => new UriBuilder(url) { Port = ConsulPort }.Uri).DistinctBy(url => url.Host)]
-        : [];
+    internal IReadOnlyList<Uri> ConsulUrls => ApiUrls(OptionTable.ConsulListenUrls, OptionTable.Consul, ConsulPort);
+
+    /// <summary>Where ZooKeeper's protocol is served; empty when it is not.</summary>
+    internal IReadOnlyList<Uri> ZooKeeperUrls => ApiUrls(ZooKeeperFlags.ListenUrls, ZooKeeperFlags.On, ZooKeeperPort);
 
     /// <summary>The given value, or else the default.</summary>
     internal T Get<T>(ConfigOption<T> option) => Values.Get(option);
@@ -50,8 +51,17 @@ internal sealed record ServerOptions
             Notices = notices,
         };
         CrossChecks.Check(options, notices);
-        return options;
+        if (values.Has(OptionTable.AutoCompactionRetention) || options.ConsulUrls.Count + options.ZooKeeperUrls.Count == 0) return options;
+
+        // Only etcd's clients compact. The writes of the others would fill the store with history.
+        notices.Add($"the store keeps 5 minutes of history, because clients of Consul and ZooKeeper never compact; {OptionTable.AutoCompactionRetention.Flag} changes that");
+        return options with { AutoCompaction = new AutoCompaction.Periodic(TimeSpan.FromMinutes(5)) };
     }
+
+    private Uri[] ApiUrls(ConfigOption<Uri[]> urls, ConfigOption<bool> on, int usualPort) =>
+        Get(urls) is { Length: > 0 } given ? given
+        : Get(on) ? [.. Node.ListenClientUrls.Select(url => new UriBuilder(url) { Port = usualPort }.Uri).DistinctBy(url => url.Host)]
+        : [];
 
     private static AutoCompaction Compaction(string mode, string retention)
     {

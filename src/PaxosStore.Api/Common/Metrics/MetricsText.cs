@@ -3,6 +3,12 @@ using System.Text;
 
 namespace PaxosStore.Api.Common;
 
+/// <summary>The metrics that an API adds to the node's metrics page.</summary>
+internal interface IApiMetrics
+{
+    void Write(MetricsText text);
+}
+
 /// <summary>Writes Prometheus' text format.</summary>
 internal sealed class MetricsText
 {

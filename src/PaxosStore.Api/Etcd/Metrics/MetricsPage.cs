@@ -11,7 +11,8 @@ namespace PaxosStore.Api.Etcd.Metrics;
 /// <c>/metrics</c>, with the names that etcd's dashboards and alerts use, and <c>/debug/vars</c>. Both leave out what has no meaning in this store.
 /// </summary>
 internal sealed class MetricsPage(
-    IKvStore store, IStoreAdmin admin, CallCounters<StatusCode> calls, StoreInstruments instruments, IOptions<EtcdApiOptions> options)
+    IKvStore store, IStoreAdmin admin, CallCounters<StatusCode> calls, StoreInstruments instruments, IOptions<EtcdApiOptions> options,
+    IEnumerable<IApiMetrics> otherApis)
 {
     internal async Task MetricsAsync(HttpContext http)
     {
@@ -24,6 +25,7 @@ internal sealed class MetricsPage(
         WriteDisk(text);
         WriteNetwork(text);
         WriteCalls(text);
+        foreach (var api in otherApis) api.Write(text);
         ProcessFigures.Write(text);
         http.Response.ContentType = MetricsText.ContentType;
         await http.Response.WriteAsync(text.ToString());

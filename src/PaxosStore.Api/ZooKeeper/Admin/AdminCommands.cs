@@ -1,0 +1,69 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>The commands for operators. Each is a four-letter word on the client port, and a JSON page below <c>/commands</c>.</summary>
+internal sealed class AdminCommands(IKvStore store, Reports reports)
+{
+    private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true };
+
+    private readonly Command[] _commands =
+    [
+        new("conf", "configuration", reports.Configuration),
+        new("cons", "connections", reports.Connections),
+        new("crst", "connection_stat_reset", reports.ResetConnections, IsPrivate: true),
+        new("dirs", "dirs", reports.Directories),
+        new("dump", "dump", reports.Ephemerals, IsPrivate: true),
+        new("envi", "environment", Reports.Environment),
+        new("isro", "is_read_only", reports.IsReadOnly),
+        new("lead", "leader", reports.Leader),
+        new("mntr", "monitor", reports.Monitor),
+        new("ruok", "ruok", () => new Report("imok", [])),
+        new("srst", "stat_reset", reports.ResetServer, IsPrivate: true),
+        new("srvr", "server_stats", () => reports.Server(listsClients: false)),
+        new("stat", "stats", () => reports.Server(listsClients: true)),
+        new("vote", "voting_view", reports.Voters),
+        new("wchc", "watches", reports.WatchesBySession, IsPrivate: true),
+        new("wchp", "watches_by_path", reports.WatchesByPath, IsPrivate: true),
+        new("wchs", "watch_summary", reports.WatchSummary),
+    ];
+
+    /// <summary>The answer to a four-letter word; null when there is no such word.</summary>
+    public string? Word(string word) => Array.Find(_commands, command => command.Word == word) is { } found ? Run(found).Text : null;
+
+    /// <summary>Answers <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, the status is 200 for an error too.</summary>
+    public Task PageAsync(HttpContext http)
+    {
+        if (http.Request.RouteValues["name"] is not string name)
+        {
+            http.Response.ContentType = "text/html";
+            return http.Response.WriteAsync(string.Concat(_commands.Select(command => $"<a href=\"/commands/{command.Name}\">{command.Name}</a><br/>\n")));
+        }
+
+        var found = Array.Find(_commands, command => command.Name == name || command.Word == name);
+        var fields = (found is null ? Report.Failure($"Unknown command: {name}") : Run(found)).Fields;
+        fields["command"] = found?.Name ?? name;
+        fields.TryAdd("error", null);
+        http.Response.ContentType = "application/json";
+        return http.Response.WriteAsync(JsonSerializer.Serialize(fields, Indented));
+    }
+
+    private Report Run(Command command) => command.IsPrivate && store.View.Auth.Enabled
+        ? Report.Failure($"{command.Word} is not executed because the store checks its callers, and this command carries no credentials.")
+        : command.Run();
+
+    /// <param name="IsPrivate">The command shows paths or changes something.</param>
+    private sealed record Command(string Word, string Name, Func<Report> Run, bool IsPrivate = false);
+}
+
+/// <summary>The answer to a command, as text and as the fields of a JSON object.</summary>
+internal sealed record Report(string Text, OrderedDictionary<string, object?> Fields)
+{
+    public static Report Failure(string reason) => new(reason + "\n", new() { ["error"] = reason });
+
+    /// <summary>A report whose text has one line for each field.</summary>
+    public static Report Of(OrderedDictionary<string, object?> fields, Func<string, object?, string> line, string heading = "") =>
+        new(heading + string.Concat(fields.Select(field => line(field.Key, field.Value) + "\n")), fields);
+}

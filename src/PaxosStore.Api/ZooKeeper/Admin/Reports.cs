@@ -1,0 +1,188 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>What the commands for operators show, with the names and in the forms that ZooKeeper's tools parse.</summary>
+internal sealed class Reports(IKvStore store, Clients clients, WatchTable watches, ZooKeeperOptions options, TimeProvider time) : IApiMetrics
+{
+    /// <summary>Clients choose features by the number; some tools insist on the date.</summary>
+    private const string Version = "3.8.4-PaxosStore, built on 2026-01-01 00:00 UTC";
+
+    private const string Looking = "looking";
+
+    private readonly long _started = time.GetTimestamp();
+
+    private string Mode => store.Status switch
+    {
+        { LeaderId: 0 } => Looking,
+        { IsNonVoting: true } => "observer",
+        { Members.Count: 1 } => "standalone",
+        var status => status.LeaderId == status.MemberId ? "leader" : "follower",
+    };
+
+    /// <summary>ZooKeeper counts the root twice.</summary>
+    private long NodeCount => new ZnodeTree(store.View).CountDescendants("/") + 2;
+
+    public static Report Environment() => Report.Of(
+        new()
+        {
+            ["zookeeper.version"] = Version,
+            ["host.name"] = System.Environment.MachineName,
+            ["os.name"] = RuntimeInformation.OSDescription,
+            ["os.arch"] = RuntimeInformation.OSArchitecture.ToString(),
+        },
+        (name, value) => $"{name}={value}",
+        "Environment:\n");
+
+    public Report Configuration() => Report.Of(
+        new()
+        {
+            ["client_port"] = options.ClientPort,
+            ["tick_time"] = options.TickMs,
+            ["max_client_cnxns"] = 0,
+            ["min_session_timeout"] = options.MinTimeoutMs,
+            ["max_session_timeout"] = options.MaxTimeoutMs,
+            ["server_id"] = store.Status.MemberId,
+        },
+        (name, value) => $"{JsonNamingPolicy.CamelCase.ConvertName(string.Concat(name.Split('_').Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase)))}={value}");
+
+    public Report IsReadOnly() => new(Mode == Looking ? "null" : "rw", new() { ["read_only"] = false });
+
+    /// <summary>Journal and snapshots share one directory, for which ZooKeeper shows the same size twice.</summary>
+    public Report Directories() =>
+        Report.Of(new() { ["datadir_size"] = store.Status.StorageBytes, ["logdir_size"] = store.Status.StorageBytes }, (name, value) => $"{name}: {value}");
+
+    public Report Leader()
+    {
+        var status = store.Status;
+        var host = status.Members.Where(member => member.Id == status.LeaderId).Select(member => new Uri(member.PeerUrls[0]).Host).FirstOrDefault("");
+        return Report.Of(
+            new() { ["is_leader"] = status.LeaderId == status.MemberId, ["leader_id"] = status.LeaderId, ["leader_ip"] = host }, (name, value) => $"{name}: {value}");
+    }
+
+    public Report Voters()
+    {
+        var voters = store.Status.Members.Where(member => !member.IsNonVoting).ToDictionary(member => member.Id, member => new Uri(member.PeerUrls[0]).Authority);
+        var shown = voters.ToDictionary(voter => voter.Key, voter => new { server_addresses = new[] { voter.Value }, learner_type = "participant" });
+        return new(Lines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"), new() { ["current_config"] = shown });
+    }
+
+    /// <summary>Probes take the line with the mode as a sign of health, so a member without a leader answers in ZooKeeper's words instead.</summary>
+    public Report Server(bool listsClients)
+    {
+        var (mode, all, traffic, zxid, nodes) = (Mode, clients.All(), clients.Total.Figures, store.View.Revision, NodeCount);
+        if (mode == Looking) return Report.Failure("This ZooKeeper instance is not currently serving requests");
+        var outstanding = all.Sum(client => client.Traffic.Outstanding);
+        var stats = TrafficFields(traffic, outstanding);
+        (stats["num_alive_client_connections"], stats["last_processed_zxid"], stats["server_state"]) = (all.Length, zxid, mode);
+        var report = new Report(
+            $"Zookeeper version: {Version}\n{(listsClients ? $"Clients:\n{Lines(all, client => Line(client, ""))}\n" : "")}" +
+            $"Latency min/avg/max: {traffic.MinMs}/{traffic.AverageMs:0.0###}/{traffic.MaxMs}\nReceived: {traffic.Received}\nSent: {traffic.Sent}\n" +
+            $"Connections: {all.Length}\nOutstanding: {outstanding}\nZxid: 0x{zxid:x}\nMode: {mode}\nNode count: {nodes}\n",
+            new() { ["version"] = Version, ["read_only"] = false, ["server_stats"] = stats, ["node_count"] = nodes });
+        if (listsClients) report.Fields["connections"] = all.Select(Fields);
+        return report;
+    }
+
+    public Report Connections()
+    {
+        var all = clients.All();
+        return new(Lines(all, client => Line(client, Details(client, client.Traffic.Figures))) + "\n", new() { ["connections"] = all.Select(Fields) });
+
+        static string Details(Client client, TrafficFigures traffic) =>
+            $",sid=0x{client.Lease.Session.Id:x},lop=NA,est={client.Since.ToUnixTimeMilliseconds()},to={client.Lease.TimeoutMs}," +
+            $"minlat={traffic.MinMs},avglat={traffic.AverageMs:0},maxlat={traffic.MaxMs}";
+    }
+
+    public Report Monitor()
+    {
+        var (all, view) = (clients.All(), store.View);
+        var fields = TrafficFields(clients.Total.Figures, all.Sum(client => client.Traffic.Outstanding));
+        fields.Insert(0, "version", Version);
+        fields.Insert(1, "server_state", Mode);
+        fields["num_alive_connections"] = all.Length;
+        fields["znode_count"] = NodeCount;
+        fields["watch_count"] = watches.Count;
+        fields["global_sessions"] = ZnodeSession.All(view).Count();
+        fields["ephemerals_count"] = ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());
+        fields["approximate_data_size"] = view.DataBytes;
+        fields["quorum_size"] = store.Status.Members.Count(member => !member.IsNonVoting);
+        fields["uptime"] = (long)time.GetElapsedTime(_started).TotalMilliseconds;
+        return Report.Of(fields, (name, value) => $"zk_{name}\t{value}");
+    }
+
+    /// <summary>Writes the numbers of <see cref="Monitor"/> under the names that exporters for ZooKeeper give them.</summary>
+    public void Write(MetricsText text)
+    {
+        foreach (var (name, value) in Monitor().Fields.Where(field => field.Value is not string))
+        {
+            text.Gauge($"zk_{name}", $"The value zk_{name} of ZooKeeper's command mntr.", Convert.ToDouble(value, CultureInfo.InvariantCulture));
+        }
+    }
+
+    public Report Ephemerals()
+    {
+        var view = store.View;
+        var owners = ZnodeSession.All(view).SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path)).ToLookup(e => e.id, e => e.path);
+        var report = Groups("session_id_to_ephemeral_paths", owners, id => $"0x{id:x}:", path => path);
+        return report with { Text = $"Sessions with Ephemerals ({owners.Count}):\n{report.Text}" };
+    }
+
+    public Report WatchesBySession() =>
+        Groups("session_id_to_watched_paths", watches.List().ToLookup(watch => watch.SessionId, watch => watch.Path), id => $"0x{id:x}", path => path);
+
+    public Report WatchesByPath() =>
+        Groups("path_to_session_ids", watches.List().ToLookup(watch => watch.Path, watch => watch.SessionId), path => path, id => $"0x{id:x}");
+
+    public Report WatchSummary()
+    {
+        var all = watches.List();
+        var (connections, paths) = (all.DistinctBy(watch => watch.SessionId).Count(), all.DistinctBy(watch => watch.Path).Count());
+        return new(
+            $"{connections} connections watching {paths} paths\nTotal watches:{all.Count}\n",
+            new() { ["num_connections"] = connections, ["num_paths"] = paths, ["num_total_watches"] = all.Count });
+    }
+
+    public Report ResetServer()
+    {
+        clients.Total.Reset();
+        return new("Server stats reset.\n", []);
+    }
+
+    public Report ResetConnections()
+    {
+        foreach (var client in clients.All()) client.Traffic.Reset();
+        return new("Connection stats reset.\n", []);
+    }
+
+    private static string Lines<T>(IEnumerable<T> items, Func<T, string> line) => string.Concat(items.Select(item => line(item) + "\n"));
+
+    private static Report Groups<TKey, TItem>(string name, ILookup<TKey, TItem> groups, Func<TKey, string> heading, Func<TItem, string> line)
+        where TKey : notnull => new(
+        string.Concat(groups.Select(group => $"{heading(group.Key)}\n{Lines(group, item => "\t" + line(item))}")) + "\n",
+        new() { [name] = groups.ToDictionary(group => group.Key, group => group.ToArray()) });
+
+    private static string Line(Client client, string details) =>
+        $" /{client.Address}[1](queued={client.Traffic.Outstanding},recved={client.Traffic.Figures.Received},sent={client.Traffic.Figures.Sent}{details})";
+
+    private static OrderedDictionary<string, object?> Fields(Client client) => new(TrafficFields(client.Traffic.Figures, client.Traffic.Outstanding))
+    {
+        ["remote_socket_address"] = client.Address.ToString(),
+        ["session_id"] = client.Lease.Session.Id,
+        ["established"] = client.Since.ToUnixTimeMilliseconds(),
+        ["session_timeout"] = client.Lease.TimeoutMs,
+    };
+
+    private static OrderedDictionary<string, object?> TrafficFields(TrafficFigures traffic, int outstanding) => new()
+    {
+        ["avg_latency"] = traffic.AverageMs,
+        ["max_latency"] = traffic.MaxMs,
+        ["min_latency"] = traffic.MinMs,
+        ["packets_received"] = traffic.Received,
+        ["packets_sent"] = traffic.Sent,
+        ["outstanding_requests"] = outstanding,
+    };
+}

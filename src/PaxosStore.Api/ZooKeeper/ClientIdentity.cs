@@ -1,0 +1,78 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>What a connection has proved: identities for the ACLs of znodes, and credentials for the store's users.</summary>
+internal sealed class ClientIdentity
+{
+    /// <summary>Every write carries the identities into the log.</summary>
+    private const int MostBytes = 8 << 10;
+
+    private readonly string? _superDigest;
+
+    public ClientIdentity(IPAddress address, X509Certificate2? certificate, string? superDigest)
+    {
+        _superDigest = superDigest;
+        Add(new AclId("ip", address.ToString()));
+        if (certificate is null) return;
+        Add(new AclId("x509", SubjectOf(certificate)));
+        Credentials = new Credentials(CertifiedUser: Credentials.UserOf(certificate));
+    }
+
+    public ImmutableArray<AclId> Ids { get; private set; } = [];
+
+    /// <summary>Rough size of <see cref="Ids"/> in bytes.</summary>
+    public int Bytes { get; private set; }
+
+    public Credentials Credentials { get; private set; } = new();
+
+    /// <summary>The user of a digest identity, without the hash of its password.</summary>
+    public static string NameOf(AclId id) => id.Scheme == "digest" ? id.Id.Split(':')[0] : id.Id;
+
+    /// <summary>Adds the identity that a request proves; false when it proves none. A wrong password is just another identity.</summary>
+    public bool Authenticate(Request.Auth auth)
+    {
+        if (auth is not { Scheme: "digest", Credential: { } credential }) return auth.Scheme is "ip" or "x509" && Ids.Any(id => id.Scheme == auth.Scheme);
+        var parts = credential.Split(':', 2);
+#pragma warning disable CA5350 // The protocol fixes the hash function: clients compute it for their ACLs.
+        var digest = $"{parts[0]}:{Convert.ToBase64String(SHA1.HashData(Encoding.UTF8.GetBytes(credential)))}";
+#pragma warning restore CA5350
+        if (digest == _superDigest) Add(AclId.Super);
+        Add(new AclId("digest", digest));
+        if (parts is [var user, var password]) Credentials = Credentials with { Login = new Login(user, password) };
+        return Bytes <= MostBytes;
+    }
+
+    /// <summary>Drops a password that the store has refused, so that it is not hashed again for every request.</summary>
+    public void ForgetLogin() => Credentials = Credentials with { Login = null };
+
+    /// <summary>The subject as Java prints it (RFC 2253), for ACLs name it that way.</summary>
+    private static string SubjectOf(X509Certificate2 certificate) => string.Join(',', certificate.SubjectName.EnumerateRelativeDistinguishedNames().Select(part =>
+    {
+        if (part.HasMultipleElements || part.GetSingleElementValue() is not { } value) return "#" + Convert.ToHexStringLower(part.RawData.Span);
+        var type = part.GetSingleElementType().Value switch
+        {
+            "2.5.4.3" => "CN",
+            "2.5.4.6" => "C",
+            "2.5.4.7" => "L",
+            "2.5.4.8" => "ST",
+            "2.5.4.9" => "STREET",
+            "2.5.4.10" => "O",
+            "2.5.4.11" => "OU",
+            "0.9.2342.19200300.100.1.1" => "UID",
+            "0.9.2342.19200300.100.1.25" => "DC",
+            var other => other,
+        };
+        return $"{type}={string.Concat(value.Select(letter => ",=+<>#;\"\\".Contains(letter, StringComparison.Ordinal) ? $"\\{letter}" : $"{letter}"))}";
+    }));
+
+    private void Add(AclId id)
+    {
+        if (!Ids.Contains(id)) (Ids, Bytes) = (Ids.Add(id), Bytes + id.Size);
+    }
+}

@@ -1,0 +1,182 @@
+using System.IO.Pipelines;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>
+/// Serves the requests of one session in their order. One command is under way at a time, with all writes that have piled up, and a command that the store
+/// can't decide ends the connection. So no write overtakes another, and none is applied behind one that was lost.
+/// </summary>
+internal sealed class Connection(
+    IDuplexPipe transport, Client client, CallerStore store, Responder responder, JuteWriter output, ZooKeeperOptions options, CancellationToken end)
+{
+    private const int BatchBytes = 512 << 10;
+    private const int BatchCalls = 1_000;
+    private const int FlushBytes = 64 << 10;
+
+    private readonly RequestFrames _frames = new(options.MaxRequestBytes);
+    private readonly List<Call> _calls = [];
+    private bool _isAdmitted;
+    private bool _isOver;
+
+    /// <summary>Runs until the client leaves.</summary>
+    /// <exception cref="KvException">The store could not decide a request, or the session has ended or moved.</exception>
+    public async Task RunAsync()
+    {
+        await FlushAsync();
+        while (!_isOver)
+        {
+            var reading = transport.Input.ReadAsync(end);
+            var isLast = TakeCalls(responder.Watcher is { } watcher ? await SendEventsUntilAsync(reading.AsTask(), watcher) : await reading);
+            var begun = client.Traffic.Receive(_calls.Count);
+            for (var next = 0; next < _calls.Count && !_isOver;)
+            {
+                if (store.View.Auth.Enabled || !_isAdmitted) await AdmitAsync();
+                next += _isAdmitted && _calls[next].Request is Request.Write ? await WriteAsync(next) : await AnswerAsync(_calls[next]);
+                if (output.Length >= FlushBytes) await FlushAsync();
+            }
+
+            await FlushAsync();
+            client.Traffic.Answer(_calls.Count, begun);
+            _calls.Clear();
+            _isOver |= isLast;
+        }
+    }
+
+    /// <summary>Events prove nothing about the client, so sending them does not renew its session.</summary>
+    private async ValueTask<ReadResult> SendEventsUntilAsync(Task<ReadResult> reading, Watcher watcher)
+    {
+        while (await Task.WhenAny(reading, watcher.ReadyAsync()) != reading)
+        {
+            await AdmitAsync();
+            watcher.Send(output, long.MaxValue);
+            await SendAsync();
+        }
+
+        return await reading;
+    }
+
+    /// <summary>Takes the next batch of requests. Returns true when none can follow it.</summary>
+    private bool TakeCalls(ReadResult read)
+    {
+        var bytes = read.Buffer;
+        for (var size = 0; size < BatchBytes && _calls.Count < BatchCalls; size += _calls[^1].Bytes + client.Identity.Bytes)
+        {
+            if (_frames.Take(ref bytes) is not { } call)
+            {
+                transport.Input.AdvanceTo(bytes.Start, bytes.End);
+                return read.IsCompleted || _frames.IsBroken;
+            }
+
+            _calls.Add(call);
+        }
+
+        transport.Input.AdvanceTo(bytes.Start);
+        return false;
+    }
+
+    /// <summary>While the store checks callers, only its users reach the tree. A connection that loses its user ends, and its watches with it.</summary>
+    private async ValueTask AdmitAsync()
+    {
+        try
+        {
+            await store.AdmitAsync(AccessRule.User);
+            _isAdmitted = true;
+        }
+        catch (KvException e) when (!_isAdmitted && e.Code is KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.PermissionDenied)
+        {
+            client.Identity.ForgetLogin();
+        }
+    }
+
+    /// <summary>Answers one request that is no write, and returns 1.</summary>
+    private async ValueTask<int> AnswerAsync(Call call)
+    {
+        var request = call.Request;
+        if (!_isAdmitted && request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession))
+        {
+            request = new Request.Refused(ZnodeError.NoAuth);
+        }
+
+        switch (request)
+        {
+            case Request.Auth auth:
+                await FlushAsync();
+                _isOver = !client.Identity.Authenticate(auth);
+                output.Reply(call.Xid, 0, _isOver ? ZnodeError.AuthFailed : ZnodeError.None).End();
+                return 1;
+            case Request.Sync:
+                await FlushAsync();
+                await store.ReadAsync(ReadConsistency.Linearizable, end);
+                break;
+            case Request.CloseSession:
+                await FlushAsync();
+                await client.Lease.CloseAsync();
+                _isOver = true;
+                break;
+        }
+
+        responder.Answer(call.Xid, request, new ZnodeTree(responder.View));
+        return 1;
+    }
+
+    /// <summary>
+    /// Executes a run of writes as one command, and returns how many requests it has answered. Reads between the writes do not split the run: each sees the
+    /// tree at the revision of the write before it.
+    /// </summary>
+    private async ValueTask<int> WriteAsync(int first)
+    {
+        var (commands, last) = (new List<KvCommand>(), first);
+        for (var i = first; i < _calls.Count; i++)
+        {
+            if (Responder.OnlyReads(_calls[i].Request)) continue;
+            if (_calls[i].Request is not Request.Write write) break;
+            commands.Add(new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota));
+            last = i;
+        }
+
+        await FlushAsync();
+        var results = await ExecuteAsync(commands);
+        var view = responder.View;
+        for (var (i, written) = (first, -1); i <= last; i++)
+        {
+            var (xid, request, _) = _calls[i];
+            var result = results[request is Request.Write ? ++written : written];
+            if (request is Request.Write && result is RefusedResult { Code: KvErrorCode.NoSpace }) request = new Request.Refused(ZnodeError.ConnectionLoss);
+            if (request is Request.Write write) responder.Answer(xid, write, (ZnodeWriteResult)result.OrThrow(view));
+            else responder.Answer(xid, request, new ZnodeTree(view, result.Revision));
+            if (output.Length >= FlushBytes) await FlushAsync();
+        }
+
+        return last - first + 1;
+    }
+
+    private async ValueTask<IReadOnlyList<KvResult>> ExecuteAsync(List<KvCommand> commands)
+    {
+        try
+        {
+            var result = await store.ExecuteAsync(commands is [var only] ? only : new SequenceCommand([.. commands]), end);
+            return result is SequenceResult sequence ? sequence.Results : [result];
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.NoSpace)
+        {
+            // The connection lives on in a full store, so that its client can read and delete.
+            return [.. Enumerable.Repeat(new RefusedResult(e.Code) { Revision = responder.View.Revision }, commands.Count)];
+        }
+    }
+
+    private async ValueTask FlushAsync()
+    {
+        if (output.Length == 0) return;
+        if (!_isOver) await client.Lease.SecureAsync();
+        await SendAsync();
+    }
+
+    /// <summary>Waits while the client does not read. The lease is not renewed in that time, and so ends the connection.</summary>
+    private async ValueTask SendAsync()
+    {
+        client.Traffic.Send(output.Frames);
+        await transport.Output.WriteAsync(output.Written, end);
+        output.Clear();
+    }
+}

@@ -1,0 +1,163 @@
+using Microsoft.Extensions.Hosting;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>
+/// The watches of all connections of this member, by path. The table follows the store's history and hands each event to its watchers. Invariant: the
+/// watchers have all events up to the table's view, and none above it. So a watch armed together with a read of that view misses nothing and fires for nothing old.
+/// </summary>
+internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifetime)
+{
+    private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, Dictionary<Watcher, WatchKinds>> _byPath = new(StringComparer.Ordinal);
+    private readonly HashSet<Watcher> _fired = [];
+    private KvView? _view;
+    private int _recursive;
+    private bool _isFollowing;
+
+    /// <summary>Returns this member's newest view, once the watchers have its events.</summary>
+    public KvView CatchUp()
+    {
+        var newest = store.View;
+        if (Volatile.Read(ref _view) is { } view && view.Revision >= newest.Revision) return view.Revision > newest.Revision ? view : newest;
+        lock (_gate) return MoveTo(newest);
+    }
+
+    /// <summary>Arms the watches that <paramref name="choose"/> picks from the newest tree, and returns that tree.</summary>
+    public ZnodeTree Arm(Watcher watcher, Func<ZnodeTree, IEnumerable<(string Path, WatchKinds Kind)>> choose)
+    {
+        lock (_gate)
+        {
+            var tree = new ZnodeTree(MoveTo(store.View));
+            foreach (var (path, kind) in choose(tree)) Set(watcher, path, Held(watcher, path) | kind);
+            if (!_isFollowing) _ = Task.Run(FollowAsync);
+            _isFollowing = true;
+            return tree;
+        }
+    }
+
+    /// <summary>Returns whether the watcher holds such a watch at the newest revision, and removes it on request.</summary>
+    public (bool IsHeld, long Revision) Check(Watcher watcher, Request.CheckWatches request)
+    {
+        lock (_gate)
+        {
+            var revision = MoveTo(store.View).Revision;
+            var held = Held(watcher, request.Path);
+            if (request.Removes) Set(watcher, request.Path, held & ~request.Kinds);
+            return ((held & request.Kinds) != 0, revision);
+        }
+    }
+
+    public void RemoveAll(Watcher watcher)
+    {
+        lock (_gate)
+        {
+            foreach (var path in watcher.Paths.ToArray()) Set(watcher, path, WatchKinds.None);
+        }
+    }
+
+    /// <summary>Each path that a session watches.</summary>
+    public List<(string Path, long SessionId)> List()
+    {
+        lock (_gate) return [.. _byPath.SelectMany(watched => watched.Value.Keys, (watched, watcher) => (watched.Key, watcher.SessionId))];
+    }
+
+    /// <summary>The length of <see cref="List"/>.</summary>
+    public int Count { get; private set; }
+
+    /// <summary>Runs only while there are watches, so that writes wake no thread without need.</summary>
+    private async Task FollowAsync()
+    {
+        for (var view = store.View; !lifetime.ApplicationStopping.IsCancellationRequested;)
+        {
+            lock (_gate)
+            {
+                view = MoveTo(view);
+                _isFollowing = Count > 0;
+                if (!_isFollowing) return;
+            }
+
+            try
+            {
+                view = await store.ReadAsync(view.Revision + 1, lifetime.ApplicationStopping);
+            }
+            catch (Exception e) when (e is OperationCanceledException or KvException { Code: KvErrorCode.Timeout })
+            {
+                // The store is idle, or the server stops.
+            }
+        }
+    }
+
+    private KvView MoveTo(KvView view)
+    {
+        if (_view?.Revision > view.Revision) return _view;
+        try
+        {
+            if (Count > 0 && _view!.Revision < view.Revision) ZnodeEvent.After(_view.Revision, view).ForEach(Fire);
+        }
+        catch (KvException e)
+        {
+            foreach (var watcher in _byPath.Values.SelectMany(watchers => watchers.Keys)) watcher.Fail(e.Code);
+        }
+
+        Volatile.Write(ref _view, view);
+        return view;
+    }
+
+    /// <summary>A connection gets an event once, however many of its watches match.</summary>
+    private void Fire(ZnodeEvent happened)
+    {
+        Collect(happened.Path, WatchKinds.Persistent | happened.Change switch
+        {
+            ZnodeChange.Children => WatchKinds.Children,
+            ZnodeChange.Deleted => OneShot | WatchKinds.Recursive,
+            _ => WatchKinds.Data | WatchKinds.Recursive,
+        });
+        for (var above = happened.Path.AsSpan(); _recursive > 0 && happened.Change != ZnodeChange.Children && above.Length > 1;)
+        {
+            above = above[..Math.Max(1, above.LastIndexOf('/'))];
+            Collect(above, WatchKinds.Recursive);
+        }
+
+        foreach (var watcher in _fired) watcher.Tell(happened);
+        _fired.Clear();
+    }
+
+    private void Collect(ReadOnlySpan<char> watched, WatchKinds kinds)
+    {
+        if (!_byPath.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(watched, out var path, out var watchers)) return;
+
+        // A dictionary allows removing and overwriting entries while it is enumerated.
+        foreach (var (watcher, held) in watchers)
+        {
+            if ((held & kinds) != 0) _fired.Add(watcher);
+            if ((held & kinds & OneShot) != 0) Set(watcher, path, held & ~(kinds & OneShot));
+        }
+    }
+
+    private WatchKinds Held(Watcher watcher, string path) => _byPath.GetValueOrDefault(path)?.GetValueOrDefault(watcher) ?? WatchKinds.None;
+
+    private void Set(Watcher watcher, string path, WatchKinds kinds)
+    {
+        var before = Held(watcher, path);
+        if (kinds == before) return;
+        _recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
+        if (!_byPath.TryGetValue(path, out var watchers)) _byPath.Add(path, watchers = []);
+        watchers[watcher] = kinds;
+        if (before == WatchKinds.None)
+        {
+            Count++;
+            watcher.AddPath(path);
+        }
+        else if (kinds == WatchKinds.None)
+        {
+            Count--;
+            watcher.RemovePath(path);
+            watchers.Remove(watcher);
+            if (watchers.Count == 0) _byPath.Remove(path);
+        }
+    }
+}

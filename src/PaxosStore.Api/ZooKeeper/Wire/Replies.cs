@@ -1,0 +1,64 @@
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>The frames that the server sends, and their parts.</summary>
+internal static class Replies
+{
+    private const int SyncConnected = 3;
+
+    /// <summary>Writes the reply to the first frame. A time-out of 0 tells the client that its session has expired.</summary>
+    public static void Connected(this JuteWriter writer, ConnectRequest request, int timeoutMs, long sessionId, ReadOnlyMemory<byte> password)
+    {
+        writer.Begin().Int(0).Int(timeoutMs).Long(sessionId).Buffer(password);
+        if (request.HasReadOnly) writer.Bool(false);
+        writer.End();
+    }
+
+    /// <summary>Begins a reply. Only a reply without an error has a body.</summary>
+    public static JuteWriter Reply(this JuteWriter writer, int xid, long zxid, ZnodeError error = ZnodeError.None) =>
+        writer.Begin().Int(xid).Long(zxid).Int((int)error);
+
+    public static void Event(this JuteWriter writer, ZnodeChange change, string path) => writer.Reply(-1, -1).Int((int)change).Int(SyncConnected).Text(path).End();
+
+    public static JuteWriter Stat(this JuteWriter writer, in ZnodeStat stat) => writer.Long(stat.Czxid).Long(stat.Mzxid).Long(stat.Ctime).Long(stat.Mtime)
+        .Int(stat.Version).Int(stat.Cversion).Int(stat.Aversion).Long(stat.EphemeralOwner).Int(stat.DataLength).Int(stat.NumChildren).Long(stat.Pzxid);
+
+    /// <summary>Begins the result of one operation of a multi.</summary>
+    public static JuteWriter Item(this JuteWriter writer, OpCode type) => writer.Int((int)type).Bool(false).Int(0);
+
+    public static JuteWriter FailedItem(this JuteWriter writer, ZnodeError error) => writer.Int((int)OpCode.Error).Bool(false).Int((int)error).Int((int)error);
+
+    public static JuteWriter EndOfItems(this JuteWriter writer) => writer.Int(-1).Bool(true).Int(-1);
+
+    /// <summary>Writes the reply to a write. A failed multi has no error in its header, but one for each operation.</summary>
+    public static void Result(this JuteWriter writer, int xid, Request.Write write, ZnodeWriteResult result)
+    {
+        var (outcomes, failed) = (result.Outcomes, result.Error != ZnodeError.None);
+        writer.Reply(xid, result.Revision, write.IsMulti ? ZnodeError.None : result.Error);
+        if (write.IsMulti)
+        {
+            for (var i = 0; i < write.Ops.Length; i++)
+            {
+                if (failed) writer.FailedItem(i < outcomes.Length ? outcomes[i].Error : ZnodeError.RuntimeInconsistency);
+                else writer.Item(write.Types[i]).Outcome(write.Types[i], outcomes[i]);
+            }
+
+            writer.EndOfItems();
+        }
+        else if (!failed)
+        {
+            writer.Outcome(write.Types[0], outcomes[0]);
+        }
+
+        writer.End();
+    }
+
+    private static JuteWriter Outcome(this JuteWriter writer, OpCode type, in ZnodeOutcome outcome) => type switch
+    {
+        OpCode.Delete or OpCode.Check => writer,
+        OpCode.SetData or OpCode.SetAcl => writer.Stat(outcome.Stat),
+        OpCode.Create => writer.Text(outcome.Path),
+        _ => writer.Text(outcome.Path).Stat(outcome.Stat),
+    };
+}
