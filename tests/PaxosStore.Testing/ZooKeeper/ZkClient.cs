@@ -1,0 +1,189 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+
+namespace PaxosStore.Testing;
+
+/// <summary>
+/// One connection to a ZooKeeper port. The client does nothing by itself: it does not ping, reconnect or read ahead. One task may send while another
+/// receives. A reply out of turn, with a falling zxid or with spare bytes throws <see cref="InvalidDataException"/>.
+/// </summary>
+public sealed class ZkClient(Stream stream) : IDisposable
+{
+    private readonly BufferedStream _input = new(stream);
+    private readonly ConcurrentQueue<(int Xid, ZkOp Op)> _pending = new();
+    private readonly List<ZkEvent> _events = [];
+    private int _xid;
+
+    /// <summary>How long a read waits before it throws <see cref="TimeoutException"/>.</summary>
+    public TimeSpan Patience { get; set; } = TimeSpan.FromSeconds(30);
+
+    public ZkSession Session { get; private set; } = new(0, new byte[16], 0);
+
+    /// <summary>The highest zxid of a reply.</summary>
+    public long LastZxid { get; private set; }
+
+    /// <summary>Opens a socket on loopback, without a handshake.</summary>
+    public static async Task<ZkClient> DialAsync(int port)
+    {
+        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(IPAddress.Loopback, port);
+            return new ZkClient(new NetworkStream(socket, ownsSocket: true));
+        }
+        catch (SocketException e)
+        {
+            socket.Dispose();
+            throw new IOException($"Port {port} does not accept connections.", e);
+        }
+    }
+
+    /// <summary>Opens or resumes a session. A refused resume has the session id 0; a close without a reply is an <see cref="IOException"/>.</summary>
+    public static async Task<ZkClient> ConnectAsync(int port, int timeoutMs = 40_000, ZkSession? resume = null, long lastZxid = 0)
+    {
+        var client = await DialAsync(port);
+        try
+        {
+            await client.HandshakeAsync(timeoutMs, resume, lastZxid);
+            return client;
+        }
+        catch
+        {
+            client.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Sends a four-letter word and returns all that comes before the server closes.</summary>
+    public static async Task<string> WordAsync(int port, string word)
+    {
+        using var client = await DialAsync(port);
+        await client.SendBytesAsync(Encoding.ASCII.GetBytes(word));
+        using var reader = new StreamReader(client._input);
+        return await reader.ReadToEndAsync().WaitAsync(client.Patience);
+    }
+
+    public async Task HandshakeAsync(int timeoutMs = 40_000, ZkSession? resume = null, long lastZxid = 0)
+    {
+        await SendBytesAsync(ZkWire.Frame(0, lastZxid, timeoutMs, resume?.Id ?? 0, resume?.Password ?? new byte[16], false));
+        var reply = new ZkReader(await ReceiveFrameAsync() ?? throw new EndOfStreamException("The server closed without a reply to the connect."));
+        var (protocol, timeout, id, password, readOnly) = (reply.Int(), reply.Int(), reply.Long(), reply.Buffer(), reply.Bool());
+        if (protocol != 0 || password?.Length != 16 || readOnly || reply.Left > 0) throw new InvalidDataException("The reply to the connect is malformed.");
+        (Session, LastZxid) = (new ZkSession(id, password, timeout), lastZxid);
+    }
+
+    /// <summary>Sends requests in one write, without waiting for replies.</summary>
+    public Task SendAsync(params IEnumerable<ZkRequest> requests)
+    {
+        var bytes = new List<byte>();
+        foreach (var request in requests)
+        {
+            var xid = request.Op switch { ZkOp.Ping => -2, ZkOp.Auth => -4, ZkOp.SetWatches or ZkOp.SetWatches2 => -8, _ => ++_xid };
+            _pending.Enqueue((xid, request.Op));
+            bytes.AddRange(ZkWire.Frame(xid, request.Op, request));
+        }
+
+        return SendBytesAsync([.. bytes]);
+    }
+
+    public Task SendBytesAsync(byte[] bytes) => stream.WriteAsync(bytes).AsTask();
+
+    /// <summary>The next reply or event; null if the server has closed the connection.</summary>
+    public async Task<ZkMessage?> ReceiveAsync()
+    {
+        if (await ReceiveFrameAsync() is not { } frame) return null;
+        var reader = new ZkReader(frame);
+        var (xid, zxid, error) = (reader.Int(), reader.Long(), (ZkError)reader.Int());
+        ZkMessage message = xid == -1 ? ReadEvent(reader) : Match(xid, zxid, error).WithBody(reader);
+
+        // ZooKeeper 3.8.0 may put an end marker behind the error of a multi.
+        var mayHaveMore = message is ZkReply { Op: ZkOp.Multi or ZkOp.MultiRead, Error: ZkError.Marshalling };
+        return reader.Left == 0 || mayHaveMore ? message : throw new InvalidDataException($"{reader.Left} bytes follow {message}.");
+    }
+
+    /// <summary>The next frame without its length; null if the server has closed or reset the connection.</summary>
+    public async Task<byte[]?> ReceiveFrameAsync()
+    {
+        try
+        {
+            return await ReadAsync(new ZkReader(await ReadAsync(4)).Int());
+        }
+        catch (IOException e) when (e is EndOfStreamException || e.InnerException is SocketException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>The next reply; null if the server has closed the connection. Events before it are kept for <see cref="TakeEvents"/>.</summary>
+    public async Task<ZkReply?> ReplyAsync()
+    {
+        while (true)
+        {
+            var message = await ReceiveAsync();
+            if (message is not ZkEvent happened) return (ZkReply?)message;
+            _events.Add(happened);
+        }
+    }
+
+    /// <summary>Sends a request and returns its reply. A closed connection is an <see cref="IOException"/>.</summary>
+    public async Task<ZkReply> AskAsync(ZkRequest request)
+    {
+        await SendAsync(request);
+        return await ReplyAsync() ?? throw new EndOfStreamException($"The server closed without a reply to {request}.");
+    }
+
+    /// <summary>Asks one request after the other, throws if one fails, and returns the last reply.</summary>
+    public async Task<ZkReply> DoAsync(params ZkRequest[] requests)
+    {
+        ZkReply? reply = null;
+        foreach (var request in requests)
+        {
+            reply = await AskAsync(request);
+            var error = reply.Results?.FirstOrDefault(result => result.Error != ZkError.Ok)?.Error ?? reply.Error;
+            if (error != ZkError.Ok) throw new InvalidOperationException($"{request} failed with {error}.");
+        }
+
+        return reply!;
+    }
+
+    /// <summary>Returns and forgets the events that came before replies.</summary>
+    public ZkEvent[] TakeEvents()
+    {
+        ZkEvent[] events = [.. _events];
+        _events.Clear();
+        return events;
+    }
+
+    /// <summary>The events of all changes so far: the server sends them before its reply to a sync.</summary>
+    public async Task<ZkEvent[]> EventsAsync()
+    {
+        await DoAsync(ZkRequest.Sync());
+        return TakeEvents();
+    }
+
+    /// <summary>Drops the connection. The session lives on.</summary>
+    public void Dispose() => stream.Dispose();
+
+    private static ZkEvent ReadEvent(ZkReader reader)
+    {
+        var (type, state, path) = ((ZkEventType)reader.Int(), reader.Int(), reader.Text()!);
+        return state == 3 ? new ZkEvent(type, path) : throw new InvalidDataException($"The event of {path} has the state {state}.");
+    }
+
+    private ZkReply Match(int xid, long zxid, ZkError error)
+    {
+        if (!_pending.TryDequeue(out var due) || due.Xid != xid) throw new InvalidDataException($"A reply has the xid {xid}, but {due} is due.");
+        if (zxid > 0 && zxid < LastZxid) throw new InvalidDataException($"The zxid fell from {LastZxid} to {zxid} in the reply to {due}.");
+        LastZxid = Math.Max(LastZxid, zxid);
+        return new ZkReply(due.Op, zxid, error);
+    }
+
+    private async Task<byte[]> ReadAsync(int count)
+    {
+        var bytes = new byte[count];
+        await _input.ReadExactlyAsync(bytes).AsTask().WaitAsync(Patience);
+        return bytes;
+    }
+}
