@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Api.Etcd.Compaction;
+using PaxosStore.Api.Common;
 
 namespace PaxosStore.Server.Tests;
 

@@ -12,7 +12,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
-using PaxosStore.Api.Etcd.Compaction;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Services;
@@ -71,13 +70,6 @@ public static class EtcdApi
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>());
         return services;
-    }
-
-    /// <summary>Registers automatic compaction. Call <see cref="AddEtcdApi"/>, too.</summary>
-    public static IServiceCollection AddAutoCompaction(this IServiceCollection services, AutoCompaction setting)
-    {
-        ArgumentNullException.ThrowIfNull(setting);
-        return setting.Rule() is { } rule ? services.AddHostedService(provider => ActivatorUtilities.CreateInstance<AutoCompactor>(provider, rule)) : services;
     }
 
     private static void AddService<TService>(IServiceCollection services, Action<ServiceBinderBase, TService> bind)

@@ -1,10 +1,10 @@
-using System.Text.RegularExpressions;
 using Etcdserverpb;
+using PaxosStore.Node.Options;
 
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>Commands that list and change the members.</summary>
-internal static partial class MemberCommands
+internal static class MemberCommands
 {
     internal static async Task<int> ListAsync(Session session)
     {
@@ -74,11 +74,8 @@ internal static partial class MemberCommands
     private static string PeerUrl(Session session, int index)
     {
         var text = session.Operand(index).TrimEnd('/');
-        return PeerUrlPattern().IsMatch(text)
+        return OptionValue.Url(text) is not null
             ? text
             : throw session.Usage($"PEER-URL: '{session.Operand(index)}' is not usable; expected an address such as http://10.0.0.4:2380 or https://10.0.0.4:2380");
     }
-
-    [GeneratedRegex(@"^https?://([^/\s@:?#\[\]]+|\[[0-9a-fA-F:.]+\]):\d{1,5}$", RegexOptions.IgnoreCase)]
-    private static partial Regex PeerUrlPattern();
 }

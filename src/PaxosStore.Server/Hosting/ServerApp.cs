@@ -50,7 +50,7 @@ internal static class ServerApp
             api.MaxRequestBytes = options.Get(OptionTable.MaxRequestBytes);
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
         });
-        builder.Services.AddAutoCompaction(options.AutoCompaction);
+        options.AutoCompaction.AddTo(builder.Services);
         AddConsul(builder.Services, options);
         AddZooKeeper(builder.Services, options);
         return builder.Build();

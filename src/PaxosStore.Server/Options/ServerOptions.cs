@@ -1,4 +1,4 @@
-using PaxosStore.Api.Etcd.Compaction;
+using PaxosStore.Api.Common;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;

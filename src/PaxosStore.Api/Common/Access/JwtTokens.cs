@@ -1,6 +1,4 @@
-using System.Globalization;
 using System.Security.Cryptography;
-using System.Text.RegularExpressions;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using PaxosStore.Kv;
@@ -11,7 +9,7 @@ namespace PaxosStore.Api.Common;
 /// Signed tokens. Members make and verify them with keys, and the state holds none. A token carries its user and the revision of users and roles. The next
 /// change of users or roles ends it; nothing else ends it before its time.
 /// </summary>
-internal sealed partial class JwtTokens
+internal sealed class JwtTokens
 {
     private const string UserClaim = "username";
     private const string RevisionClaim = "revision";
@@ -125,14 +123,7 @@ internal sealed partial class JwtTokens
         }
     }
 
-    private static TimeSpan Ttl(string text)
-    {
-        var match = TtlPattern().Match(text);
-        if (!match.Success) throw new FormatException($"ttl: '{text}' is not usable; expected a time such as 300s, 10m or 1h");
-        var number = int.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture);
-        return match.Groups[2].Value switch { "h" => TimeSpan.FromHours(number), "m" => TimeSpan.FromMinutes(number), _ => TimeSpan.FromSeconds(number) };
-    }
-
-    [GeneratedRegex(@"^([1-9]\d{0,6})(h|m|s)$")]
-    private static partial Regex TtlPattern();
+    private static TimeSpan Ttl(string text) => Durations.Parse(text) is { TotalSeconds: >= 1, TotalHours: < 1e7 } ttl
+        ? ttl
+        : throw new FormatException($"ttl: '{text}' is not usable; expected a time such as 300s, 10m or 1h");
 }

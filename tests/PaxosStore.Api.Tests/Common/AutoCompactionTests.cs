@@ -1,6 +1,6 @@
-using PaxosStore.Api.Etcd.Compaction;
+using PaxosStore.Api.Common;
 
-namespace PaxosStore.Api.Tests.Etcd;
+namespace PaxosStore.Api.Tests.Common;
 
 /// <summary>The settings of etcd's two options for automatic compaction.</summary>
 public sealed class AutoCompactionTests

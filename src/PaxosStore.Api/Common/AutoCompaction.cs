@@ -1,11 +1,13 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
+using Microsoft.Extensions.DependencyInjection;
 
-namespace PaxosStore.Api.Etcd.Compaction;
+namespace PaxosStore.Api.Common;
 
-/// <summary>How much history automatic compaction keeps. Set by etcd's two options.</summary>
-public abstract partial record AutoCompaction
+/// <summary>How much history automatic compaction keeps.</summary>
+public abstract record AutoCompaction
 {
+    private const int LongestHours = 10 * 365 * 24;
+
     private AutoCompaction()
     {
     }
@@ -19,7 +21,7 @@ public abstract partial record AutoCompaction
     /// <summary>Keeps the newest <paramref name="Retention"/> revisions.</summary>
     public sealed record Revision(long Retention) : AutoCompaction;
 
-    /// <summary>Reads the two options as etcd does. A bare number counts hours or revisions, depending on the mode; 0 is off.</summary>
+    /// <summary>Reads the two options. A bare number counts hours or revisions, depending on the mode; 0 is off.</summary>
     /// <param name="mode"><c>periodic</c> or <c>revision</c>.</param>
     /// <param name="retention">Such as <c>8</c>, <c>30m</c>, <c>1h30m</c> or, for revisions, <c>1000</c>.</param>
     /// <exception cref="FormatException">An option is not usable; the message says what is expected.</exception>
@@ -32,7 +34,7 @@ public abstract partial record AutoCompaction
             if (mode == "revision") return new Revision(number);
             if (number <= LongestHours) return new Periodic(TimeSpan.FromHours(number));
         }
-        else if (mode == "periodic" && Duration(retention) is { } duration)
+        else if (mode == "periodic" && Durations.Parse(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= LongestHours } duration)
         {
             return duration == TimeSpan.Zero ? new Off() : new Periodic(duration);
         }
@@ -42,6 +44,12 @@ public abstract partial record AutoCompaction
             : $"'{retention}' is not usable; expected a number of revisions such as 1000");
     }
 
+    /// <summary>Registers the service that compacts by this setting.</summary>
+    public void AddTo(IServiceCollection services)
+    {
+        if (Rule() is { } rule) services.AddHostedService(provider => ActivatorUtilities.CreateInstance<AutoCompactor>(provider, rule));
+    }
+
     /// <summary>Returns the rule for this setting; null for <see cref="Off"/>.</summary>
     internal CompactionRule? Rule() => this switch
     {
@@ -49,26 +57,4 @@ public abstract partial record AutoCompaction
         Revision revision => new RevisionRule(revision.Retention),
         _ => null,
     };
-
-    private const int LongestHours = 10 * 365 * 24;
-
-    private static TimeSpan? Duration(string text)
-    {
-        if (!DurationPattern().IsMatch(text)) return null;
-        var seconds = PartPattern().Matches(text).Sum(part =>
-            double.Parse(part.Groups["number"].Value, CultureInfo.InvariantCulture) * part.Groups["unit"].Value switch
-            {
-                "h" => 3600,
-                "m" => 60,
-                "s" => 1,
-                _ => 0.001,
-            });
-        return seconds is 0 or (>= 1 and <= LongestHours * 3600.0) ? TimeSpan.FromSeconds(seconds) : null;
-    }
-
-    [GeneratedRegex(@"^(\d{1,9}(\.\d{1,9})?(h|ms|m|s))+$")]
-    private static partial Regex DurationPattern();
-
-    [GeneratedRegex(@"(?<number>\d+(\.\d+)?)(?<unit>h|ms|m|s)")]
-    private static partial Regex PartPattern();
 }
