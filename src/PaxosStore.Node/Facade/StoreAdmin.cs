@@ -100,6 +100,9 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     private async ValueTask ChangeAsync(Func<Configuration, bool, IEnumerable<Member>?> change, CancellationToken cancellationToken)
     {
         var deadline = node.Elapsed + node.Settings.RequestTimeout;
+
+        // The leader learns from its next heartbeats that a member has caught up, so its first refusal may be out of date.
+        var heardBy = node.Elapsed + node.Settings.ElectionTimeout;
         for (var isRepeat = false; ; isRepeat = true)
         {
             await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
@@ -108,7 +111,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
             switch (await store.ChangeAsync(current.With(members, NodeIdentity.Draw()), cancellationToken).ConfigureAwait(false))
             {
                 case ChangeOutcome.Done: return;
-                case ChangeOutcome.NotCaughtUp: throw new KvException(KvErrorCode.NonVotingNotReady);
+                case ChangeOutcome.NotCaughtUp when node.Elapsed >= heardBy || node.Elapsed >= deadline: throw new KvException(KvErrorCode.NonVotingNotReady);
                 case ChangeOutcome.TooFewAlive: throw new KvException(KvErrorCode.UnhealthyCluster);
             }
 
