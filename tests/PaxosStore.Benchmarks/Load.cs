@@ -15,7 +15,7 @@ internal sealed class Load : IDisposable
     private const int Keys = 10_000;
     private const int Watchers = 100;
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(1);
     private static readonly ByteString Prefix = ByteString.CopyFromUtf8("load/");
     private static readonly ByteString PrefixEnd = ByteString.CopyFromUtf8("load0");
     private static readonly ByteString[] KeyBytes = [.. Enumerable.Range(0, Keys).Select(i => ByteString.CopyFromUtf8($"load/{i:x8}"))];
@@ -56,7 +56,7 @@ internal sealed class Load : IDisposable
 
     public void Dispose() => Array.ForEach(_connections, c => c.Dispose());
 
-    private static double At(double[] sorted, double part) => sorted.Length == 0 ? double.NaN : sorted[(int)(part * (sorted.Length - 1))];
+    public static double At(double[] sorted, double part) => sorted.Length == 0 ? double.NaN : sorted[(int)(part * (sorted.Length - 1))];
 
     private Task FillAsync() => Task.WhenAll(Enumerable.Range(0, 50).Select(async worker =>
     {

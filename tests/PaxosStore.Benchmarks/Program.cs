@@ -8,7 +8,7 @@ if (options.Help)
 }
 
 var samples = new Dictionary<(LoadShape Load, string System), List<Sample>>();
-ClusterSystem[] pair = [new EtcdSystem(), new CommandSystem(options.Up, options.Down)];
+ClusterSystem[] pair = [options.ZooKeeper ? new ZooKeeperSystem() : new EtcdSystem(), new CommandSystem(options.Up, options.Down)];
 try
 {
     for (var round = 0; round < options.Rounds; round++)
@@ -23,13 +23,13 @@ catch (InvalidOperationException e)
     return 1;
 }
 
-Console.WriteLine($"{"load",-18}{"etcd/s",10}{"ours/s",10}{"ratio",8}{"p50 ratio",11}{"p99 ratio",11}{"rss ratio",11}{"errors",8}");
+Console.WriteLine($"{"load",-18}{"theirs/s",10}{"ours/s",10}{"ratio",8}{"p50 ratio",11}{"p99 ratio",11}{"rss ratio",11}{"errors",8}");
 foreach (var load in options.Loads)
 {
     double Ratio(Func<Sample, double> figure) => Median(load, pair[1], figure) / Median(load, pair[0], figure);
-    double etcd = Median(load, pair[0], s => s.PerSecond), ours = Median(load, pair[1], s => s.PerSecond);
+    double theirs = Median(load, pair[0], s => s.PerSecond), ours = Median(load, pair[1], s => s.PerSecond);
     Console.WriteLine(
-        $"{load,-18}{etcd,10:F0}{ours,10:F0}{ours / etcd,8:F2}{Ratio(s => s.P50),11:F2}{Ratio(s => s.P99),11:F2}{Ratio(s => s.Megabytes),11:F2}"
+        $"{load,-18}{theirs,10:F0}{ours,10:F0}{ours / theirs,8:F2}{Ratio(s => s.P50),11:F2}{Ratio(s => s.P99),11:F2}{Ratio(s => s.Megabytes),11:F2}"
         + $"{Median(load, pair[1], s => s.Errors),8:F0}");
 }
 
@@ -41,21 +41,30 @@ async Task MeasureAsync(ClusterSystem system, int round)
     try
     {
         await system.UpAsync();
+        foreach (var shape in options.ZooKeeper ? options.Loads : [])
+            await RunAsync(shape, seconds: 0.5, system);
         foreach (var shape in options.Loads)
         {
-            using var load = new Load(shape);
-            var sample = await load.RunAsync(TimeSpan.FromSeconds(options.Seconds), system);
+            var sample = await RunAsync(shape, options.Seconds, system);
             if (!samples.TryGetValue((shape, system.Name), out var list))
                 samples[(shape, system.Name)] = list = [];
             list.Add(sample);
             var line = $"round {round} {system.Name,-10} {shape,-18} {sample.PerSecond,9:F0}/s p50 {sample.P50,8:F2} ms p99 {sample.P99,8:F2} ms errors {sample.Errors}";
-            await Console.Error.WriteLineAsync(line);
+            await Console.Error.WriteLineAsync($"{line} rss {sample.Megabytes:F0} MB");
         }
     }
     finally
     {
         await system.DownAsync();
     }
+}
+
+async Task<Sample> RunAsync(LoadShape shape, double seconds, ClusterSystem system)
+{
+    if (options.ZooKeeper)
+        return await ZooKeeperLoad.RunAsync(shape, TimeSpan.FromSeconds(seconds), system);
+    using var load = new Load(shape);
+    return await load.RunAsync(TimeSpan.FromSeconds(seconds), system);
 }
 
 double Median(LoadShape load, ClusterSystem system, Func<Sample, double> figure)

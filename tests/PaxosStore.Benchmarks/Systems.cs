@@ -39,7 +39,7 @@ internal abstract class ClusterSystem(string name)
 
     protected abstract IEnumerable<int> Pids();
 
-    private static async Task WaitServingAsync()
+    protected virtual async Task WaitServingAsync()
     {
         var watch = Stopwatch.StartNew();
         foreach (var port in ClientPorts)
@@ -74,26 +74,52 @@ internal abstract class ClusterSystem(string name)
 }
 
 /// <summary>A real etcd.</summary>
-internal sealed class EtcdSystem() : ClusterSystem("etcd")
+internal sealed class EtcdSystem() : RealSystem("etcd")
+{
+    protected override string[] Prepare(int i, string directory)
+    {
+        var members = string.Join(',', ClientPorts.Select((p, j) => $"e{j}=http://127.0.0.1:{p + 1}"));
+        string client = $"http://127.0.0.1:{ClientPorts[i]}", peer = $"http://127.0.0.1:{ClientPorts[i] + 1}";
+        return
+        [
+            "etcd", "--name", $"e{i}", "--data-dir", directory, "--listen-client-urls", client, "--advertise-client-urls", client,
+            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", members, "--quota-backend-bytes", "8589934592",
+        ];
+    }
+}
+
+/// <summary>Debian's ZooKeeper, with the heap that its own start script gives it.</summary>
+internal sealed class ZooKeeperSystem() : RealSystem("zookeeper")
+{
+    protected override string[] Prepare(int i, string directory)
+    {
+        var file = Path.Combine(Directory.CreateDirectory(directory).FullName, "zoo.cfg");
+        File.WriteAllText(Path.Combine(directory, "myid"), $"{i + 1}");
+        File.WriteAllLines(file,
+        [
+            "tickTime=2000", "initLimit=10", "syncLimit=5", "maxClientCnxns=0", "admin.enableServer=false", $"dataDir={directory}",
+            $"clientPort={ZooKeeperLoad.Ports[i]}", "clientPortAddress=127.0.0.1", .. ClientPorts.Select((p, j) => $"server.{j + 1}=127.0.0.1:{p}:{p + 1}"),
+        ]);
+        return ["java", "-Xmx1000m", "-cp", "/usr/share/java/zookeeper.jar", "org.apache.zookeeper.server.quorum.QuorumPeerMain", file];
+    }
+
+    protected override Task WaitServingAsync() => ZooKeeperLoad.WaitServingAsync();
+}
+
+/// <summary>Three processes of the server to compare with.</summary>
+internal abstract class RealSystem(string name) : ClusterSystem(name)
 {
     private readonly List<Process> _nodes = [];
     private string _directory = "";
 
+    /// <summary>Returns the command line of a node.</summary>
+    protected abstract string[] Prepare(int i, string directory);
+
     protected override Task StartAsync()
     {
-        _directory = Directory.CreateTempSubdirectory("bench-etcd-").FullName;
-        var members = string.Join(',', ClientPorts.Select((p, i) => $"e{i}=http://127.0.0.1:{p + 1}"));
-        foreach (var (port, i) in ClientPorts.Select((p, i) => (p, i)))
-        {
-            string client = $"http://127.0.0.1:{port}", peer = $"http://127.0.0.1:{port + 1}";
-            string[] flags =
-            [
-                "--name", $"e{i}", "--data-dir", Path.Combine(_directory, $"e{i}"), "--listen-client-urls", client, "--advertise-client-urls", client,
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", members, "--quota-backend-bytes", "8589934592",
-            ];
-            _nodes.Add(Process.Start("/bin/sh", ["-c", "exec etcd \"$@\" >/dev/null 2>&1", "etcd", .. flags]));
-        }
-
+        _directory = Directory.CreateTempSubdirectory($"bench-{Name}-").FullName;
+        for (var i = 0; i < ClientPorts.Count; i++)
+            _nodes.Add(Process.Start("/bin/sh", ["-c", "exec \"$@\" >/dev/null 2>&1", Name, .. Prepare(i, Path.Combine(_directory, $"{i}"))]));
         return Task.CompletedTask;
     }
 

@@ -1,3 +1,5 @@
+using PaxosStore.Cli.ZooKeeper;
+
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>All commands and options of <c>paxosctl</c>. Parsing and help use these tables.</summary>
@@ -63,6 +65,15 @@ internal static class CommandTable
                 "cluster, with the same FILE and a new directory each; the nodes load it at their first start. Data of an etcd keeps its revisions and history. " +
                 "With a backup of PaxosStore, the revision jumps ahead of all revisions of the old cluster, and clients load everything anew, so that no client " +
                 "sees time go back; --revision-bump 0 keeps revisions and history there too.",
+        },
+        new("zookeeper copy", ["FROM", "TO"], "Copy a tree of znodes from a ZooKeeper into this store.", TreeCopy.RunAsync)
+        {
+            Options = ["user", "timeout", "cacert", "cert", "key"],
+            Online = false,
+            Details =
+                "FROM and TO are [tls://]HOST:PORT[/PATH] of ZooKeeper's protocol, such as zk1:2181/kafka. Stop the programs that write first. The copy keeps " +
+                "data, ACLs, versions, times and sequence numbers. It leaves out ephemeral znodes and /zookeeper, and replaces no znode. --user is a digest " +
+                "identity for both sides; at FROM it needs the rights READ and ADMIN, which ZooKeeper's super user has everywhere.",
         },
         new("recover", [], "After the loss of a majority: make a new cluster of one from one surviving node.", RecoverCommand.RunAsync)
         {

@@ -41,7 +41,7 @@ internal sealed class ZnodeEdit(KvState state)
     {
         node = node with { Czxid = Zxid, Mzxid = Zxid, Ctime = _store.WallClockUnixMs, Mtime = _store.WallClockUnixMs };
         Put(path, node, ZnodeChange.Created);
-        CountChild(path, +1);
+        CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
         if (ZnodeQuota.CountedBy(path) is { } counted) _steps.Add(() => Write(path, node with { Data = ZnodeQuota.Usage(Stored, counted) }, ZnodeChange.None));
         return node;
@@ -79,7 +79,7 @@ internal sealed class ZnodeEdit(KvState state)
             Remove(ZnodeKeys.Of(ZnodeKeys.Counters, path));
             if (Remove(ZnodeKeys.Of(ZnodeKeys.Timers, path)) is { } timer) _store.Leases.Remove(timer.Lease);
         });
-        CountChild(path, -1);
+        CountChildren(ZnodePaths.Parent(path), created: 0, added: -1);
         ZnodeQuota.Charge(this, path, -1, -node.Length);
     }
 
@@ -91,11 +91,11 @@ internal sealed class ZnodeEdit(KvState state)
         _store.Commit();
     }
 
-    private void CountChild(string child, int added)
+    /// <summary>Adds to the children that a znode has ever had, and to those that it has now.</summary>
+    public void CountChildren(string path, int created, int added)
     {
-        var path = ZnodePaths.Parent(child);
         var parent = Find(path)!;
-        var counters = new ChildCounters(parent.Children.Created + Math.Max(0, added), parent.Children.Count + added, Zxid);
+        var counters = new ChildCounters(parent.Children.Created + created, parent.Children.Count + added, Zxid);
         _seen[path] = parent with { Children = counters };
         _steps.Add(() =>
         {

@@ -43,6 +43,8 @@ internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
         return new AclEntry(rights, new AclId(scheme, scheme == "auth" ? reader.OptionalText() ?? "" : reader.Text()));
     });
 
+    public ZnodeStat Stat() => new(Long(), Long(), Long(), Long(), Int(), Int(), Int(), Long(), Int(), Int(), Long());
+
     private ReadOnlyMemory<byte> Take(int length)
     {
         if ((uint)length > (uint)frame.Length) throw new FormatException("the frame ends too early");

@@ -81,6 +81,9 @@ internal sealed class JuteWriter
 
     public JuteWriter Acl(IReadOnlyCollection<AclEntry> acl) => Vector(acl, static (w, entry) => w.Int((int)entry.Rights).Text(entry.Id.Scheme).Text(entry.Id.Id));
 
+    public JuteWriter Stat(in ZnodeStat stat) => Long(stat.Czxid).Long(stat.Mzxid).Long(stat.Ctime).Long(stat.Mtime)
+        .Int(stat.Version).Int(stat.Cversion).Int(stat.Aversion).Long(stat.EphemeralOwner).Int(stat.DataLength).Int(stat.NumChildren).Long(stat.Pzxid);
+
     private Span<byte> Take(int length)
     {
         if (_buffer.Length - Length < length)

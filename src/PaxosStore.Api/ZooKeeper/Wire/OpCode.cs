@@ -32,4 +32,7 @@ internal enum OpCode
     SetWatches2 = 105,
     AddWatch = 106,
     WhoAmI = 107,
+
+    /// <summary>This store's own, for <c>paxosctl zookeeper copy</c>: a path and a Stat.</summary>
+    Restore = 0x5058,
 }

@@ -21,9 +21,6 @@ internal static class Replies
 
     public static void Event(this JuteWriter writer, ZnodeChange change, string path) => writer.Reply(-1, -1).Int((int)change).Int(SyncConnected).Text(path).End();
 
-    public static JuteWriter Stat(this JuteWriter writer, in ZnodeStat stat) => writer.Long(stat.Czxid).Long(stat.Mzxid).Long(stat.Ctime).Long(stat.Mtime)
-        .Int(stat.Version).Int(stat.Cversion).Int(stat.Aversion).Long(stat.EphemeralOwner).Int(stat.DataLength).Int(stat.NumChildren).Long(stat.Pzxid);
-
     /// <summary>Begins the result of one operation of a multi.</summary>
     public static JuteWriter Item(this JuteWriter writer, OpCode type) => writer.Int((int)type).Bool(false).Int(0);
 
@@ -56,7 +53,7 @@ internal static class Replies
 
     private static JuteWriter Outcome(this JuteWriter writer, OpCode type, in ZnodeOutcome outcome) => type switch
     {
-        OpCode.Delete or OpCode.Check => writer,
+        OpCode.Delete or OpCode.Check or OpCode.Restore => writer,
         OpCode.SetData or OpCode.SetAcl => writer.Stat(outcome.Stat),
         OpCode.Create => writer.Text(outcome.Path),
         _ => writer.Text(outcome.Path).Stat(outcome.Stat),

@@ -52,6 +52,7 @@ internal abstract record Request
         OpCode.Create or OpCode.Create2 or OpCode.CreateContainer or OpCode.CreateTtl or OpCode.Delete or OpCode.SetData or OpCode.Check =>
             new Write([ParseOp(type, body)], [type], IsMulti: false),
         OpCode.SetAcl => new Write([new ZnodeSetAcl(body.Text(), body.Acl(), body.Int())], [type], IsMulti: false),
+        OpCode.Restore => new Write([new ZnodeRestore(body.Text(), body.Stat())], [type], IsMulti: false),
         OpCode.Multi => ParseMulti(body),
         OpCode.Exists or OpCode.GetData or OpCode.GetChildren or OpCode.GetChildren2 => new Read(type, body.Text(), body.Bool()),
         OpCode.GetAcl or OpCode.GetAllChildrenNumber => new Read(type, body.Text(), Watches: false),

@@ -19,6 +19,7 @@ public abstract record ZnodeOp(string Path)
         ZnodeSetData.Tag => new ZnodeSetData(reader.Text(), reader.OptionalBytes(), reader.Int()),
         ZnodeSetAcl.Tag => new ZnodeSetAcl(reader.Text(), ZnodeAcl.Read(ref reader), reader.Int()),
         ZnodeCheck.Tag => new ZnodeCheck(reader.Text(), reader.Int()),
+        ZnodeRestore.Tag => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader)),
         _ => throw ByteReader.Malformed("operation is unknown"),
     };
 
@@ -162,5 +163,31 @@ public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
         if (edit.Find(Path) is not { } node) return new(ZnodeError.NoNode);
         if (!node.Acl.Allows(command.Ids, ZnodeRights.Read)) return new(ZnodeError.NoAuth);
         return new(Matches(Version, node.Version) ? ZnodeError.None : ZnodeError.BadVersion);
+    }
+}
+
+/// <summary>
+/// Gives the copy of a znode the times, the version and the next sequence number of its original. Without the last, new sequential children would sort before
+/// the copied ones, or collide with them. No counter falls.
+/// </summary>
+public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Path)
+{
+    internal const byte Tag = 6;
+
+    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length;
+
+    internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(Tag).Text(Path));
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!ZnodePaths.IsValid(Path)) return new(ZnodeError.BadArguments);
+        if (edit.Find(Path) is not { } node) return new(ZnodeError.NoNode);
+        if (!node.Acl.Allows(command.Ids, ZnodeRights.Admin)) return new(ZnodeError.NoAuth);
+        edit.Put(Path, node with { Ctime = Original.Ctime, Mtime = Original.Mtime, Version = Math.Max(node.Version, Original.Version) }, ZnodeChange.None);
+
+        // The sum is twice the number of children ever created, and may have wrapped.
+        var created = (Original.Cversion + Original.NumChildren) >>> 1;
+        if (created > node.Children.Created) edit.CountChildren(Path, created - node.Children.Created, added: 0);
+        return new(ZnodeError.None);
     }
 }

@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 
-namespace PaxosStore.Cli.Snapshots;
+namespace PaxosStore.Cli;
 
-/// <summary>Shows the progress of a download: on a terminal in one line that changes, otherwise in a new line now and then.</summary>
+/// <summary>Shows the progress of long work: on a terminal in one line that changes, otherwise in a new line now and then.</summary>
 internal sealed class Progress(Terminal terminal) : IDisposable
 {
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(200);
@@ -13,12 +13,14 @@ internal sealed class Progress(Terminal terminal) : IDisposable
     private TimeSpan _told;
     private bool _begun;
 
-    internal void Report(long received, long remaining)
+    /// <summary>Shows the bytes of a download.</summary>
+    internal void Report(long received, long remaining) =>
+        Report($"{Shown(received)} of about {Shown(received + remaining)}, {Shown((long)(received / _watch.Elapsed.TotalSeconds))}/s");
+
+    internal void Report(string line)
     {
         if (_watch.Elapsed - _told < (terminal.Interactive ? Often : NowAndThen)) return;
         _told = _watch.Elapsed;
-        var speed = Shown((long)(received / _watch.Elapsed.TotalSeconds));
-        var line = $"{Shown(received)} of about {Shown(received + remaining)}, {speed}/s";
         if (terminal.Interactive) terminal.Error.Write($"\r{line,-60}");
         else terminal.Error.WriteLine(line);
         _begun = true;

@@ -1,0 +1,103 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Cli.ZooKeeper;
+
+/// <summary>A request for one znode. <paramref name="Rest"/> writes what follows the path.</summary>
+internal readonly record struct ZnodeRequest(OpCode Type, string Path, Action<JuteWriter>? Rest = null);
+
+/// <summary>The reply to a request. The body is empty after an error.</summary>
+internal readonly record struct ZnodeReply(long Zxid, ZnodeError Error, JuteReader Body);
+
+/// <summary>A session of ZooKeeper's protocol with one server. Its methods throw a <see cref="CtlException"/> when the server does not answer.</summary>
+internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
+{
+    private const int LargestReply = 256 << 20;
+
+    private readonly TcpClient _socket = new() { NoDelay = true };
+    private readonly JuteWriter _output = new();
+    private Stream _stream = Stream.Null;
+    private int _xid;
+
+    /// <param name="digest">The digest credentials as <c>user:password</c>, or null.</param>
+    internal Task ConnectAsync(string? digest) => InTimeAsync(async limit =>
+    {
+        await _socket.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
+        _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
+        if (_stream is SslStream tls)
+        {
+            session.Tls.TargetHost = server.DnsSafeHost;
+            await tls.AuthenticateAsClientAsync(session.Tls, limit.Token);
+        }
+
+        _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
+        await ExchangeAsync(limit);
+        if (digest is not null) _output.Begin().Int(-4).Int((int)OpCode.Auth).Int(0).Text("digest").Text(digest).End();
+        return await ExchangeAsync(limit);
+    });
+
+    /// <summary>Sends all requests at once, and returns their replies in the same order.</summary>
+    internal Task<ZnodeReply[]> AskAsync(params IEnumerable<ZnodeRequest> requests) => InTimeAsync(async limit =>
+    {
+        foreach (var (type, path, rest) in requests)
+        {
+            _output.Begin().Int(++_xid).Int((int)type).Text(path);
+            rest?.Invoke(_output);
+            _output.End();
+        }
+
+        return Array.ConvertAll(await ExchangeAsync(limit), frame =>
+        {
+            frame.Int();
+            return new ZnodeReply(frame.Long(), (ZnodeError)frame.Int(), frame);
+        });
+    });
+
+    public void Dispose()
+    {
+        _stream.Dispose();
+        _socket.Dispose();
+    }
+
+    /// <summary>Reads while it sends, because a server stops reading when its replies pile up.</summary>
+    private async Task<JuteReader[]> ExchangeAsync(CancellationTokenSource limit)
+    {
+        var sending = _stream.WriteAsync(_output.Written, limit.Token).AsTask();
+        var frames = new JuteReader[_output.Frames];
+        for (var i = 0; i < frames.Length; i++)
+        {
+            frames[i] = await ReadAsync((await ReadAsync(4, limit.Token)).Int(), limit.Token);
+            limit.CancelAfter(session.Timeout);
+        }
+
+        await sending;
+        _output.Clear();
+        return frames;
+    }
+
+    private async Task<JuteReader> ReadAsync(int length, CancellationToken cancellation)
+    {
+        var bytes = length is >= 0 and <= LargestReply ? new byte[length] : throw new FormatException("it speaks another protocol");
+        await _stream.ReadExactlyAsync(bytes, cancellation);
+        return new JuteReader(bytes);
+    }
+
+    private async Task<T> InTimeAsync<T>(Func<CancellationTokenSource, Task<T>> step)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(session.Cancellation);
+        limit.CancelAfter(session.Timeout);
+        try
+        {
+            return await step(limit);
+        }
+        catch (Exception e) when (
+            !session.Cancellation.IsCancellationRequested && e is SocketException or IOException or AuthenticationException or FormatException or OperationCanceledException)
+        {
+            var reason = e switch { OperationCanceledException => "time-out", EndOfStreamException => "it closed the connection", _ => e.Message };
+            throw new CtlException($"{server.Authority} does not answer ({reason}); check that it serves ZooKeeper's protocol there and has a quorum");
+        }
+    }
+}
