@@ -111,6 +111,27 @@ public sealed class LayerTests
     }
 
     [Theory]
+    [InlineData("--consul")]
+    [InlineData("--zookeeper")]
+    public void An_API_whose_clients_never_compact_switches_compaction_on_unless_the_operator_objects(string api)
+    {
+        Assert.Equal(new AutoCompaction.Periodic(TimeSpan.FromMinutes(5)), Load.From(api).AutoCompaction);
+        Assert.IsType<AutoCompaction.Off>(Load.From(api, "--auto-compaction-retention", "0").AutoCompaction);
+    }
+
+    [Fact]
+    public void The_ZooKeeper_API_is_off_until_it_gets_a_port()
+    {
+        const string urls = "--zookeeper-listen-urls";
+
+        Assert.Empty(Load.From().ZooKeeperUrls);
+        Assert.Equal(2181, Assert.Single(Load.From("--zookeeper").ZooKeeperUrls).Port);
+        Assert.Equal([false, false, true], Load.From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls").ZooKeeperUrls.Select(NodeSettings.IsTls));
+        Assert.Contains("tcp://127.0.0.1:2181", Assert.Throws<NodeStartupException>(() => Load.From(urls, "zk1:2181")).Message, StringComparison.Ordinal);
+        Assert.Contains("both use port", Assert.Throws<NodeStartupException>(() => Load.From(urls, "127.0.0.1:2379")).Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("72h", 72 * 60)]
     [InlineData("0.5h", 30)]
     [InlineData("1h0m0s", 60)]

@@ -1,0 +1,71 @@
+using PaxosStore.Testing;
+using static PaxosStore.Testing.ZkRequest;
+
+namespace PaxosStore.Cli.Tests;
+
+public sealed class TreeCopyTests
+{
+    private const string Ann = "ann:secret";
+
+    [SkippableFact]
+    public async Task A_tree_moves_over_from_a_real_ZooKeeper_with_its_ACLs_versions_and_sequence_numbers()
+    {
+        Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
+        await using var real = await RealZooKeeper.StartAsync();
+        using var store = new InMemoryKvStore();
+        await using var host = await ZooKeeperHost.StartAsync(store);
+        using var theirs = await ZkClient.ConnectAsync(real.Port);
+        using var ours = await ZkClient.ConnectAsync(host.Port);
+        await ours.DoAsync(Auth(Ann));
+        await theirs.DoAsync(Auth(Ann));
+        await theirs.DoAsync([Create("/queue", data: null), .. Enumerable.Repeat(Create("/queue/n", "x", ZkMode.Sequential), 450)]);
+        await theirs.DoAsync(Delete("/queue/n0000000000"), Create("/owner", mode: ZkMode.Ephemeral), SetData("/", "top"));
+        await theirs.DoAsync(Create("/sealed"), Create("/sealed/ä"), SetData("/sealed", "two"), SetAcl("/sealed", [ZkAcl.Digest(Ann, ZkAcl.Read | ZkAcl.Admin)]));
+
+        (await CopyAsync($"{host.Port}", $"{real.Port}")).Failed(Ctl.Failure, "is no PaxosStore");
+        var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).Done();
+
+        Assert.StartsWith("copied 453 znodes with 455 bytes", run.Output, StringComparison.Ordinal);
+        Assert.Contains("left out 1 ephemeral", run.Output, StringComparison.Ordinal);
+        Assert.Equal("", run.Error);
+        await theirs.DoAsync(Delete("/owner"));
+        foreach (var path in (string[])["/", "/queue", "/queue/n0000000449", "/sealed", "/sealed/ä"]) Assert.Equal(await ShowAsync(theirs, path), await ShowAsync(ours, path));
+        Assert.Equal("/queue/n0000000450", (await ours.DoAsync(Create("/queue/n", mode: ZkMode.Sequential))).Path);
+    }
+
+    [Theory]
+    [InlineData("/open", "/taken", "/taken exists")]
+    [InlineData("/open", "", "/taken exists")]
+    [InlineData("/open", "/no/parent", "its parent is missing")]
+    [InlineData("/missing", "/new", "does not exist")]
+    [InlineData("/closed", "/new", "can't read /closed/below (NoAuth); give --user")]
+    [InlineData("/masked", "/new", "hides its hashes")]
+    public async Task A_copy_that_would_lose_something_writes_nothing(string from, string to, string message)
+    {
+        using var store = new InMemoryKvStore();
+        await using var host = await ZooKeeperHost.StartAsync(store);
+        using var client = await ZkClient.ConnectAsync(host.Port);
+        await client.DoAsync(Create("/taken"), Create("/open"), Create("/open/free"), Create("/open/taken"), Create("/closed"));
+        await client.DoAsync(Create("/closed/below", acl: [ZkAcl.Digest(Ann)]), Create("/masked", acl: [ZkAcl.World(ZkAcl.Read), ZkAcl.Digest(Ann)]));
+        var before = await ShowAsync(client, "/") + await ShowAsync(client, "/taken");
+
+        (await CopyAsync(host.Port + from, host.Port + to)).Failed(Ctl.Failure, message);
+
+        Assert.Equal(before, await ShowAsync(client, "/") + await ShowAsync(client, "/taken"));
+    }
+
+    [Fact]
+    public async Task A_wrong_address_is_named()
+    {
+        (await CopyAsync("2181,zk2:2181", "2181")).Failed(Ctl.Usage, "expected one server");
+        (await CopyAsync($"{FreePorts.One()}", "2181")).Failed(Ctl.Failure, "does not answer");
+    }
+
+    private static Task<Run> CopyAsync(string from, string to, params string[] more) => Run.Async(["zookeeper", "copy", $"127.0.0.1:{from}", $"127.0.0.1:{to}", .. more]);
+
+    private static async Task<string> ShowAsync(ZkClient client, string path)
+    {
+        var (node, acl) = (await client.DoAsync(GetData(path)), await client.DoAsync(GetAcl(path)));
+        return $"{node.Data ?? "null"} {node.Stat! with { Czxid = 0, Mzxid = 0, Pzxid = 0, Aversion = 0 }} {string.Join(',', acl.Acl!.AsEnumerable())}";
+    }
+}
