@@ -66,7 +66,7 @@ internal abstract record Request
         OpCode.SetWatches2 => new SetWatches(body.Long(), body.Texts(), body.Texts(), body.Texts(), body.Texts(), body.Texts()),
         OpCode.Auth => ParseAuth(body),
         OpCode.Sasl => new Sasl(),
-        OpCode.GetEphemerals => new GetEphemerals(body.OptionalText() ?? ""),
+        OpCode.GetEphemerals => new GetEphemerals(body.OptionalText() is { } prefix && prefix.Trim() is not ("" or "/") ? prefix : ""),
         OpCode.WhoAmI => new WhoAmI(),
         OpCode.CloseSession => new CloseSession(),
 
