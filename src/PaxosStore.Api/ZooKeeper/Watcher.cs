@@ -73,7 +73,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
             if (_failure != KvErrorCode.None) throw new KvException(_failure);
             while (_events.TryPeek(out var next) && next.Revision <= through)
             {
-                output.Event(next.Change, next.Path);
+                output.Event(next.Change, next.Path, next.Revision);
                 _bytes -= Size(_events.Dequeue().Path);
             }
         }

@@ -19,7 +19,9 @@ internal static class Replies
     public static JuteWriter Reply(this JuteWriter writer, int xid, long zxid, ZnodeError error = ZnodeError.None) =>
         writer.Begin().Int(xid).Long(zxid).Int((int)error);
 
-    public static void Event(this JuteWriter writer, ZnodeChange change, string path) => writer.Reply(-1, -1).Int((int)change).Int(SyncConnected).Text(path).End();
+    /// <summary>Writes an event with the zxid of its change, as ZooKeeper 3.9 does; −1 when that is unknown.</summary>
+    public static void Event(this JuteWriter writer, ZnodeChange change, string path, long zxid = -1) =>
+        writer.Reply(-1, zxid).Int((int)change).Int(SyncConnected).Text(path).End();
 
     /// <summary>Begins the result of one operation of a multi.</summary>
     public static JuteWriter Item(this JuteWriter writer, OpCode type) => writer.Int((int)type).Bool(false).Int(0);
