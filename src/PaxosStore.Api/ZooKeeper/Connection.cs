@@ -160,8 +160,11 @@ internal sealed class Connection(
         }
         catch (KvException e) when (e.Code == KvErrorCode.NoSpace)
         {
-            // The connection lives on in a full store, so that its client can read and delete.
-            return [.. Enumerable.Repeat(new RefusedResult(e.Code) { Revision = responder.View.Revision }, commands.Count)];
+            // The connection lives on in a full store, so that its client can read and delete. A delete must not fail for the writes beside it.
+            if (commands.Count == 1) return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
+            var results = new List<KvResult>();
+            foreach (var command in commands) results.AddRange(await ExecuteAsync([command]));
+            return results;
         }
     }
 
