@@ -133,6 +133,9 @@ internal sealed class Connection(
             if (_calls[i].Request is not Request.Write write) break;
             commands.Add(new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota));
             last = i;
+
+            // A setACL of a few bytes copies the znode's data, and the store checks its quota only between commands.
+            if (write.Ops is [ZnodeSetAcl]) break;
         }
 
         await FlushAsync();

@@ -46,8 +46,8 @@ public readonly record struct AclEntry(ZnodeRights Rights, AclId Id);
 /// <summary>ZooKeeper's rules for access control lists.</summary>
 public static class ZnodeAcl
 {
-    /// <summary>Bounds what <c>auth</c> entries expand to.</summary>
-    private const int MostEntries = 1_000;
+    /// <summary>Bounds a stored list, because each write of a znode copies it and one multi holds thousands of writes.</summary>
+    private const int MostBytes = 8 << 10;
 
     /// <summary>The list that allows everybody everything.</summary>
     public static ImmutableArray<AclEntry> Open { get; } = [new(ZnodeRights.All, AclId.Anyone)];
@@ -73,13 +73,14 @@ public static class ZnodeAcl
     {
         if (IsOpen(acl)) return Open;
         var proved = ids.RemoveAll(id => id.Scheme is not ("digest" or "x509"));
-        var resolved = new List<AclEntry>();
+        var (resolved, counted, bytes) = (new List<AclEntry>(), 0, 0);
         foreach (var entry in acl.Distinct())
         {
             if (entry.Id.Scheme == "auth" && !proved.IsEmpty) resolved.AddRange(proved.Select(id => entry with { Id = id }));
             else if (IsValid(entry.Id)) resolved.Add(entry);
             else return null;
-            if (resolved.Count > MostEntries) return null;
+            while (counted < resolved.Count) bytes += resolved[counted++].Id.Size;
+            if (bytes > MostBytes) return null;
         }
 
         return resolved.Count == 0 ? null : [.. resolved];
