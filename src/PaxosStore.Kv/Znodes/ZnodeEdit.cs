@@ -43,7 +43,7 @@ internal sealed class ZnodeEdit(KvState state)
         Put(path, node, ZnodeChange.Created);
         CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
-        if (ZnodeQuota.CountedBy(path) is { } counted) _steps.Add(() => Write(path, node with { Data = ZnodeQuota.Usage(Stored, counted) }, ZnodeChange.None));
+        if (ZnodeQuota.CountedBy(path) is { } counted) Put(path, node with { Data = ZnodeQuota.Usage(Stored, _seen, counted) }, ZnodeChange.None);
         return node;
     }
 

@@ -35,9 +35,19 @@ internal static class ZnodeQuota
             ? path[ZnodePaths.Quotas.Length..^Stats.Length]
             : null;
 
-    /// <summary>Counts the usage of a subtree.</summary>
-    public static byte[] Usage(ZnodeTree tree, string path) =>
-        tree.Find(path) is { } top ? Text(1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path)) : Text(0, 0);
+    /// <summary>Counts the usage of a subtree, in which the znodes of <paramref name="newer"/> replace those of <paramref name="tree"/>.</summary>
+    public static byte[] Usage(ZnodeTree tree, Dictionary<string, Znode?> newer, string path)
+    {
+        var (count, bytes) = tree.Find(path) is { } top ? (1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path)) : (0, 0);
+        var below = path + '/';
+        foreach (var (changed, now) in newer.Where(node => node.Key == path || node.Key.StartsWith(below, StringComparison.Ordinal)))
+        {
+            if (tree.Find(changed) is { } before) (count, bytes) = (count - 1, bytes - before.Length);
+            if (now is not null) (count, bytes) = (count + 1, bytes + now.Length);
+        }
+
+        return Text(count, bytes);
+    }
 
     /// <summary>The znode that holds the innermost quota over a path; null when there is none.</summary>
     private static string? Nearest(ZnodeEdit edit, string path)
