@@ -101,6 +101,8 @@ internal sealed class Connection(
         switch (request)
         {
             case Request.Auth auth:
+                // Earlier changes are judged by the identities that the connection had before.
+                responder.Watcher?.Send(output, responder.View.Revision);
                 await FlushAsync();
                 _isOver = !client.Identity.Authenticate(auth);
                 output.Reply(call.Xid, 0, _isOver ? ZnodeError.AuthFailed : ZnodeError.None).End();
