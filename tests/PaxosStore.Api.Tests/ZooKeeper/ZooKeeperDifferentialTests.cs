@@ -1,0 +1,64 @@
+using PaxosStore.Testing;
+using Xunit.Abstractions;
+using static PaxosStore.Testing.ZkRequest;
+
+namespace PaxosStore.Api.Tests.ZooKeeper;
+
+/// <summary>
+/// The store answers as a real ZooKeeper does, but for <c>ZooKeeperDifferences</c>. <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> makes the long run;
+/// <c>PAXOSSTORE_ZOOKEEPER_SEED</c> is the seed of the first story.
+/// </summary>
+public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKeeperTest
+{
+    [SkippableFact]
+    public async Task Random_requests_are_answered_as_by_zookeeper()
+    {
+        Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
+        var wanted = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "6000");
+        var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_SEED") ?? "1");
+        var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
+        await using var real = await RealZooKeeper.StartAsync(
+            2000, "zookeeper.enforceQuota=true", "znode.container.checkIntervalMs=86400000", $"zookeeper.DigestAuthenticationProvider.superDigest={super}");
+        var host = await AddHostAsync(options => (options.EnforceQuota, options.SuperDigest) = (true, super));
+
+        var (seen, differences) = (new List<ZkMessage>(), new List<string>());
+        for (var requests = 0; requests < wanted && differences.Count < 5; seed++)
+        {
+            using var run = new ZooKeeperRun(real.Port, host.Port, seed);
+            if (await run.CompareAsync() is { } story) differences.Add($"PAXOSSTORE_ZOOKEEPER_SEED={seed}:\n{story}");
+            requests += run.Requests;
+            seen.AddRange(run.Seen);
+        }
+
+        Assert.True(differences.Count == 0, string.Join("\n\n", differences));
+        var errors = seen.OfType<ZkReply>().CountBy(reply => reply.Error).ToDictionary();
+        var events = seen.OfType<ZkEvent>().CountBy(happened => happened.Type).ToDictionary();
+        output.WriteLine($"{errors.Values.Sum()} requests without a difference: {string.Join(' ', errors)}; events: {string.Join(' ', events)}");
+        Assert.True(errors.Count >= 12 && events.Count == 4, "The requests were too few or too tame to meet most errors and all events.");
+    }
+
+    [SkippableFact]
+    public async Task A_silent_session_expires_as_on_zookeeper()
+    {
+        Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
+        await using var real = await RealZooKeeper.StartAsync();
+        var stories = await Task.WhenAll(ExpireAsync(real.Port), ExpireAsync(Host.Port));
+        Assert.Equal(stories[0], stories[1]);
+    }
+
+    private static async Task<List<object?>> ExpireAsync(int port)
+    {
+        using var watcher = await ZkClient.ConnectAsync(port);
+        using var owner = await ZkClient.ConnectAsync(port);
+        await owner.DoAsync(Create("/p"), Create("/p/a", mode: ZkMode.Ephemeral), Create("/p/b", mode: ZkMode.Ephemeral), Create("/p/stays"));
+        await watcher.DoAsync(Exists("/p/a", watch: true), AddWatch("/p", recursive: false));
+
+        // The resume shortens the timeout only now, so that a slow machine cannot end the session too early.
+        using var silent = await ZkClient.ConnectAsync(port, timeoutMs: 1, owner.Session);
+        ZkMessage?[] events = [await watcher.ReceiveAsync(), .. await watcher.EventsAsync()];
+        var parent = (await watcher.DoAsync(Exists("/p"))).Stat!;
+        var last = await silent.ReceiveAsync();
+        using var late = await ZkClient.ConnectAsync(port, resume: owner.Session);
+        return [silent.Session.TimeoutMs, .. events.Select(e => $"{e}").Order(), parent.Cversion, await ChildrenAsync(watcher, "/p"), last, late.Session.Id];
+    }
+}

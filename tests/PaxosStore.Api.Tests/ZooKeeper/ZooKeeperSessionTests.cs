@@ -1,0 +1,134 @@
+using Etcdserverpb;
+using Grpc.Core;
+using PaxosStore.Api.Tests.Etcd;
+using PaxosStore.Kv;
+using PaxosStore.Testing;
+using static PaxosStore.Testing.ZkError;
+using static PaxosStore.Testing.ZkRequest;
+
+namespace PaxosStore.Api.Tests.ZooKeeper;
+
+/// <summary>Sessions, and what becomes of them when the store fails.</summary>
+public sealed class ZooKeeperSessionTests : ZooKeeperTest
+{
+    [Fact]
+    public async Task A_wrong_password_leaves_the_sessions_connection_alone()
+    {
+        var victim = await ConnectAsync();
+        Assert.Equal(0, (await ConnectAsync(resume: victim.Session with { Password = (await ConnectAsync()).Session.Password })).Session.Id);
+        Assert.Equal([Ok], await PipelineAsync(victim, Create("/e", mode: ZkMode.Ephemeral)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_old_connection_of_a_moved_session_changes_nothing(bool closes)
+    {
+        var old = await ConnectAsync();
+        await old.DoAsync(Create("/e", mode: ZkMode.Ephemeral));
+        var moved = await ConnectAsync(await AddHostAsync(), resume: old.Session);
+        await Assert.ThrowsAnyAsync<IOException>(() => old.AskAsync(closes ? CloseSession() : Delete("/e")));
+        Assert.Equal([Ok], await PipelineAsync(moved, SetData("/e", "x")));
+    }
+
+    [Theory]
+    [InlineData(true, Ok)]
+    [InlineData(false, AuthFailed)]
+    public async Task Requests_behind_a_closeSession_or_a_failed_auth_are_dropped(bool closes, ZkError error)
+    {
+        var last = closes ? CloseSession() : Auth("x", "nothing");
+        Assert.Equal([Ok, error, null], await PipelineAsync(await ConnectAsync(), Create("/before"), last, Create("/behind")));
+        Assert.Equal("before zookeeper", await ChildrenAsync(await ConnectAsync(), "/"));
+    }
+
+    [Theory]
+    [InlineData(KvErrorCode.NoLeader)]
+    [InlineData(KvErrorCode.Overloaded)]
+    [InlineData(KvErrorCode.Timeout)]
+    public async Task A_store_that_cannot_decide_closes_connections_and_ends_no_session(KvErrorCode code)
+    {
+        var (writer, syncer) = (await ConnectAsync(), await ConnectAsync());
+        await writer.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
+        Store.Fault = new KvException(code);
+        Assert.Equal([null], await PipelineAsync(writer, SetData("/lock", "x")));
+        Assert.Equal([null], await PipelineAsync(syncer, Sync()));
+        await Assert.ThrowsAnyAsync<IOException>(() => ConnectAsync(resume: writer.Session));
+
+        Store.Fault = null;
+        Assert.Equal([Ok], await PipelineAsync(await ConnectAsync(resume: writer.Session), SetData("/lock", "x", version: 0)));
+    }
+
+    [Fact]
+    public async Task No_write_happens_behind_one_that_was_lost()
+    {
+        var client = await ConnectAsync();
+        await client.DoAsync(Create("/p"));
+        var commands = 0;
+        Store.BeforeCommand = _ =>
+        {
+            if (Interlocked.Increment(ref commands) == 2) throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+        };
+        var names = Enumerable.Range(1_000, 500).ToList();
+        var errors = await PipelineAsync(client, [.. names.Select(name => name % 100 == 99 ? Sync() : Create($"/p/{name}"))]);
+
+        var made = (await (await ConnectAsync()).DoAsync(GetChildren("/p"))).Names!.Select(int.Parse).Order().ToList();
+        Assert.Null(errors[^1]);
+        Assert.Equal(names.Where(name => name % 100 != 99).Take(made.Count), made);
+        Assert.All(names.Where((name, i) => name % 100 != 99 && errors[i] == Ok), name => Assert.Contains(name, made));
+    }
+
+    /// <summary>A reply to a ping tells the client that its locks are safe for two thirds of the timeout.</summary>
+    [Fact]
+    public async Task A_member_that_cannot_renew_a_session_stops_answering_long_before_it_expires()
+    {
+        var owner = await ConnectAsync(timeoutMs: 4_500);
+        await owner.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
+        Store.Stall = new TaskCompletionSource();
+        var answered = Store.LogTimeEstimate;
+        await Assert.ThrowsAnyAsync<IOException>(() => UntilAsync(async () =>
+        {
+            var sent = Store.LogTimeEstimate;
+            await owner.DoAsync(Ping());
+            answered = sent;
+            return false;
+        }));
+        Assert.InRange(Store.View.NextLeaseDeadline!.Value - answered, TimeSpan.FromSeconds(3), TimeSpan.MaxValue);
+        Store.Stall.SetResult();
+    }
+
+    [Fact]
+    public async Task A_full_store_refuses_new_data_but_lets_clients_connect_read_and_delete()
+    {
+        await (await ConnectAsync()).DoAsync(Create("/a"), Create("/b"));
+        Store.QuotaBytes = 1;
+        var errors = await PipelineAsync(await ConnectAsync(), Create("/c"), Delete("/a"), SetData("/b", "x"), GetData("/b"), CloseSession());
+        Assert.Equal([ConnectionLoss, Ok, ConnectionLoss, Ok, Ok], errors);
+        Assert.Equal(AlarmKind.NoSpace, Assert.Single(Store.View.Alarms).Kind);
+        Assert.Equal("b zookeeper", await ChildrenAsync(await ConnectAsync(), "/"));
+    }
+
+    [Fact]
+    public async Task Clients_of_etcd_neither_see_nor_touch_sessions_and_znodes()
+    {
+        var client = await ConnectAsync();
+        await client.DoAsync(Create("/e", mode: ZkMode.Ephemeral), CreateTtl("/t", 600_000));
+        using var etcd = new EtcdClient(Host.Http.OriginalString);
+        var (id, all) = (client.Session.Id, Expect.Bytes("\0"));
+        const string unknown = "etcdserver: requested lease not found";
+
+        Assert.Empty((await etcd.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);
+        Assert.Equal(-1, (await etcd.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = true })).TTL);
+        await Expect.ErrorAsync(StatusCode.NotFound, unknown, etcd.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }));
+        await Expect.ErrorAsync(StatusCode.NotFound, unknown, () => etcd.PutAsync("k", lease: id));
+        await Assert.ThrowsAsync<RpcException>(() => etcd.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 2 }).ResponseAsync);
+        using var renewal = etcd.Lease.LeaseKeepAlive();
+        await renewal.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id });
+        Assert.True(await renewal.ResponseStream.MoveNext(default));
+        Assert.Equal(0, renewal.ResponseStream.Current.TTL);
+        Assert.Equal(0, (await etcd.Kv.RangeAsync(new RangeRequest { Key = all, RangeEnd = all })).Count);
+        Assert.Equal(0, (await etcd.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = all, RangeEnd = all })).Deleted);
+
+        await etcd.PutAsync("/k");
+        Assert.Equal("e t zookeeper", await ChildrenAsync(client, "/"));
+    }
+}

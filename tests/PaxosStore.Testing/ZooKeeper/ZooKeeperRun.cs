@@ -1,0 +1,153 @@
+using static PaxosStore.Testing.ZkRequest;
+
+namespace PaxosStore.Testing;
+
+/// <summary>
+/// One random story of three clients, told to a real ZooKeeper and to the store. Clients take turns, so both servers see one order of requests.
+/// At the end an administrator compares the whole tree and removes it.
+/// </summary>
+public sealed class ZooKeeperRun : IDisposable
+{
+    /// <summary>The credentials that both servers must accept as the super user's.</summary>
+    public const string Super = "super:secret";
+
+    private const int Clients = 3;
+    private const int Administrator = Clients;
+    private const int Steps = 80;
+
+    private readonly ZooKeeperSide _theirs;
+    private readonly ZooKeeperSide _ours;
+    private readonly ZooKeeperGenerator _generator;
+    private readonly Random _random;
+    private readonly string _root;
+    private readonly SortedSet<int> _connected = [];
+
+    public ZooKeeperRun(int realPort, int ourPort, int seed)
+    {
+        (_theirs, _ours, _random, _root) = (new(realPort, isReal: true), new(ourPort, isReal: false), new Random(seed), $"/r{seed}");
+        _generator = new ZooKeeperGenerator(_random, _root, hasQuota: seed % 4 == 0);
+    }
+
+    /// <summary>The number of random requests, without those that prepare, collect events and clean up.</summary>
+    public int Requests { get; private set; }
+
+    /// <summary>What ZooKeeper sent in answer to the random requests.</summary>
+    public List<ZkMessage> Seen { get; } = [];
+
+    /// <summary>Tells the story. Returns it up to the first difference, or null if there is none.</summary>
+    public async Task<string?> CompareAsync()
+    {
+        for (var client = 0; client <= Administrator; client++) await ConnectAsync(client, resume: false);
+        foreach (var request in _generator.Begin().Prepend(Auth(Super))) await BothAsync(side => side.SendAsync(Administrator, [request]));
+        for (var step = 0; step < Steps; step++) await StepAsync(_random.Next(Clients));
+        await BothAsync(side => RemoveAsync(side, $"/zookeeper/quota{_root}"));
+        await BothAsync(side => RemoveAsync(side, _root));
+        for (var client = 0; client <= Administrator; client++)
+        {
+            if (!_connected.Contains(client)) await ConnectAsync(client, resume: true);
+            await CloseAsync(client, []);
+        }
+
+        var same = _theirs.Lines.Zip(_ours.Lines).TakeWhile(pair => pair.First == pair.Second).Count();
+        if (same == _theirs.Lines.Count && same == _ours.Lines.Count) return null;
+        return string.Join('\n', _theirs.Lines.Take(same)
+            .Concat(_theirs.Lines.Skip(same).Take(1).Select(line => $"real: {line}"))
+            .Concat(_ours.Lines.Skip(same).Take(1).Select(line => $"ours: {line}")));
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _theirs.Dispose();
+        _ours.Dispose();
+    }
+
+    private static async Task RemoveAsync(ZooKeeperSide side, string path)
+    {
+        await side.SendAsync(Administrator, [GetData(path), GetAcl(path), GetChildren(path)]);
+        foreach (var name in (((ZkReply)side.Received[^1]).Names ?? []).Order(StringComparer.Ordinal)) await RemoveAsync(side, $"{path}/{name}");
+        await side.SendAsync(Administrator, [Delete(path)]);
+    }
+
+    private async Task StepAsync(int client)
+    {
+        switch (_connected.Contains(client), _random.Next(100))
+        {
+            case (false, < 10):
+                await BothAsync(side => side.TryResumeAsync(side[client].Session with { Password = new byte[16] }));
+                break;
+            case (false, _) or (true, < 2):
+                await ConnectAsync(client, resume: true);
+                var rewatch = _generator.Rewatch(client);
+                await SendAsync(client, side => [rewatch(side[client].LastZxid)]);
+                break;
+            case (true, < 6):
+                // The events that the client has not read yet get lost with the connection.
+                _theirs[client].Dispose();
+                _ours[client].Dispose();
+                _connected.Remove(client);
+                break;
+            case (true, < 7):
+                var auth = Auth("ann:1", _generator.Pick("world", "x509", "nothing"));
+                await SendAsync(client, _ => [auth]);
+                await BothAsync(side => side.ExpectCloseAsync(side[client]));
+                _connected.Remove(client);
+                break;
+            case (true, < 10):
+                await CloseAsync(client, _generator.Burst(client));
+                await ConnectAsync(client, resume: false);
+                break;
+            default:
+                var burst = _generator.Burst(client);
+                await SendAsync(client, _ => burst);
+                break;
+        }
+    }
+
+    private async Task SendAsync(int client, Func<ZooKeeperSide, List<ZkRequest>> requests)
+    {
+        await BothAsync(side => side.SendAsync(client, requests(side)));
+        Seen.AddRange(_theirs.Received);
+        foreach (var reply in _theirs.Received.OfType<ZkReply>())
+        {
+            _generator.Learn(reply);
+            Requests++;
+        }
+    }
+
+    private Task ConnectAsync(int client, bool resume)
+    {
+        var (timeout, oldIsOpen) = (_generator.Pick(30_000, 33_333, int.MaxValue), !_connected.Add(client));
+        return BothAsync(side => side.ConnectAsync(client, timeout, resume, oldIsOpen));
+    }
+
+    private async Task CloseAsync(int client, List<ZkRequest> before)
+    {
+        await CollectEventsAsync(sessionEnded: false);
+        await BothAsync(side => side.SendAsync(client, [.. before, CloseSession()], sessionEnded: true));
+        await BothAsync(side => side.ExpectCloseAsync(side[client]));
+        await BothAsync(side => side.TryResumeAsync(side[client].Session));
+        _connected.Remove(client);
+        await CollectEventsAsync(sessionEnded: true);
+    }
+
+    private async Task CollectEventsAsync(bool sessionEnded)
+    {
+        foreach (var client in _connected) await BothAsync(side => side.SendAsync(client, [Sync()], sessionEnded));
+    }
+
+    private Task BothAsync(Func<ZooKeeperSide, Task> step) => Task.WhenAll(OneAsync(_theirs, step), OneAsync(_ours, step));
+
+    private async Task OneAsync(ZooKeeperSide side, Func<ZooKeeperSide, Task> step)
+    {
+        try
+        {
+            await step(side);
+        }
+        catch (Exception e) when (e is IOException or InvalidDataException or TimeoutException)
+        {
+            var who = side == _ours ? "The store" : "ZooKeeper";
+            throw new InvalidOperationException($"{who} broke the protocol below {_root}, after:\n{string.Join('\n', side.Lines.TakeLast(10))}", e);
+        }
+    }
+}
