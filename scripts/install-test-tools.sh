@@ -8,7 +8,7 @@ tools=(
   patroni=patroni /usr/lib/postgresql/15/bin/initdb=postgresql-15 /usr/lib/python3/dist-packages/idna=python3-idna
   /usr/lib/python3/dist-packages/etcd3=python3-etcd3 /usr/lib/python3/dist-packages/consul=python3-consul dig=bind9-dnsutils
   java=default-jre-headless /usr/share/zookeeper/bin/zkCli.sh=zookeeper /usr/lib/python3/dist-packages/kazoo=python3-kazoo
-  promtool=prometheus systemd-analyze=systemd
+  /usr/lib/python3/dist-packages/etcd=python3-etcd promtool=prometheus systemd-analyze=systemd
   iptables=iptables ip=iproute2 strace=strace /usr/share/doc/libfaketime=libfaketime openssl=openssl curl=curl
   patch=patch gcc=gcc /usr/include/stdio.h=libc6-dev
 )
