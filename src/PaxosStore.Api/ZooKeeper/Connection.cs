@@ -129,6 +129,7 @@ internal sealed class Connection(
     private async ValueTask<int> WriteAsync(int first)
     {
         var (commands, last) = (new List<KvCommand>(), first);
+        HashSet<string>? copied = null;
         for (var i = first; i < _calls.Count; i++)
         {
             if (Responder.OnlyReads(_calls[i].Request)) continue;
@@ -136,8 +137,8 @@ internal sealed class Connection(
             commands.Add(new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota));
             last = i;
 
-            // A setACL of a few bytes copies the znode's data, and the store checks its quota only between commands.
-            if (write.Ops is [ZnodeSetAcl]) break;
+            // These requests of a few bytes copy the znode's data, and the store checks its quota only between commands.
+            if (write.Ops is [(ZnodeSetAcl or ZnodeRestore) and var op] && !(copied ??= []).Add(op.Path)) break;
         }
 
         await FlushAsync();
