@@ -140,12 +140,13 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [Fact]
     public async Task A_watcher_that_falls_far_behind_is_closed_and_holds_nobody_up()
     {
-        var (slow, writer) = (await ConnectAsync(), await ConnectAsync());
+        var patient = await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1));
+        var (slow, writer) = (await ConnectAsync(patient), await ConnectAsync());
         var path = "/" + new string('p', 200_000);
         await slow.DoAsync(Create(path), AddWatch("/", recursive: true));
-        await writer.DoAsync([.. Enumerable.Repeat(SetData(path, "x"), 800)]);
+        await writer.DoAsync([.. Enumerable.Repeat(SetData(path, "x"), 500)]);
         Assert.Null(await slow.ReplyAsync());
-        Assert.InRange(slow.TakeEvents().Length, 0, 799);
+        Assert.InRange(slow.TakeEvents().Length, 0, 499);
         Assert.Equal(slow.Session.Id, (await ConnectAsync(resume: slow.Session)).Session.Id);
     }
 

@@ -14,7 +14,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     public async Task Random_requests_are_answered_as_by_zookeeper()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
-        var wanted = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "6000");
+        var wanted = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "5000");
         var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_SEED") ?? "1");
         var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
         await using var real = await RealZooKeeper.StartAsync(

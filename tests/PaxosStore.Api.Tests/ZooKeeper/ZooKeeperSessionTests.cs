@@ -84,7 +84,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
         var owner = await ConnectAsync(timeoutMs: 4_500);
         await owner.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
         Store.Stall = new TaskCompletionSource();
-        var answered = Store.LogTimeEstimate;
+        var (expiry, answered) = (Store.View.NextLeaseDeadline!.Value, TimeSpan.Zero);
         await Assert.ThrowsAnyAsync<IOException>(() => UntilAsync(async () =>
         {
             var sent = Store.LogTimeEstimate;
@@ -92,7 +92,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
             answered = sent;
             return false;
         }));
-        Assert.InRange(Store.View.NextLeaseDeadline!.Value - answered, TimeSpan.FromSeconds(3), TimeSpan.MaxValue);
+        Assert.InRange(expiry - answered, TimeSpan.FromSeconds(3), TimeSpan.MaxValue);
         Store.Stall.SetResult();
     }
 

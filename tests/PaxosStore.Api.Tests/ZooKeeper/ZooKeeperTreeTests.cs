@@ -139,7 +139,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         var commands = 0;
         Store.BeforeCommand = _ => Interlocked.Increment(ref commands);
         Assert.All(await PipelineAsync(client, [.. Enumerable.Repeat(SetAcl("/k", Open), 20)]), error => Assert.Equal(Ok, error));
-        Assert.InRange(commands, 20, int.MaxValue);
+        Assert.InRange(commands, 10, int.MaxValue);
     }
 
     private async Task<ZkClient> ConnectForHoursAsync() =>

@@ -2,7 +2,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Testing;
 
-/// <summary>Random requests of one run, below a root of its own. Few names and short trees make them collide; each field is invalid by its own chance.</summary>
+/// <summary>Random requests of one run, below a root of its own. Few names and short trees make them collide; any field may be invalid.</summary>
 internal sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota)
 {
     private readonly List<string> _created = [];
