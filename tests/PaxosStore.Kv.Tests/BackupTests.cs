@@ -162,7 +162,7 @@ public class BackupTests
         }
     }
 
-    private static byte[] Write(KvStateMachine state)
+    internal static byte[] Write(KvStateMachine state)
     {
         using var backup = new KvBackup(state.PinView());
         return Join(backup);
@@ -175,7 +175,7 @@ public class BackupTests
         return bytes.ToArray();
     }
 
-    private static KvStateMachine Read(byte[] bytes, RestoreOptions? options = null) =>
+    internal static KvStateMachine Read(byte[] bytes, RestoreOptions? options = null) =>
         new KvBackupReader(From(bytes), bytes.Length).Restore(options ?? new RestoreOptions(RevisionJump: 0));
 
     private static ReadAt From(byte[] bytes) => (offset, into) => bytes.AsSpan((int)offset, into.Length).CopyTo(into);

@@ -10,6 +10,8 @@ public class GoldenBytesTests
     private static readonly KeyRange FromA = new(Bytes.Of("a"), ReadOnlyMemory<byte>.Empty);
     private static readonly KeyValue Kv = new(Bytes.Of("k"), Bytes.Of("v"), 2, 3, 4, 5);
     private static readonly Comparison Newer = new(KeyRange.SingleKey(Bytes.Of("c")), CompareTarget.Mod, CompareResult.Greater, 2, default);
+    private static readonly ZnodeSession Held = new(5, 6);
+    private static readonly ZnodeStat Stat = new(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
     private static readonly PutOp Put = new(Bytes.Of("k"), Bytes.Of("v")) { Lease = 300, PreviousKv = true };
 
     private static readonly RangeOp Range = new(Bytes.Range("a", "z"))
@@ -65,6 +67,14 @@ public class GoldenBytesTests
         ("1B0A", new SessionRenewCommand(5)),
         ("1C0A", new SessionDestroyCommand(5)),
         ("1D01650170016E01730174", new FireEventCommand(new CatalogEvent("e", Bytes.Of("p"), "n", "s", "t"))),
+        ("280A0C010269700161" + "00" + "01", new ZnodeWriteCommand(Held, [new AclId("ip", "a")], [], EnforcesQuota: true)),
+        ("280A0C0001" + "01022F61010176010AD804" + "00", Multi(new ZnodeCreate("/a", Bytes.Of("v"), ZnodeAcl.Open, CreateMode.Ttl, 300))),
+        ("280A0C0002" + "02022F6101" + "05022F6106" + "00", Multi(new ZnodeDelete("/a"), new ZnodeCheck("/a", 3))),
+        ("280A0C0002" + "03022F610006" + "03022F61010001" + "00", Multi(new ZnodeSetData("/a", null, 3), new ZnodeSetData("/a", Bytes.Of("")))),
+        ("280A0C0001" + "04022F61000120026970016106" + "00", Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))),
+        ("290A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
+        ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
+        ("2B0A0C", new ZnodeCloseCommand(Held)),
         ("21040A", new LeaseRevokeCommand(5) { Caller = Caller.Node }),
         ("2003616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
     ];
@@ -84,6 +94,8 @@ public class GoldenBytesTests
         ("0810020202100204100206", new SequenceResult([new DoneResult { Revision = 8, Term = 2 }, new LeaseRevokeResult(3) { Revision = 8, Term = 2 }]) { Revision = 8, Term = 2 }),
         ("09100202016B010176AC02020A0406016B0000000004060102050A", new ConsulTxnResult([new ConsulEntry(Bytes.Of("k"), Bytes.Of("v"), 300, 1, 5, 2, 3), new ConsulEntry(Bytes.Of("k"), null, 0, 0, 0, 2, 3)], [new ConsulFailure(1, ConsulError.LockHeld, 5)]) { Revision = 8, Term = 2 }),
         ("0A10020A0178016E06010331357308010161010162", new SessionResult(Session) { Revision = 8, Term = 2 }),
+        ("14100201C901020406080A0C0E10121416022F61", new ZnodeWriteResult([new ZnodeOutcome(ZnodeError.NoNode, Stat, "/a")]) { Revision = 8, Term = 2 }),
+        ("1510020A0C", new ZnodeConnectResult(Held) { Revision = 8, Term = 2 }),
         ("07100201030000000000000001", new AlarmResult([new AlarmInfo(3, AlarmKind.NoSpace)]) { Revision = 8, Term = 2 }),
     ];
 
@@ -121,10 +133,13 @@ public class GoldenBytesTests
         object[] held =
         [
             .. Commands.Select(c => c.Command), .. Commands.Select(c => c.Command).OfType<WriteCommand>().Select(w => w.Op),
+            .. Commands.Select(c => c.Command).OfType<ZnodeWriteCommand>().SelectMany(w => w.Ops),
             .. Results.Select(r => r.Result), .. Results.Select(r => r.Result).OfType<WriteResult>().Select(w => w.Op),
         ];
-        Type[] kinds = [typeof(KvCommand), typeof(KvOp), typeof(KvResult), typeof(KvOpResult)];
+        Type[] kinds = [typeof(KvCommand), typeof(KvOp), typeof(ZnodeOp), typeof(KvResult), typeof(KvOpResult)];
         var all = typeof(KvCommand).Assembly.GetTypes().Where(t => !t.IsAbstract && kinds.Any(t.IsSubclassOf));
         Assert.Equal([], all.Except(held.Select(h => h.GetType())));
     }
+
+    private static ZnodeWriteCommand Multi(params ImmutableArray<ZnodeOp> ops) => new(Held, [], ops);
 }

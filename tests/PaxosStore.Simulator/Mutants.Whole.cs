@@ -41,6 +41,19 @@ internal sealed partial record Mutant
         Whole("late-probe-counts", 58, "the result of a probe counts though the check was changed meanwhile", WholeDefect.LateProbeCounts),
         Whole("registration-forgets-status", 59, "a check that is registered again forgets what it said", WholeDefect.RegistrationForgetsStatus),
         Whole("transaction-loses-flags", 60, "a transaction writes keys without their flags", WholeDefect.TransactionLosesFlags),
+        Whole("moved-session-writes", 70, "a connection writes after another has taken its session", WholeDefect.MovedSessionWrites),
+        Whole("resume-ignores-password", 70, "a session is resumed with a wrong password", WholeDefect.ResumeIgnoresPassword),
+        Whole("close-leaves-ephemerals", 70, "a closed session keeps its ephemeral znodes until it expires", WholeDefect.CloseLeavesEphemerals),
+        Whole("multi-skips-checks", 70, "a multi happens though one of its checks has a wrong version", WholeDefect.MultiSkipsChecks),
+        Whole("sequence-from-cversion", 70, "a sequence number is the parent's cversion, not its count of creates", WholeDefect.SequenceFromCversion),
+        Whole("equal-data-skipped", 70, "a setData with equal data changes nothing", WholeDefect.EqualDataSkipped),
+        Whole("null-data-becomes-empty", 70, "a znode that is created with null data has empty data", WholeDefect.NullDataBecomesEmpty),
+        Whole("delete-ignores-acl", 70, "a delete needs no permission on the parent", WholeDefect.DeleteIgnoresAcl),
+        Whole("container-stays", 70, "a container outlives its last child for ever", WholeDefect.ContainerStays),
+        Whole("ttl-in-whole-seconds", 70, "the TTL of a znode is cut to whole seconds", WholeDefect.TtlInWholeSeconds),
+        Whole("multi-fires-out-of-order", 70, "the deletes of a multi fire in reverse order", WholeDefect.MultiFiresOutOfOrder),
+        Whole("resume-opens-session", 71, "the resume of an ended session opens a new one", WholeDefect.ResumeOpensSession),
+        Whole("ping-does-not-extend", 72, "a ping is answered, but does not extend its session", WholeDefect.PingDoesNotExtend),
     ];
 
     private static Mutant Whole(string name, int row, string what, WholeDefect defect) => new(name, row, what, new Defects { Whole = defect });

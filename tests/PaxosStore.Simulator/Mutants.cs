@@ -128,6 +128,9 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         59 => "consul #5114",
         60 => "consul #6655",
         48 => "protocol-aware recovery, FAST'18",
+        70 => "what ZooKeeper promises",
+        71 => "ClickHouse #116690",
+        72 => "ClickHouse #111102",
         _ => "",
     };
 

@@ -70,16 +70,19 @@ internal sealed class HistoryJudge
             foreach (var outcome in Model.Last.Outcomes) NoteGrant(slot, outcome);
             CheckLeases(before, Model.Last, view);
             _catalog.Applied(view);
+            Model.Znodes.ChosenIds = ZnodeJudge.TimerIds(view);
         }
 
         var expected = Model[slot];
         for (var i = 0; i < expected.Outcomes.Length; i++) CheckReply(node, slot, expected.Outcomes[i], applied[i]);
         Check(view.Revision == expected.Revision && view.CompactRevision == expected.Compacted && view.LogTime == expected.LogTime, "revision differs from the log",
             $"n{node + 1} at #{slot} stands at {view.Revision}, {view.CompactRevision}, {view.LogTime}, not {expected.Revision}, {expected.Compacted}, {expected.LogTime}");
+        ZnodeJudge.CheckEvents(node, view, Model[slot - 1].Revision, Model.Znodes);
         if (slot != Model.Last.Slot || slot % LookEvery != 0) return;
         var (keys, should) = (ReplyText.Of(view.Range(Everything)), Model.Keys.Range(Everything, expected.Revision));
         Check(keys == should, "state differs from the log", $"n{node + 1} at #{slot} holds {keys}, not {should}");
         if (slot % (2 * LookEvery) == 0) _catalog.Look(node, view);
+        else ZnodeJudge.Look(node, view, Model.Znodes);
         Check(view.Auth.Enabled == expected.Auth.Enabled && view.Auth.Revision == expected.Auth.Revision, "permission", $"n{node + 1} at #{slot} has other users and roles");
     }
 
@@ -87,6 +90,7 @@ internal sealed class HistoryJudge
     {
         LeaseGrantResult granted => granted.Id,
         SessionResult begun => begun.Session.Id,
+        ZnodeConnectResult connected => connected.Session.Id,
         _ => 0,
     };
 

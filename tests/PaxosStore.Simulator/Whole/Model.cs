@@ -42,6 +42,7 @@ internal sealed class Model
     {
         Keys = new ModelKeys { HasLease = id => _leases.ContainsKey(id), Moved = Move };
         Catalog = new ModelCatalog(Keys);
+        Znodes = new ModelZnodes(Keys);
         _slots.Add(new ModelSlot(0, 1, -1, TimeSpan.Zero, _auth, _leases, 0, []));
     }
 
@@ -50,8 +51,12 @@ internal sealed class Model
     /// <summary>The state of Consul's API after the last slot.</summary>
     public ModelCatalog Catalog { get; }
 
+    /// <summary>ZooKeeper's tree and sessions after the last slot.</summary>
+    public ModelZnodes Znodes { get; }
+
     /// <summary>All that happens at a certain log time.</summary>
-    public IEnumerable<ModelTimer> Timers => _leases.Values.Select(lease => new ModelTimer(lease.Deadline, lease.Id, () => End(lease))).Concat(Catalog.Timers);
+    public IEnumerable<ModelTimer> Timers =>
+        _leases.Values.Select(lease => new ModelTimer(lease.Deadline, lease.Id, () => End(lease))).Concat(Catalog.Timers).Concat(Znodes.Timers);
 
     public ModelSlot Last => _slots[^1];
 
@@ -70,6 +75,7 @@ internal sealed class Model
         _term = Math.Max(_term, (ulong)value.Round);
         if (value.LogTime > _logTime) _logTime = value.LogTime;
         Catalog.Time = _logTime;
+        Znodes.SetClocks(_logTime, value.WallClock);
         while (Timers.Where(t => t.Until <= _logTime).OrderBy(t => t.Until).ThenBy(t => t.Id).FirstOrDefault() is { End: { } end }) end();
         var outcomes = new ModelOutcome[value.Commands.Length];
         for (var i = 0; i < outcomes.Length; i++) outcomes[i] = ApplyOnce(find(value.Commands[i]), slot, i, chosenId);
@@ -137,6 +143,8 @@ internal sealed class Model
                 return Catalog.Run(c, _auth);
             case CatalogCommand c:
                 return Catalog.Run(c, chosenId);
+            case ZnodeWriteCommand or ZnodeConnectCommand or ZnodeRenewCommand or ZnodeCloseCommand:
+                return Znodes.Run(command, chosenId);
             case AuthCommand c:
                 (_auth, var denied) = _auth.Change(c);
                 return DoneUnless(denied);

@@ -78,7 +78,7 @@ internal sealed record ModelAuth
                 return May(caller, Access.Read, range.Range);
             case PutOp put:
                 var access = put.PreviousKv || put.IgnoreValue || put.IgnoreLease ? Access.ReadWrite : Access.Write;
-                var error = May(caller, access, ModelKeys.RangeOf(ModelKeys.KeyOf(put.Space, put.Key)));
+                var error = May(caller, access, KeyRange.SingleKey(put.Key));
                 return error != KvErrorCode.None || put.Lease == 0 ? error : MayLease(caller, put.Lease, keysOfLease);
             case DeleteRangeOp delete:
                 return May(caller, delete.PreviousKvs ? Access.ReadWrite : Access.Write, delete.Range);
@@ -98,6 +98,7 @@ internal sealed record ModelAuth
     public KvErrorCode May(KvCommand command, Func<long, IEnumerable<string>> keysOfLease) => !Enabled ? KvErrorCode.None : command switch
     {
         WriteCommand c => May(c.Caller, c.Op, keysOfLease),
+        ZnodeWriteCommand => Knows(command.Caller),
         LeaseRevokeCommand c => MayLease(c.Caller, c.Id, keysOfLease),
         LeaseGrantCommand or LeaseKeepAliveCommand or SequenceCommand or ConsulTxnCommand => Knows(command.Caller),
         AuthenticateCommand => KvErrorCode.None,

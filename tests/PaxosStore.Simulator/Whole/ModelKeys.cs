@@ -12,7 +12,7 @@ internal sealed record ModelVersion(string Key, string Value, long Create, long 
     /// <summary>How often Consul's API says that the key was locked.</summary>
     public long LockIndex { get; init; }
 
-    public override string ToString() => Deleted ? $"{Key} gone@{Mod}" : ReplyText.KeyValue(Key.TrimStart(ModelKeys.Znode), Value, Create, Mod, Version, Lease);
+    public override string ToString() => Deleted ? $"{Key} gone@{Mod}" : ReplyText.KeyValue(Key, Value, Create, Mod, Version, Lease);
 }
 
 /// <summary>A change of a key, and the key before the revision of the change; null if it did not exist.</summary>
@@ -59,7 +59,7 @@ internal sealed class ModelKeys
         _keys.Keys.Where(k => Within(range, k)).Select(k => Find(k, revision)).OfType<ModelVersion>();
 
     /// <summary>Names of all users' keys that ever were.</summary>
-    public IEnumerable<string> UserKeys => _keys.Keys.Where(k => !k.StartsWith(Znode));
+    public IEnumerable<string> UserKeys => _keys.Keys;
 
     /// <summary>Whether a read at a revision is allowed, given the newest and the compacted revision.</summary>
     public static KvErrorCode MayRead(long asked, long revision, long compacted) =>
@@ -89,18 +89,10 @@ internal sealed class ModelKeys
     private static IEnumerable<ModelVersion> Sort(List<ModelVersion> found, Func<ModelVersion, long> by, SortOrder order) =>
         order == SortOrder.Descend ? found.OrderByDescending(by) : found.OrderBy(by);
 
-    /// <summary>Prefix of znodes' paths; no user's key contains it.</summary>
-    public const char Znode = '\u0100';
-
-    public static string KeyOf(KeySpace space, ReadOnlyMemory<byte> key) => (space == KeySpace.Znodes ? Znode : "") + ReplyText.Text(key);
-
-    public static KeyRange RangeOf(string key) =>
-        KeyRange.SingleKey(ReplyText.Bytes(key.TrimStart(Znode))) with { Space = key.StartsWith(Znode) ? KeySpace.Znodes : KeySpace.User };
+    public static KeyRange RangeOf(string key) => KeyRange.SingleKey(ReplyText.Bytes(key));
 
     public static bool Within(KeyRange range, string key)
     {
-        if (key.StartsWith(Znode) != (range.Space == KeySpace.Znodes)) return false;
-        key = key.TrimStart(Znode);
         var start = ReplyText.Text(range.Start);
         if (range.End is not { } end) return key == start;
         return string.CompareOrdinal(key, start) >= 0 && (end.IsEmpty || string.CompareOrdinal(key, ReplyText.Text(end)) < 0);
@@ -155,6 +147,9 @@ internal sealed class ModelKeys
         Commit();
         if (changedElsewhere) Revision = _writing;
     }
+
+    /// <summary>Uses up a revision for a change outside these keys.</summary>
+    public void Advance() => Revision++;
 
     private void Commit()
     {
@@ -264,5 +259,5 @@ internal sealed class ModelKeys
         _ => order < 0,
     };
 
-    private static string Key(PutOp put) => KeyOf(put.Space, put.Key);
+    private static string Key(PutOp put) => ReplyText.Text(put.Key);
 }

@@ -52,6 +52,13 @@ internal static class ReplyText
 
     public static string Session(CatalogSession session) => $"session {Record(session)}";
 
+    // ZooKeeper's protocol.
+
+    public static string Znodes(IEnumerable<ZnodeOutcome> outcomes) =>
+        $"znodes [{string.Join("; ", outcomes.Select(o => o.Stat == default ? $"{o.Error} {o.Path}" : $"{o.Error} {o.Path} {o.Stat}"))}]";
+
+    public static string Connected(long id, long epoch) => $"connected {id} since {epoch}";
+
     // Answers of the store.
 
     public static string Of(KeyValue kv) => KeyValue(Text(kv.Key), Text(kv.Value), kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease);
@@ -79,6 +86,8 @@ internal static class ReplyText
             ConsulTxnResult r => Consul(r.Entries.Select(Of), r.Failures.Select(f => Failure(f.Op, f.Error, f.Found))),
             SessionResult r => Session(r.Session),
             SequenceResult r => InTurn(r.Results.Select(Of)),
+            ZnodeWriteResult r => Znodes(r.Outcomes),
+            ZnodeConnectResult r => Connected(r.Session.Id, r.Session.Epoch),
             _ => throw new InvalidOperationException($"no text for {result.GetType().Name}"),
         },
         result.Revision,

@@ -32,7 +32,7 @@ internal static class Requests
             StepKind.KeepAlive => new LeaseKeepAliveCommand([.. Enumerable.Range(0, 1 + (step.Arg % 3)).Select(i => Lease(step.Key + i)).Distinct()]),
             StepKind.Revoke => new LeaseRevokeCommand(Lease(step.Key)),
             StepKind.Sequence => new SequenceCommand([.. Enumerable.Range(0, 2 + (step.Arg % 3)).Select(i => Part(step, view, i))]),
-            _ => AuthCommand(step, view) ?? ConsulRequests.Command(step, view, r),
+            _ => AuthCommand(step, view) ?? ConsulRequests.Command(step, view, r) ?? new ZnodeRequests(step, view, r).Command(),
         };
     }
 
@@ -106,6 +106,9 @@ internal static class Requests
 
     public static byte[] Key(int number) => ReplyText.Bytes($"{(char)('a' + (number % 3))}{number / 3 % 4}");
 
+    /// <summary>A key outside every <see cref="Range(int)"/>, so that no role may write it and no watch shows it.</summary>
+    private static byte[] KeyOfRoot(int number) => ReplyText.Bytes($"R{number}");
+
     /// <summary>One key, all keys that begin with a letter, all keys from one on, or all keys between two.</summary>
     public static KeyRange Range(int number) => (number % 18) switch
     {
@@ -165,8 +168,8 @@ internal static class Requests
             {
                 < 5 => Put(step, r.Below(100), r, r.Below(4) == 0),
                 < 7 => new DeleteRangeOp(r.Below(2) == 0 ? KeyRange.SingleKey(Key(r.Below(100))) : Range(r.Below(100))) { PreviousKvs = r.Below(2) == 0 },
-                7 => new PutOp(Key(r.Below(3)), default) { Space = KeySpace.Znodes },
-                8 => new PutOp(Key(r.Below(3)), ReplyText.Bytes($"v{step.Id}")) { Space = KeySpace.Znodes, Lease = r.Below(2) * Lease(step.Arg) },
+                7 => new PutOp(KeyOfRoot(r.Below(3)), default),
+                8 => new PutOp(KeyOfRoot(r.Below(3)), ReplyText.Bytes($"v{step.Id}")) { Lease = r.Below(2) * Lease(step.Arg) },
                 9 when depth < 2 => Txn(step, view, r, depth + 1),
                 _ => Range(r.Below(100), view, r),
             });

@@ -39,6 +39,13 @@ internal enum StepKind
     TellStatus,
     ConsulSequence,
     FireEvent,
+    ZnodeWrite,
+    ZnodeMulti,
+    ZnodeSequence,
+    ZnodeConnect,
+    ZnodeResume,
+    ZnodeRenew,
+    ZnodeClose,
 }
 
 /// <summary>One step of a client. Plans list the steps, so that the shrinker can leave them out and a plan file can store them.</summary>
@@ -78,6 +85,15 @@ internal static class Steps
         (StepKind.Deregister, 4), (StepKind.TellStatus, 15), (StepKind.ConsulSequence, 4), (StepKind.FireEvent, 2),
     ];
 
+    private static readonly (StepKind Kind, int Weight)[] ZooKeeper =
+    [
+        (StepKind.ZnodeWrite, 30), (StepKind.ZnodeMulti, 20), (StepKind.ZnodeSequence, 30), (StepKind.ZnodeConnect, 4), (StepKind.ZnodeResume, 6),
+        (StepKind.ZnodeRenew, 7), (StepKind.ZnodeClose, 3),
+    ];
+
+    /// <summary>Whether half of a seed's steps are ZooKeeper's. The rule leaves out the seeds that tests know for other plans.</summary>
+    public static bool HasZnodes(ulong seed) => seed >= 1_000 && seed % 5 < 2;
+
     public static List<Step> Draw(SplitMix r, Plan plan)
     {
         var steps = new List<Step>();
@@ -96,6 +112,7 @@ internal static class Steps
                 at += think + (2 * plan.DelayMean);
                 var kind = auth && r.Below(client == 0 ? 2 : 8) == 0 ? Pick(r, Admin) : compacts && r.Below(8) == 0 ? StepKind.Compact : Pick(r, Usual);
                 if (consul && Writes(kind) && other.Below(4) > 0) kind = Pick(other, Consul);
+                if (HasZnodes(plan.Seed) && other.Below(2) == 0) kind = Pick(other, ZooKeeper);
                 steps.Add(new Step(steps.Count + 1, client, think, kind, r.Below(plan.Nodes), r.Below(1 << 16), r.Below(1 << 16)));
             }
         }

@@ -69,6 +69,47 @@ internal enum WholeDefect
     /// <summary>A watch reports progress ahead of its events.</summary>
     ProgressAhead,
 
+    // ZooKeeper's protocol.
+
+    /// <summary>A connection writes after another has taken its session.</summary>
+    MovedSessionWrites,
+
+    /// <summary>A session is resumed with a wrong password.</summary>
+    ResumeIgnoresPassword,
+
+    /// <summary>A closed session keeps its ephemeral znodes until it expires.</summary>
+    CloseLeavesEphemerals,
+
+    /// <summary>A multi happens though one of its checks has a wrong version.</summary>
+    MultiSkipsChecks,
+
+    /// <summary>A sequence number is the parent's cversion, not its count of creates.</summary>
+    SequenceFromCversion,
+
+    /// <summary>A setData with equal data changes nothing.</summary>
+    EqualDataSkipped,
+
+    /// <summary>A znode that is created with null data has empty data.</summary>
+    NullDataBecomesEmpty,
+
+    /// <summary>A delete needs no permission on the parent.</summary>
+    DeleteIgnoresAcl,
+
+    /// <summary>A container outlives its last child for ever.</summary>
+    ContainerStays,
+
+    /// <summary>The TTL of a znode is cut to whole seconds.</summary>
+    TtlInWholeSeconds,
+
+    /// <summary>The deletes of a multi fire in reverse order.</summary>
+    MultiFiresOutOfOrder,
+
+    /// <summary>The resume of an ended session opens a new one.</summary>
+    ResumeOpensSession,
+
+    /// <summary>A ping is answered, but does not extend its session.</summary>
+    PingDoesNotExtend,
+
     // Consul's API.
 
     /// <summary>A client gets a lock that is withheld because a session has ended.</summary>
@@ -131,6 +172,7 @@ internal static class Tampering
                 : e with { RequestNumber = (batch.Slot * 1_000) + e.RequestNumber, AcknowledgedBelow = 0 }),
             WholeDefect.CompactsAlone when node == 0 => With(batch, e => e.Command is CompactCommand c ? e with { Command = c with { Revision = c.Revision + 1 } } : e),
             >= WholeDefect.LockGivenInDelay => With(batch, e => e with { Command = ConsulTampering.Command(defect, e.Command, before) }),
+            >= WholeDefect.MovedSessionWrites => With(batch, e => e with { Command = ZnodeTampering.Command(defect, e.Command, before) }),
             _ => batch,
         };
     }

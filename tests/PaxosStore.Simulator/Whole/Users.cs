@@ -27,6 +27,7 @@ internal sealed class Users : IWorkload
     private readonly Watchers _watchers;
     private readonly SplitMix _ids;
     private readonly TimeSpan _requestTimeout;
+    private readonly bool _awaitsContainers;
     private long _numbers;
     private bool _probing;
     private bool _probeWrote;
@@ -40,6 +41,7 @@ internal sealed class Users : IWorkload
         _clients = [.. Enumerable.Range(0, plan.Clients + 1).Select(i => new Client(i, steps[i], i % 3 == 2 && i < plan.Clients ? 0xC0DE00UL + (ulong)i : 0))];
         _watchers = new Watchers(simulation, nodes, _judge, plan.Clients + 1, defects.Whole, new SplitMix(Plan.Mix(plan.Seed, 42)));
         _requestTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout * (plan.Seed % 3 == 0 ? 3 : 10));
+        _awaitsContainers = plan.Seed % 25 == 0;
     }
 
     public bool ProbeDone { get; private set; }
@@ -372,6 +374,7 @@ internal sealed class Users : IWorkload
         var lapsed = _simulation.RunFor(12_000_000, () => !ShortLeases().Any());
         HistoryJudge.Check(lapsed, "lease outlives its time",
             $"{string.Join(", ", ShortLeases().Select(l => l.Id))} still there {_simulation.Now - began} us after the last client was done");
+        if (_awaitsContainers) AwaitContainers();
         var goal = _protocol.AppliedAnywhere;
         HistoryJudge.Check(_simulation.RunFor(40 * Plan.ElectionTimeout, () => _simulation.CoreApplied(goal)), "core not level", $"not all of the core applied #{goal}");
         _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () => core.All(n => _facades[n.Index] is not { Calls.Count: > 0 }));
@@ -381,6 +384,14 @@ internal sealed class Users : IWorkload
         }
 
         _watchers.Settle();
+    }
+
+    /// <summary>An empty container stays for a minute, far longer than a run. So only some runs wait for its end.</summary>
+    private void AwaitContainers()
+    {
+        var last = _judge.Model.Znodes.Timers.Select(t => t.Until).DefaultIfEmpty().Max();
+        var ended = _simulation.RunFor(90_000_000, () => _judge.Model.Last.LogTime >= last);
+        HistoryJudge.Check(ended, "lease outlives its time", $"log time stands at {_judge.Model.Last.LogTime}, and a znode waits for {last}");
     }
 
     private IEnumerable<ModelLease> ShortLeases() => _judge.Model.Last.Leases.Values.Where(l => l.Ttl < 10);

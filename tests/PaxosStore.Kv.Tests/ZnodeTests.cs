@@ -1,0 +1,211 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>What the simulator's model of ZooKeeper's tree does not see: restores, etcd's leases, quotas, history and sizes.</summary>
+public class ZnodeTests
+{
+    private const string Quota = "/zookeeper/quota/q";
+    private const string Limits = Quota + "/zookeeper_limits";
+    private const string Stats = Quota + "/zookeeper_stats";
+
+    private static readonly ImmutableArray<AclEntry> LargeAcl = [.. ZnodeAcl.Open, new(ZnodeRights.Read, new AclId("digest", "u:" + new string('x', 100_000)))];
+
+    private readonly ZnodeSession _session;
+    private Machine _machine = new();
+
+    public ZnodeTests() => _session = ((ZnodeConnectResult)_machine.Run(new ZnodeConnectCommand(0, Bytes.Of("secret"), 9_500))).Session;
+
+    private ZnodeTree Tree => new(_machine.View);
+
+    /// <summary>A snapshot keeps deadlines. A backup gives each lease its full time again, in whole seconds.</summary>
+    [Theory]
+    [InlineData(false, 2.5, 7.5, 58)]
+    [InlineData(true, 5, 10, 60)]
+    public void A_restored_state_keeps_znodes_sessions_and_timers(bool fromBackup, double ttlEnds, double sessionEnds, double containerEnds)
+    {
+        Must(Create("/c", mode: CreateMode.Container), Create("/c/x"), new ZnodeDelete("/c/x"), Create("/e", "v", CreateMode.Ephemeral));
+        Must(Create("/t", mode: CreateMode.Ttl) with { TtlMs = 4_500 }, new ZnodeSetData("/e", null));
+        _machine.Run(new CompactCommand(_machine.View.Revision));
+        _machine.Tick(2);
+        var before = Show(Tree);
+
+        var state = fromBackup ? BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions(1_000)) : Bytes.Restore(Bytes.Snapshot(_machine.View));
+        _machine = _machine.On(state);
+        var start = _machine.Time = state.View.LogTime;
+        _machine.Run(new OpenClientSessionCommand());
+
+        Assert.Equal(before, Show(Tree));
+        Assert.Empty(_machine.View.LeaseIds());
+        Assert.Equal("/s0000000003", Write(Create("/s", mode: CreateMode.Sequential)).Outcomes[0].Path);
+        foreach (var (path, seconds) in new[] { ("/t", ttlEnds), ("/e", sessionEnds), ("/c", containerEnds) })
+        {
+            _machine.Time = start + TimeSpan.FromSeconds(seconds) - TimeSpan.FromMilliseconds(1);
+            _machine.Tick(0);
+            Assert.NotNull(Tree.Find(path));
+            _machine.Tick(0.001);
+            Assert.Null(Tree.Find(path));
+        }
+
+        Assert.Empty(_machine.View.Leases);
+    }
+
+    /// <summary>Snapshots and backups hold these bytes, so a change here is a change of the format.</summary>
+    [Fact]
+    public void Stored_records_keep_their_bytes()
+    {
+        Must(Create("/a", "v", CreateMode.Ttl) with { TtlMs = 300 });
+        var stored = _machine.View.Range(new RangeOp(Bytes.Everything with { Space = KeySpace.Znodes })).Kvs;
+        Assert.Equal(
+            ["632F=0204", "6E0061=01010176010606D60FD60F000000D80400", $"73{_session.Id:X16}=736563726574", "742F61="],
+            stored.Select(kv => $"{Convert.ToHexString(kv.Key.Span)}={Convert.ToHexString(kv.Value.Span)}"));
+    }
+
+    [Fact]
+    public void Etcds_commands_reach_neither_sessions_nor_timers()
+    {
+        Must(Create("/e", mode: CreateMode.Ephemeral), Create("/t", mode: CreateMode.Ttl) with { TtlMs = 5_000 });
+        _machine.Tick(1);
+        var before = _machine.View;
+        Assert.Equal(2, before.Leases.Count);
+        Assert.Empty(before.LeaseIds());
+        foreach (var id in before.Leases.Keys)
+        {
+            Assert.Null(before.Lease(id));
+            Assert.Equal(0, ((LeaseKeepAliveResult)_machine.Run(new LeaseKeepAliveCommand([id]))).TtlSeconds[0]);
+            Assert.Equal(KvErrorCode.LeaseNotFound, Refusal(new LeaseRevokeCommand(id)));
+            Assert.Equal(KvErrorCode.LeaseExists, Refusal(new LeaseGrantCommand(id, 1)));
+            Assert.Equal(KvErrorCode.LeaseNotFound, Refusal(new WriteCommand(new PutOp(Bytes.Of("k"), default) { Lease = id })));
+        }
+
+        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.Everything)));
+        Assert.Equal(before.Checksum, _machine.View.Checksum);
+    }
+
+    [Fact]
+    public void A_full_store_lets_clients_connect_and_delete_but_not_create()
+    {
+        Must(Create("/a"));
+        _machine.Run(new AlarmCommand(true, 1, AlarmKind.NoSpace));
+        Assert.Equal(KvErrorCode.NoSpace, Refusal(new ZnodeWriteCommand(_session, [], [Create("/b")])));
+        Assert.IsType<ZnodeConnectResult>(_machine.Run(new ZnodeConnectCommand(0, default, 1_000)));
+        Must(new ZnodeDelete("/a"));
+    }
+
+    // Quotas.
+
+    [Fact]
+    public void A_quota_counts_its_subtree_without_events_and_hard_limits_refuse_only_when_enforced()
+    {
+        Must(Create("/q", "1"), Create("/q/a", "22"), Create("/q-b", "outside"));
+        Must(Create(Quota), Create(Limits, "count=1,bytes=1=;byteHardLimit=5;countHardLimit=3"), Create(Stats));
+        var (revision, stat) = (Tree.Revision, Tree.Find(Stats)!.Stat);
+        Assert.Equal("count=2,bytes=3", Data(Stats));
+
+        Assert.Equal(ZnodeError.QuotaExceeded, Write(Create("/q/b", "333")).Error);
+        Assert.Equal(ZnodeError.QuotaExceeded, Write(Create("/q/b"), Create("/q/c")).Error);
+        Assert.Equal(ZnodeError.QuotaExceeded, Write(new ZnodeSetData("/q", Bytes.Of("4444"), Version: 9)).Error);
+        Must(Create("/q/a/e", "22", CreateMode.Ephemeral), Create("/q-c", "outside"));
+        Assert.Equal("count=3,bytes=5", Data(Stats));
+        _machine.Run(new ZnodeWriteCommand(_session, [], [Create("/q/b", "333")], EnforcesQuota: false));
+        Must(new ZnodeSetData("/q/b", Bytes.Of("22")));
+        Assert.Equal("count=4,bytes=7", Data(Stats));
+        _machine.Tick(10);
+
+        Assert.Equal(("count=3,bytes=5", stat), (Data(Stats), Tree.Find(Stats)!.Stat));
+        Assert.DoesNotContain(ZnodeEvent.After(revision, _machine.View), e => e.Path == Stats);
+    }
+
+    [Fact]
+    public void A_quota_that_a_multi_sets_counts_the_operations_before_and_after_it()
+    {
+        Must(Create("/q", "1"), Create("/q/old", "55555"));
+        Must(new ZnodeDelete("/q/old"), Create("/q/a", "22"), Create("/q-b", "1"), Create(Quota), Create(Limits), Create(Stats), Create("/q/b", "333"));
+        Assert.Equal("count=3,bytes=6", Data(Stats));
+    }
+
+    [Fact]
+    public void A_session_ends_though_it_owns_the_quota_over_its_znodes()
+    {
+        Must(Create(Quota), Create(Limits, mode: CreateMode.Ephemeral), Create(Stats, mode: CreateMode.Ephemeral), Create("/q", "1", CreateMode.Ephemeral));
+        _machine.Tick(10);
+        Assert.Equal((null, 0), (Tree.Find("/q"), Tree.Children(Quota).Count));
+    }
+
+    // Sizes. A command that exhausts the memory does so on every member, and again at every start.
+
+    [Fact]
+    public void The_end_of_a_session_writes_the_usage_of_a_quota_once()
+    {
+        Must(Create("/q"), Create(Quota), Create(Limits));
+        Must([.. Enumerable.Repeat(Create("/q/e", mode: CreateMode.EphemeralSequential), 100)]);
+        Must(Create(Stats) with { Acl = LargeAcl });
+        var before = _machine.View.HistoryBytes;
+        _machine.Tick(10);
+        Assert.Equal("count=1,bytes=0", Data(Stats));
+        Assert.InRange(_machine.View.HistoryBytes - before, 0, 150_000);
+    }
+
+    [Fact]
+    public void A_small_multi_can_not_copy_a_large_acl_without_bound()
+    {
+        Must(Create("/a") with { Acl = LargeAcl });
+        Must([.. Enumerable.Repeat(new ZnodeSetData("/a", null), 10)]);
+        Assert.Equal(ZnodeError.BadArguments, Write([.. Enumerable.Repeat(new ZnodeSetData("/a", null), 500)]).Error);
+        Assert.Equal(10, Tree.Find("/a")!.Stat.Version);
+    }
+
+    // History.
+
+    [Fact]
+    public void Earlier_revisions_show_their_tree_and_their_events_until_they_are_compacted()
+    {
+        ImmutableArray<ZnodeOp>[] writes =
+        [
+            [Create("/a", "1"), Create("/a/b")], [new ZnodeSetData("/a", null), new ZnodeSetData("/", Bytes.Of("r"))], [Create("/a/b/c")],
+            [new ZnodeDelete("/a/b/c"), new ZnodeDelete("/a/b"), Create("/a/b", "2")], [new ZnodeDelete("/a/b")], [new ZnodeDelete("/a")],
+        ];
+        var shown = new Dictionary<long, string> { [Tree.Revision] = Show(Tree) };
+        foreach (var ops in writes) shown.Add(Write(ops).Revision, Show(Tree));
+        var events = ZnodeEvent.After(0, _machine.View);
+        Assert.Equal(18, events.Count);
+
+        foreach (var compacted in shown.Keys.Order())
+        {
+            _machine.Run(new CompactCommand(compacted));
+            _machine.Tick(0);
+            var (view, gone) = (_machine.View, new ZnodeTree(_machine.View, compacted - 1));
+            foreach (var revision in shown.Keys.Where(r => r >= compacted)) Assert.Equal(shown[revision], Show(new ZnodeTree(view, revision)));
+            Assert.Equal(events.Where(e => e.Revision > compacted), ZnodeEvent.After(compacted, view));
+            Action[] reads = [() => gone.Find("/a"), () => gone.Children("/a"), () => gone.CountDescendants("/a"), () => ZnodeEvent.After(compacted - 1, view)];
+            Assert.All(reads, read => Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(read).Code));
+        }
+
+        Assert.Equal(_machine.View.DataBytes, _machine.View.HistoryBytes);
+    }
+
+    [Fact]
+    public void An_event_has_the_acl_of_its_znode_though_the_same_multi_replaces_that_znode()
+    {
+        Must(Create("/p"), Create("/p/c"));
+        Must(new ZnodeDelete("/p/c"), new ZnodeDelete("/p"), Create("/p") with { Acl = [new(ZnodeRights.Create, AclId.Anyone)] }, Create("/p/d"));
+        Assert.Equal(
+            [(ZnodeChange.Children, true), (ZnodeChange.Deleted, true), (ZnodeChange.Created, false), (ZnodeChange.Children, false)],
+            ZnodeEvent.After(Tree.Revision - 1, _machine.View).Where(e => e.Path == "/p").Select(e => (e.Change, e.Acl.Allows([], ZnodeRights.Read))));
+    }
+
+    private static ZnodeCreate Create(string path, string data = "", CreateMode mode = CreateMode.Persistent) => new(path, Bytes.Of(data), ZnodeAcl.Open, mode);
+
+    private static string Show(ZnodeTree tree, string path = "") =>
+        $"{path} {(tree.Find(path)!.Data is { } data ? Bytes.Text(data) : "null")} {tree.Find(path)!.Stat} {tree.CountDescendants(path)}\n"
+        + string.Concat(tree.Children(path).Select(name => Show(tree, $"{path}/{Bytes.Text(name)}")));
+
+    private ZnodeWriteResult Write(params ImmutableArray<ZnodeOp> ops) =>
+        (ZnodeWriteResult)_machine.Run(new ZnodeWriteCommand(_session, [], ops, EnforcesQuota: true));
+
+    private void Must(params ImmutableArray<ZnodeOp> ops) => Assert.Equal(ZnodeError.None, Write(ops).Error);
+
+    private KvErrorCode Refusal(KvCommand command) => Assert.IsType<RefusedResult>(_machine.Run(command)).Code;
+
+    private string Data(string path) => Bytes.Text(Tree.Find(path)!.Data!.Value);
+}
