@@ -72,6 +72,7 @@ public class GoldenBytesTests
         ("280A0C0002" + "02022F6101" + "05022F6106" + "00", Multi(new ZnodeDelete("/a"), new ZnodeCheck("/a", 3))),
         ("280A0C0002" + "03022F610006" + "03022F61010001" + "00", Multi(new ZnodeSetData("/a", null, 3), new ZnodeSetData("/a", Bytes.Of("")))),
         ("280A0C0001" + "04022F61000120026970016106" + "00", Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))),
+        ("280A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
         ("290A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
         ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
         ("2B0A0C", new ZnodeCloseCommand(Held)),

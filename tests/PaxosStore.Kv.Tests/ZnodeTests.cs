@@ -9,7 +9,7 @@ public class ZnodeTests
     private const string Limits = Quota + "/zookeeper_limits";
     private const string Stats = Quota + "/zookeeper_stats";
 
-    private static readonly ImmutableArray<AclEntry> LargeAcl = [.. ZnodeAcl.Open, new(ZnodeRights.Read, new AclId("digest", "u:" + new string('x', 100_000)))];
+    private static readonly ImmutableArray<AclEntry> LargeAcl = [.. ZnodeAcl.Open, new(ZnodeRights.Read, new AclId("digest", "u:" + new string('x', 8_000)))];
 
     private readonly ZnodeSession _session;
     private Machine _machine = new();
@@ -143,16 +143,14 @@ public class ZnodeTests
         var before = _machine.View.HistoryBytes;
         _machine.Tick(10);
         Assert.Equal("count=1,bytes=0", Data(Stats));
-        Assert.InRange(_machine.View.HistoryBytes - before, 0, 150_000);
+        Assert.InRange(_machine.View.HistoryBytes - before, 0, 50_000);
     }
 
     [Fact]
-    public void A_small_multi_can_not_copy_a_large_acl_without_bound()
+    public void An_acl_that_is_too_large_to_copy_with_each_write_is_invalid()
     {
         Must(Create("/a") with { Acl = LargeAcl });
-        Must([.. Enumerable.Repeat(new ZnodeSetData("/a", null), 10)]);
-        Assert.Equal(ZnodeError.BadArguments, Write([.. Enumerable.Repeat(new ZnodeSetData("/a", null), 500)]).Error);
-        Assert.Equal(10, Tree.Find("/a")!.Stat.Version);
+        Assert.Equal(ZnodeError.InvalidAcl, Write(new ZnodeSetAcl("/a", [.. LargeAcl, LargeAcl[1] with { Rights = ZnodeRights.Write }])).Error);
     }
 
     // History.

@@ -12,6 +12,7 @@ internal sealed class ZnodeEdit(KvState state)
     private readonly MvccStore _store = state.Store;
     private readonly Dictionary<string, Znode?> _seen = [];
     private readonly List<Action> _steps = [];
+    private SortedSet<string>? _usages;
     private int _leasesDrawn;
 
     /// <summary>The revision at which the changes will be written.</summary>
@@ -43,7 +44,7 @@ internal sealed class ZnodeEdit(KvState state)
         Put(path, node, ZnodeChange.Created);
         CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
-        if (ZnodeQuota.CountedBy(path) is { } counted) Put(path, node with { Data = ZnodeQuota.Usage(Stored, _seen, counted) }, ZnodeChange.None);
+        if (ZnodeQuota.CountedBy(path) is { } counted) SetUsage(path, ZnodeQuota.Usage(Stored, _seen, counted));
         return node;
     }
 
@@ -55,6 +56,13 @@ internal sealed class ZnodeEdit(KvState state)
         Put(path, node, ZnodeChange.Data);
         ZnodeQuota.Charge(this, path, 0, node.Length - before.Length);
         return node;
+    }
+
+    /// <summary>Sets the usage that a quota's znode shows. That fires no watch, so only the last usage is written.</summary>
+    public void SetUsage(string path, byte[] usage)
+    {
+        _seen[path] = Find(path)! with { Data = usage };
+        (_usages ??= new(StringComparer.Ordinal)).Add(path);
     }
 
     /// <summary>Writes the record of a znode. A change that fires watches also restarts the znode's TTL.</summary>
@@ -88,6 +96,11 @@ internal sealed class ZnodeEdit(KvState state)
     {
         _store.Begin();
         foreach (var step in _steps) step();
+        foreach (var path in _usages ?? Enumerable.Empty<string>())
+        {
+            if (_seen[path] is { } stats) Write(path, stats, ZnodeChange.None);
+        }
+
         _store.Commit();
     }
 

@@ -26,7 +26,7 @@ internal static class ZnodeQuota
     public static void Charge(ZnodeEdit edit, string path, int count, int bytes)
     {
         if ((count == 0 && bytes == 0) || Nearest(edit, path) is not { } quota || edit.Find(quota + Stats) is not { } stats) return;
-        edit.Put(quota + Stats, stats with { Data = Text(Field(stats, "count") + count, Field(stats, "bytes") + bytes) }, ZnodeChange.None);
+        edit.SetUsage(quota + Stats, Text(Field(stats, "count") + count, Field(stats, "bytes") + bytes));
     }
 
     /// <summary>The path whose usage the znode at <paramref name="path"/> shows; null for an ordinary znode.</summary>

@@ -118,6 +118,7 @@ internal sealed class ModelZnodes(ModelKeys keys)
                 ZnodeDelete delete => new ZnodeOutcome(Delete(delete, c.Ids)),
                 ZnodeSetData set => SetData(set, c.Ids),
                 ZnodeSetAcl set => SetAcl(set, c.Ids),
+                ZnodeRestore restore => new ZnodeOutcome(Restore(restore, c.Ids)),
                 _ => new ZnodeOutcome(Refusal(op.Path, c.Ids, ZnodeRights.Read, ((ZnodeCheck)op).Version)),
             };
             if (outcome.Error != ZnodeError.None)
@@ -149,7 +150,7 @@ internal sealed class ModelZnodes(ModelKeys keys)
         var stat = new ZnodeStat(Zxid, Zxid, _wallClock, _wallClock, 0, 0, 0, flags is 1 or 3 ? c.Session.Id : 0, op.Data?.Length ?? 0, 0, Zxid);
         TimeSpan? ttl = flags >= 5 ? TimeSpan.FromMilliseconds(op.TtlMs) : null;
         Change(path, new ModelZnode(Text(op.Data), acl, stat) { IsContainer = flags == 4, Ttl = ttl, Until = _time + ttl }, ZnodeChange.Created);
-        Change(Parent(path), WithChildren(parent, +1) with { Created = parent.Created + 1 }, ZnodeChange.Children);
+        Change(Parent(path), WithChild(parent), ZnodeChange.Children);
         return new(ZnodeError.None, stat, path);
     }
 
@@ -183,6 +184,19 @@ internal sealed class ModelZnodes(ModelKeys keys)
         return new(ZnodeError.None, Nodes[op.Path].Stat);
     }
 
+    /// <summary>The store's own operation. Missing sequence numbers count as children that came and went.</summary>
+    private ZnodeError Restore(ZnodeRestore op, ImmutableArray<AclId> ids)
+    {
+        if (Refusal(op.Path, ids, ZnodeRights.Admin, -1) is not ZnodeError.None and var error) return error;
+        var (node, was) = (Nodes[op.Path], op.Original);
+        node = node with { Stat = node.Stat with { Ctime = was.Ctime, Mtime = was.Mtime, Version = Math.Max(node.Stat.Version, was.Version) } };
+        var missing = ((was.Cversion + was.NumChildren) / 2) - node.Created;
+        for (var i = 0; i < missing; i++) node = WithoutChild(WithChild(node));
+        if (missing > 0) Change(op.Path, node, ZnodeChange.Children);
+        else Nodes = Nodes.SetItem(op.Path, node);
+        return ZnodeError.None;
+    }
+
     private ZnodeError Refusal(string path, ImmutableArray<AclId> ids, ZnodeRights right, int version)
     {
         if (!IsWellFormed(path)) return ZnodeError.BadArguments;
@@ -195,13 +209,18 @@ internal sealed class ModelZnodes(ModelKeys keys)
     {
         Events.Add(new ZnodeEvent(Zxid, ZnodeChange.Deleted, path, Nodes[path].Acl));
         Nodes = Nodes.Remove(path);
-        var parent = WithChildren(Nodes[Parent(path)], -1);
-        var isLeft = parent.Stat.NumChildren == 0 && (parent.IsContainer || parent.Ttl is not null);
-        Change(Parent(path), isLeft ? parent with { Until = parent.Until ?? (_time + Sweep) } : parent, ZnodeChange.Children);
+        Change(Parent(path), WithoutChild(Nodes[Parent(path)]), ZnodeChange.Children);
     }
 
-    private ModelZnode WithChildren(ModelZnode node, int more) =>
-        node with { Stat = node.Stat with { Cversion = node.Stat.Cversion + 1, NumChildren = node.Stat.NumChildren + more, Pzxid = Zxid } };
+    private ModelZnode WithChild(ModelZnode node) => node with { Stat = Counted(node.Stat, +1), Created = node.Created + 1 };
+
+    private ModelZnode WithoutChild(ModelZnode node)
+    {
+        var mayGo = node.Stat.NumChildren == 1 && (node.IsContainer || node.Ttl is not null);
+        return node with { Stat = Counted(node.Stat, -1), Until = node.Until ?? (mayGo ? _time + Sweep : null) };
+    }
+
+    private ZnodeStat Counted(ZnodeStat stat, int more) => stat with { Cversion = stat.Cversion + 1, NumChildren = stat.NumChildren + more, Pzxid = Zxid };
 
     private void Change(string path, ModelZnode node, ZnodeChange change)
     {

@@ -36,7 +36,7 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
         StepKind.ZnodeClose => new ZnodeCloseCommand(Session()),
         StepKind.ZnodeSequence => new SequenceCommand(Several(2 + r.Below(5), () => Command(PartKind()))),
         StepKind.ZnodeMulti => new ZnodeWriteCommand(Session(), Ids(), r.Below(6) == 0 ? Replace(Path()) : Several(r.Below(5), Op)),
-        _ => new ZnodeWriteCommand(Session(), Ids(), [r.Below(8) == 0 ? SetAcl(Path()) : Op()]),
+        _ => new ZnodeWriteCommand(Session(), Ids(), [r.Below(8) == 0 ? SetAcl(Path()) : r.Below(16) == 0 ? Restore() : Op()]),
     };
 
     private StepKind PartKind() => r.Below(40) switch
@@ -100,6 +100,10 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
     }
 
     private ZnodeSetAcl SetAcl(string path) => new(path, r.Below(3) == 0 ? ZnodeAcl.Open : Acl(), Version(_tree.Find(path)?.Stat.Aversion));
+
+    /// <summary>The highest version makes the next write wrap.</summary>
+    private ZnodeRestore Restore() => new(
+        Path(), new ZnodeStat { Ctime = step.Key, Mtime = step.Arg, Version = Pick([0, 3, int.MaxValue]), Cversion = 1 + (2 * r.Below(4)), NumChildren = 1 });
 
     // Parts.
 
