@@ -92,7 +92,7 @@ internal static class Steps
     ];
 
     /// <summary>Whether half of a seed's steps are ZooKeeper's. The rule leaves out the seeds that tests know for other plans.</summary>
-    public static bool HasZnodes(ulong seed) => seed >= 1_000 && seed % 5 < 2;
+    private static bool HasZnodes(ulong seed) => seed >= 1_000 && seed % 5 < 2;
 
     public static List<Step> Draw(SplitMix r, Plan plan)
     {
@@ -112,13 +112,16 @@ internal static class Steps
                 at += think + (2 * plan.DelayMean);
                 var kind = auth && r.Below(client == 0 ? 2 : 8) == 0 ? Pick(r, Admin) : compacts && r.Below(8) == 0 ? StepKind.Compact : Pick(r, Usual);
                 if (consul && Writes(kind) && other.Below(4) > 0) kind = Pick(other, Consul);
-                if (HasZnodes(plan.Seed) && other.Below(2) == 0) kind = Pick(other, ZooKeeper);
                 steps.Add(new Step(steps.Count + 1, client, think, kind, r.Below(plan.Nodes), r.Below(1 << 16), r.Below(1 << 16)));
             }
         }
 
-        return steps;
+        return HasZnodes(plan.Seed) ? [.. steps.SelectMany(step => WithZnodeStep(step, steps.Count + step.Id, other))] : steps;
     }
+
+    /// <summary>ZooKeeper's steps come between the others and shorten their pauses, so that they displace no reads and watches.</summary>
+    private static Step[] WithZnodeStep(Step step, int id, SplitMix r) =>
+        [step with { Think = step.Think / 4 }, step with { Id = id, Think = step.Think / 4, Kind = Pick(r, ZooKeeper) }];
 
     private static bool Writes(StepKind kind) => kind is StepKind.Put or StepKind.PutLeased or StepKind.Delete or StepKind.DeleteRange or StepKind.Txn or StepKind.Sequence;
 

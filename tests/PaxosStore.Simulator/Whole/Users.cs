@@ -390,7 +390,7 @@ internal sealed class Users : IWorkload
     private void AwaitContainers()
     {
         var last = _judge.Model.Znodes.Timers.Select(t => t.Until).DefaultIfEmpty().Max();
-        var ended = _simulation.RunFor(90_000_000, () => _judge.Model.Last.LogTime >= last);
+        var ended = _simulation.RunFor(90_000_000, () => _judge.Model.Znodes.Timers.All(t => t.Until > last));
         HistoryJudge.Check(ended, "lease outlives its time", $"log time stands at {_judge.Model.Last.LogTime}, and a znode waits for {last}");
     }
 
