@@ -18,7 +18,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     private readonly PatroniMember[] _members;
     private bool _keep;
 
-    /// <param name="section">Name of Patroni's section for the store: <c>etcd3</c> or <c>consul</c>.</param>
+    /// <param name="section">Name of Patroni's section for the store: <c>etcd3</c>, <c>consul</c> or <c>zookeeper</c>.</param>
     /// <param name="store">Takes a folder for files that Patroni may read and the number of the member, from 0; returns the lines of the section, without indentation.</param>
     public PatroniCluster(string section, Func<string, int, IReadOnlyList<string>> store) =>
         _members = [.. Enumerable.Range(0, Size).Select(i => NewMember($"p{i + 1}", section, store(_folder, i)))];

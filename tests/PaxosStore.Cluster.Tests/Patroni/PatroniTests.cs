@@ -4,6 +4,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using PaxosStore.Cluster.Tests.Processes;
 using PaxosStore.Cluster.Tests.Scenarios;
+using PaxosStore.Cluster.Tests.ZooKeeper;
 using PaxosStore.Testing;
 using Xunit.Abstractions;
 
@@ -64,15 +65,46 @@ public sealed class PatroniTests(ITestOutputHelper output)
         });
     }
 
-    private static IReadOnlyList<string> Store(TestCluster store, TestCertificates certificates, string folder)
+    /// <summary>Patroni's certificate admits it as a user of the store, and its ACLs name that certificate.</summary>
+    [SkippableFact]
+    public async Task PostgreSQL_fails_over_by_ZooKeepers_protocol_too()
+    {
+        PatroniCluster.RequirePrograms();
+        Kazoo.Require();
+        using var certificates = new TestCertificates();
+        var hosts = FreePorts.Take(3).Select(port => $"127.0.0.1:{port}").ToArray();
+        await using var store = await TestCluster.StartAsync(new ClusterPlan("patroni-zookeeper", 3, certificates.ClientFlags)
+        {
+            ClientScheme = "https", Tls = certificates.Client, FlagsOf = i => ["--zookeeper-listen-urls", $"tls://{hosts[i]}"],
+        });
+        await store.RunAsync(async () =>
+        {
+            await CheckCallersAsync(store);
+            await using var patroni = new PatroniCluster("zookeeper", (folder, _) =>
+                [$"hosts: {string.Join(',', hosts)}", "use_ssl: true", .. Files(certificates, folder), "set_acls:", "  CN=client: [ALL]"]);
+            await patroni.RunAsync(async () =>
+            {
+                await patroni.StartAsync();
+                await ReplicatesAsync(patroni);
+                await SwitchesOverAsync(patroni);
+                await SurvivesTheLossOfTheLeaderAsync(patroni);
+                await KeepsItsRoleWithoutTheStoresLeaderAsync(store, await patroni.WaitHealthyAsync(Recovery));
+            });
+        });
+    }
+
+    private static IReadOnlyList<string> Store(TestCluster store, TestCertificates certificates, string folder) =>
+    [
+        $"hosts: {string.Join(',', store.Nodes.Select(n => $"127.0.0.1:{n.Ports.Client}"))}", "protocol: https", .. Files(certificates, folder),
+        "username: patroni", "password: secret",
+    ];
+
+    /// <summary>Copies the certificates to where Patroni may read them, and returns the settings that name them.</summary>
+    private static string[] Files(TestCertificates certificates, string folder)
     {
         foreach (var file in (string[])["ca.crt", "client.crt", "client.key"])
             File.Copy(certificates.At(file), Path.Combine(folder, file), overwrite: true);
-        return
-        [
-            $"hosts: {string.Join(',', store.Nodes.Select(n => $"127.0.0.1:{n.Ports.Client}"))}", "protocol: https", $"cacert: {folder}/ca.crt", $"cert: {folder}/client.crt",
-            $"key: {folder}/client.key", "username: patroni", "password: secret",
-        ];
+        return [$"cacert: {folder}/ca.crt", $"cert: {folder}/client.crt", $"key: {folder}/client.key"];
     }
 
     /// <summary>Switches users on, and gives Patroni one with access to its keys only. The tests' own clients authenticate by certificate.</summary>

@@ -45,6 +45,9 @@ internal sealed class TestCertificates : IDisposable
 
     public string At(string name) => Path.Combine(Directory, name);
 
+    /// <summary>Issues a further certificate that the nodes trust.</summary>
+    public TestIdentity Issue(string name) => _authority.Issue(name);
+
     /// <summary>Replaces a certificate and its key; returns the new serial number.</summary>
     public string Renew(string name)
     {
