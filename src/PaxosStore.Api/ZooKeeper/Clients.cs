@@ -5,7 +5,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// <summary>A connection that holds a session.</summary>
 /// <param name="Since">When it connected.</param>
 /// <param name="Abort">Ends the connection.</param>
-internal sealed record Client(IPEndPoint Address, DateTimeOffset Since, ClientIdentity Identity, SessionLease Lease, Traffic Traffic, Action Abort);
+internal sealed record Client(IPEndPoint Address, bool IsTls, DateTimeOffset Since, ClientIdentity Identity, SessionLease Lease, Traffic Traffic, Action Abort);
 
 /// <summary>The connections of this member, one for each session.</summary>
 internal sealed class Clients(TimeProvider time)

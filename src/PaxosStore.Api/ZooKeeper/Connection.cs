@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.IO.Pipelines;
 using PaxosStore.Kv;
 
@@ -176,7 +177,14 @@ internal sealed class Connection(
     private async ValueTask SendAsync()
     {
         client.Traffic.Send(output.Frames);
-        await transport.Output.WriteAsync(output.Written, end);
+        for (var rest = output.Written; !rest.IsEmpty;)
+        {
+            // Each frame ends a TLS record. kazoo waits on the socket before every frame, and so misses one that its TLS library has decrypted already.
+            var length = client.IsTls ? 4 + BinaryPrimitives.ReadInt32BigEndian(rest.Span) : rest.Length;
+            await transport.Output.WriteAsync(rest[..length], end);
+            rest = rest[length..];
+        }
+
         output.Clear();
     }
 }

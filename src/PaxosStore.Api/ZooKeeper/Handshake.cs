@@ -99,8 +99,9 @@ internal sealed class Handshake(
     {
         var address = (IPEndPoint)connection.RemoteEndPoint!;
         if (address.Address.IsIPv4MappedToIPv6) address = new IPEndPoint(address.Address.MapToIPv4(), address.Port);
-        var identity = new ClientIdentity(address.Address, connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, options.SuperDigest);
-        var client = new Client(address, time.GetUtcNow(), identity, lease, new Traffic(time, clients.Total), connection.Abort);
+        var tls = connection.Features.Get<ITlsConnectionFeature>();
+        var identity = new ClientIdentity(address.Address, tls?.ClientCertificate, options.SuperDigest);
+        var client = new Client(address, tls is not null, time.GetUtcNow(), identity, lease, new Traffic(time, clients.Total), connection.Abort);
         using var responder = new Responder(store, watches, lease.Session.Id, identity, output);
         clients.Add(client);
         try
