@@ -20,7 +20,7 @@ internal sealed class ClientIdentity
         _superDigest = superDigest;
         Add(new AclId("ip", address.ToString()));
         if (certificate is null) return;
-        Add(new AclId("x509", SubjectOf(certificate)));
+        Add(new AclId("x509", JavaSubject.Of(certificate.SubjectName)));
         Credentials = new Credentials(CertifiedUser: Credentials.UserOf(certificate));
     }
 
@@ -50,26 +50,6 @@ internal sealed class ClientIdentity
 
     /// <summary>Drops a password that the store has refused, so that it is not hashed again for every request.</summary>
     public void ForgetLogin() => Credentials = Credentials with { Login = null };
-
-    /// <summary>The subject as Java prints it (RFC 2253), for ACLs name it that way.</summary>
-    private static string SubjectOf(X509Certificate2 certificate) => string.Join(',', certificate.SubjectName.EnumerateRelativeDistinguishedNames().Select(part =>
-    {
-        if (part.HasMultipleElements || part.GetSingleElementValue() is not { } value) return "#" + Convert.ToHexStringLower(part.RawData.Span);
-        var type = part.GetSingleElementType().Value switch
-        {
-            "2.5.4.3" => "CN",
-            "2.5.4.6" => "C",
-            "2.5.4.7" => "L",
-            "2.5.4.8" => "ST",
-            "2.5.4.9" => "STREET",
-            "2.5.4.10" => "O",
-            "2.5.4.11" => "OU",
-            "0.9.2342.19200300.100.1.1" => "UID",
-            "0.9.2342.19200300.100.1.25" => "DC",
-            var other => other,
-        };
-        return $"{type}={string.Concat(value.Select(letter => ",=+<>#;\"\\".Contains(letter, StringComparison.Ordinal) ? $"\\{letter}" : $"{letter}"))}";
-    }));
 
     private void Add(AclId id)
     {

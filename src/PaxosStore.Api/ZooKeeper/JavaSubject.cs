@@ -1,0 +1,54 @@
+using System.Formats.Asn1;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>Prints the subject of a certificate as Java does (RFC 2253), because ACLs name it that way.</summary>
+internal static class JavaSubject
+{
+    public static string Of(X500DistinguishedName subject) =>
+        string.Join(',', subject.EnumerateRelativeDistinguishedNames().Select(part => string.Join('+', Attributes(part))));
+
+    private static IEnumerable<string> Attributes(X500RelativeDistinguishedName part)
+    {
+        for (var set = new AsnReader(part.RawData, AsnEncodingRules.BER).ReadSetOf(); set.HasData;)
+        {
+            var attribute = set.ReadSequence();
+            var oid = attribute.ReadObjectIdentifier();
+            yield return Keyword(oid) is { } keyword ? $"{keyword}={Text(attribute)}" : $"{oid}={Hex(attribute)}";
+        }
+    }
+
+    private static string? Keyword(string oid) => oid switch
+    {
+        "2.5.4.3" => "CN",
+        "2.5.4.6" => "C",
+        "2.5.4.7" => "L",
+        "2.5.4.8" => "ST",
+        "2.5.4.9" => "STREET",
+        "2.5.4.10" => "O",
+        "2.5.4.11" => "OU",
+        "0.9.2342.19200300.100.1.1" => "UID",
+        "0.9.2342.19200300.100.1.25" => "DC",
+        _ => null,
+    };
+
+    private static string Hex(AsnReader value) => "#" + Convert.ToHexStringLower(value.PeekEncodedValue().Span);
+
+    /// <summary>Reads the bytes without a check of the string type's alphabet, which real certificates often break.</summary>
+    private static string Text(AsnReader value) => (UniversalTagNumber)value.PeekTag().TagValue switch
+    {
+        UniversalTagNumber.UTF8String or UniversalTagNumber.PrintableString or UniversalTagNumber.IA5String => Escaped(value, Encoding.UTF8),
+        UniversalTagNumber.T61String => Escaped(value, Encoding.Latin1),
+        UniversalTagNumber.BMPString => Escaped(value, Encoding.BigEndianUnicode),
+        _ => Hex(value),
+    };
+
+    private static string Escaped(AsnReader value, Encoding encoding)
+    {
+        var text = encoding.GetString(value.PeekContentBytes().Span);
+        var (first, last) = (text.AsSpan().IndexOfAnyExcept(' '), text.AsSpan().LastIndexOfAnyExcept(' '));
+        return string.Concat(text.Select((c, i) => i < first || i > last || ",=+<>#;\"\\".Contains(c, StringComparison.Ordinal) ? $"\\{c}" : $"{c}"));
+    }
+}
