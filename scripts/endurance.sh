@@ -18,7 +18,7 @@ Runs the scenarios of tests/PaxosStore.Cluster.Tests at full size, and appends f
   scripts/endurance.sh all        all of these, one after the other
 
 Environment variables set the sizes: PAXOSSTORE_BOUNDED_PUTS, PAXOSSTORE_BIG_KEYS, PAXOSSTORE_BIG_SECONDS, PAXOSSTORE_BIG_SNAPSHOT_COUNT, PAXOSSTORE_READY_MS, PAXOSSTORE_SILENCE_MS, PAXOSSTORE_ROLLING_ROUNDS,
-PAXOSSTORE_KILL_SWEEP, PAXOSSTORE_KILLS, PAXOSSTORE_CLUSTER_KILLS.
+PAXOSSTORE_KILL_SWEEP, PAXOSSTORE_KILLS, PAXOSSTORE_CLUSTER_KILLS, PAXOSSTORE_ZOOKEEPER_KILLS.
 The script tests the published server, compiled ahead of time; PAXOSSTORE_SERVER_DLL names another one.
 It needs about 2 GB of memory and 5 GB of disk below TMPDIR (${TMPDIR:-/tmp}).
 TEXT
@@ -52,7 +52,8 @@ rolling() {
 
 kills() {
   export PAXOSSTORE_KILL_SWEEP=${PAXOSSTORE_KILL_SWEEP:-300} PAXOSSTORE_KILLS=${PAXOSSTORE_KILLS:-100} PAXOSSTORE_CLUSTER_KILLS=${PAXOSSTORE_CLUSTER_KILLS:-30}
-  run "kills" "FullyQualifiedName~KillSweepTests|FullyQualifiedName~LeaderKillTests"
+  export PAXOSSTORE_ZOOKEEPER_KILLS=${PAXOSSTORE_ZOOKEEPER_KILLS:-10}
+  run "kills" "FullyQualifiedName~KillSweepTests|FullyQualifiedName~LeaderKillTests|FullyQualifiedName~ZooKeeperTests.Pipelined"
 }
 
 checks() {

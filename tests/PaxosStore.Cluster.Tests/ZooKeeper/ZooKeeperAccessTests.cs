@@ -17,10 +17,22 @@ public sealed class ZooKeeperAccessTests : IDisposable
     private readonly int _secure = FreePorts.One();
 
     [SkippableFact]
-    public Task Kazoo_works_over_TLS() => RunAsync(_ => Kazoo.RunAsync("kazoo-api.py", $"127.0.0.1:{_secure}", _certificates.Directory));
+    public async Task TLS_certificates_and_users_decide_who_reaches_a_znode()
+    {
+        string[] flags = [.. _certificates.ClientFlags, "--zookeeper-listen-urls", $"tcp://127.0.0.1:{_clear},tls://127.0.0.1:{_secure}"];
+        var plan = new ClusterPlan("zookeeper-access", 1, flags) { Target = Target.PaxosStore, ClientScheme = "https", Tls = _certificates.Client };
+        await using var cluster = await TestCluster.StartAsync(plan);
+        await cluster.RunAsync(async () =>
+        {
+            await AclsNameASubjectAsJavaPrintsItAsync();
+            await Kazoo.RunAsync("kazoo-api.py", $"127.0.0.1:{_secure}", _certificates.Directory);
+            await OnlyUsersAreAdmittedAsync(cluster);
+        });
+    }
 
-    [SkippableFact]
-    public Task ACLs_name_a_certificate_by_its_subject_as_Java_prints_it() => RunAsync(async _ =>
+    public void Dispose() => _certificates.Dispose();
+
+    private async Task AclsNameASubjectAsJavaPrintsItAsync()
     {
         const string subject = @"CN=ann,1.2.840.113549.1.9.1=#1603614062,OU=Ops,O=Acme\, Inc.,ST=Bern,C=CH";
         using var ann = await ConnectAsync("ann, E=a@b, OU=Ops, O=\"Acme, Inc.\", S=Bern, C=CH");
@@ -35,10 +47,9 @@ public sealed class ZooKeeperAccessTests : IDisposable
         }
 
         Assert.Equal("2", (await ann.DoAsync(GetData("/ann"))).Data);
-    });
+    }
 
-    [SkippableFact]
-    public Task With_users_on_only_a_password_or_a_certificate_of_a_user_admits_a_connection() => RunAsync(async cluster =>
+    private async Task OnlyUsersAreAdmittedAsync(TestCluster cluster)
     {
         var auth = cluster.Clients[0].Auth;
         foreach (var user in (string[])["root", "ann"]) await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "secret" });
@@ -63,16 +74,6 @@ public sealed class ZooKeeperAccessTests : IDisposable
 
         // Programs add digests for their own ACLs, which are no users of the store.
         foreach (var client in (ZkClient[])[clear, certified]) await client.DoAsync(Auth("app:own"), GetData("/app"), SetData("/app", ""));
-    });
-
-    public void Dispose() => _certificates.Dispose();
-
-    private async Task RunAsync(Func<TestCluster, Task> scenario)
-    {
-        string[] flags = [.. _certificates.ClientFlags, "--zookeeper-listen-urls", $"tcp://127.0.0.1:{_clear},tls://127.0.0.1:{_secure}"];
-        var plan = new ClusterPlan("zookeeper-access", 1, flags) { Target = Target.PaxosStore, ClientScheme = "https", Tls = _certificates.Client };
-        await using var cluster = await TestCluster.StartAsync(plan);
-        await cluster.RunAsync(() => scenario(cluster));
     }
 
     /// <param name="name">The subject of the client's certificate, after <c>CN=</c>.</param>

@@ -1,14 +1,12 @@
 using System.Diagnostics;
 using PaxosStore.Cluster.Tests.Scenarios;
 using PaxosStore.Testing;
-using Xunit.Abstractions;
 using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>The order of a connection and the life of a session, while nodes die and hang.</summary>
-[Collection(ProcessCollection.Name)]
-public sealed class ZooKeeperFaultTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
+public sealed partial class ZooKeeperTests
 {
     private const int Creates = 1000;
     private const int Window = 100;

@@ -8,7 +8,7 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>Programs made for ZooKeeper, unmodified, on a real cluster.</summary>
 [Collection(ProcessCollection.Name)]
-public sealed partial class ZooKeeperClientTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
+public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
 {
     [SkippableFact]
     public Task Every_command_of_zkCli_prints_what_it_prints_with_ZooKeeper() => ensemble.RunAsync(async leader =>
@@ -19,7 +19,10 @@ public sealed partial class ZooKeeperClientTests(Ensemble ensemble, ITestOutputH
         var texts = await Task.WhenAll(ZkCliAsync(commands, real.Port, real.Port), ZkCliAsync(commands, ensemble.Port(leader + 1), ensemble.Port(leader)));
         output.WriteLine(texts[1]);
 
-        Assert.Equal(texts[0], texts[1]);
+        // ZooKeeper lists identities in the order of a hash set. Its error for reconfig is one that old clients do not survive.
+        var expected = texts[0].Replace("digest: ann\nip: 127.0.0.1", "ip: 127.0.0.1\ndigest: ann", StringComparison.Ordinal)
+            .Replace("Reconfig is disabled", "Unimplemented", StringComparison.Ordinal);
+        Assert.Equal(expected, texts[1]);
         Assert.Contains("seven\nNode does not exist: /cli\n", texts[1], StringComparison.Ordinal);
         var listed = texts[1].Split('\n').Where(line => line.StartsWith('\t')).Append("help");
         Assert.Equal(Names(listed), Names(commands));
