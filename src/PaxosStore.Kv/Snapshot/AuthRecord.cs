@@ -50,7 +50,7 @@ internal static class AuthRecord
             // Byte strings are slices of the record, whose buffer is used again, so they are copied.
             var read = Permission.Read(ref reader);
             var end = read.Range.End is { } bytes ? bytes.ToArray() : (ReadOnlyMemory<byte>?)null;
-            permissions.Add(read with { Range = new KeyRange(read.Range.Start.ToArray(), end) });
+            permissions.Add(read with { Range = read.Range with { Start = read.Range.Start.ToArray(), End = end } });
             if (i > 0 && AuthState.Compare(permissions[i - 1].Range, permissions[i].Range) >= 0) throw new FormatException("permissions are not in order");
         }
 

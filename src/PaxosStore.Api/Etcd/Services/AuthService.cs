@@ -101,7 +101,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
 
         // The role root may do everything, whatever it was granted.
         if (role.Name == AuthState.Root) reply.Perm.Add(new WirePermission { PermType = WirePermission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) });
-        else reply.Perm.AddRange(role.Permissions.Select(Wire));
+        else reply.Perm.AddRange(role.Permissions.Where(permission => permission.Range.Space == KeySpace.User).Select(Wire));
         return reply;
     }
 
