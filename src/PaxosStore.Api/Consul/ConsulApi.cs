@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
 
@@ -46,7 +47,8 @@ public static class ConsulApi
 
     /// <summary>Serves Consul's DNS interface on an address, over UDP and TCP.</summary>
     public static IServiceCollection AddConsulDns(this IServiceCollection services, IPEndPoint address) =>
-        services.AddHostedService(provider => new ConsulDns(provider.GetRequiredService<IKvStore>(), address, provider.GetRequiredService<ILogger<ConsulDns>>()));
+        services.AddSingleton<IHostedService>(
+            provider => new ConsulDns(provider.GetRequiredService<IKvStore>(), address, provider.GetRequiredService<ILogger<ConsulDns>>()));
 
     /// <summary>Serves the API on some ports, and nothing else there.</summary>
     public static void MapConsulApi(this IApplicationBuilder app, IReadOnlyCollection<int> ports)

@@ -1,6 +1,6 @@
 namespace PaxosStore.Kv;
 
-/// <summary>Ends a key lease, and deletes or releases its keys in one revision; see <see cref="LeaseEnding"/>.</summary>
+/// <summary>Ends a client's key lease, and deletes its keys in one revision.</summary>
 public sealed record LeaseRevokeCommand(long Id) : KvCommand
 {
     internal const byte Tag = 4;
@@ -15,7 +15,7 @@ public sealed record LeaseRevokeCommand(long Id) : KvCommand
         state.Store.Leases.IsOfClient(Id) && state.Store.Revoke(Id) is { } deleted ? new LeaseRevokeResult(deleted) : new RefusedResult(KvErrorCode.LeaseNotFound);
 }
 
-/// <summary>Reply to <see cref="LeaseRevokeCommand"/>: the number of deleted keys, 0 if they were released.</summary>
+/// <summary>Reply to <see cref="LeaseRevokeCommand"/>: the number of deleted keys.</summary>
 public sealed record LeaseRevokeResult(long DeletedKeys) : KvResult
 {
     internal const byte Tag = 4;
