@@ -13,17 +13,23 @@ namespace PaxosStore.Api.Consul;
 /// <summary>What a probe found.</summary>
 internal readonly record struct ProbeResult(CheckStatus Status, string Output);
 
-/// <summary>
-/// Probes services by HTTP, TCP and gRPC. Clients choose the target and read the answer, so a probe never connects to link-local addresses: there clouds keep the
-/// credentials of their machines.
-/// </summary>
+/// <summary>Probes services by HTTP, TCP and gRPC, where the <see cref="CheckGuard"/> allows it.</summary>
 internal sealed class CheckProbe : IDisposable
 {
     private const int MostOutputBytes = 4096;
     private static readonly TimeSpan UsualTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly HttpClient _http = new(Handler(verifies: true)) { Timeout = Timeout.InfiniteTimeSpan };
-    private readonly HttpClient _unverified = new(Handler(verifies: false)) { Timeout = Timeout.InfiniteTimeSpan };
+    private readonly IKvStore _store;
+    private readonly CheckGuard _guard;
+    private readonly HttpClient _http;
+    private readonly HttpClient _unverified;
+
+    public CheckProbe(IKvStore store, CheckGuard guard)
+    {
+        (_store, _guard) = (store, guard);
+        _http = new HttpClient(Handler(verifies: true)) { Timeout = Timeout.InfiniteTimeSpan };
+        _unverified = new HttpClient(Handler(verifies: false)) { Timeout = Timeout.InfiniteTimeSpan };
+    }
 
     /// <summary>How long a probe may take.</summary>
     internal static TimeSpan TimeoutOf(JsonElement definition) => definition.Duration("Timeout") is var given && given > TimeSpan.Zero ? given : UsualTimeout;
@@ -36,9 +42,9 @@ internal sealed class CheckProbe : IDisposable
     internal async Task<ProbeResult> RunAsync(string kind, JsonElement definition, string nodeAddress, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(TimeoutOf(definition));
         try
         {
+            limit.CancelAfter(TimeoutOf(definition));
             return kind switch
             {
                 "http" => await HttpAsync(definition, nodeAddress, limit.Token),
@@ -50,7 +56,8 @@ internal sealed class CheckProbe : IDisposable
         {
             return new ProbeResult(CheckStatus.Critical, $"timeout after {Durations.Format(TimeoutOf(definition))}");
         }
-        catch (Exception e) when (e is HttpRequestException or SocketException or IOException or RpcException or UriFormatException or FormatException or InvalidOperationException)
+        catch (Exception e) when (e is HttpRequestException or SocketException or IOException or RpcException or FormatException
+            or InvalidOperationException or NotSupportedException or ArgumentException)
         {
             return new ProbeResult(CheckStatus.Critical, (e.InnerException ?? e).Message);
         }
@@ -97,14 +104,14 @@ internal sealed class CheckProbe : IDisposable
         return Encoding.UTF8.GetString(buffer, Math.Max(0, kept - MostOutputBytes), Math.Min(kept, MostOutputBytes));
     }
 
-    private static async Task<ProbeResult> TcpAsync(string target, string nodeAddress, CancellationToken cancellation)
+    private async Task<ProbeResult> TcpAsync(string target, string nodeAddress, CancellationToken cancellation)
     {
         var url = Local(new Uri("tcp://" + target), nodeAddress);
         using var socket = await ConnectAsync(url.IdnHost, url.Port, cancellation);
         return new ProbeResult(CheckStatus.Passing, $"TCP connect {target}: Success");
     }
 
-    private static async Task<ProbeResult> GrpcAsync(JsonElement definition, string nodeAddress, CancellationToken cancellation)
+    private async Task<ProbeResult> GrpcAsync(JsonElement definition, string nodeAddress, CancellationToken cancellation)
     {
         var shown = definition.Text("GRPC");
         var slash = shown.IndexOf('/', StringComparison.Ordinal);
@@ -118,9 +125,10 @@ internal sealed class CheckProbe : IDisposable
             : new ProbeResult(CheckStatus.Critical, $"gRPC check {shown}: {reply.Status}");
     }
 
-    private static SocketsHttpHandler Handler(bool verifies) => new()
+    private SocketsHttpHandler Handler(bool verifies) => new()
     {
         UseProxy = false,
+        UseCookies = false,
         PooledConnectionLifetime = TimeSpan.FromMinutes(1),
         ConnectCallback = async (context, cancellation) => new NetworkStream(await ConnectAsync(context.DnsEndPoint.Host, context.DnsEndPoint.Port, cancellation), ownsSocket: true),
 #pragma warning disable CA5359 // The client asks for it (TLSSkipVerify): many services have certificates of their own making.
@@ -129,11 +137,12 @@ internal sealed class CheckProbe : IDisposable
     };
 
     /// <summary>Connects to a host after its name is resolved, so that neither a name nor a redirect leads where no probe may go.</summary>
-    private static async Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellation)
+    private async Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellation)
     {
         var addresses = IPAddress.TryParse(host, out var known) ? [known] : await Dns.GetHostAddressesAsync(host, cancellation);
-        var allowed = addresses.Where(address => !IsLinkLocal(address)).ToArray();
-        if (allowed.Length == 0) throw new HttpRequestException($"checks may not connect to {host}: its address is link-local");
+        var refusals = addresses.ToLookup(address => _guard.Refusal(address, port, _store.Status.Members));
+        var allowed = refusals[null].ToArray();
+        if (allowed.Length == 0) throw new HttpRequestException($"checks may not connect to {host}:{port}: {refusals.FirstOrDefault()?.Key}");
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
@@ -145,12 +154,6 @@ internal sealed class CheckProbe : IDisposable
             socket.Dispose();
             throw;
         }
-    }
-
-    private static bool IsLinkLocal(IPAddress address)
-    {
-        if (address.IsIPv4MappedToIPv6) address = address.MapToIPv4();
-        return address.IsIPv6LinkLocal || (address.AddressFamily == AddressFamily.InterNetwork && address.GetAddressBytes() is [169, 254, ..]);
     }
 
     /// <summary>The caller's own host in a target is that of its node: the check runs here.</summary>

@@ -6,14 +6,21 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>
-/// Runs the health checks that clients have registered, on the member that leads. The status of a service is replicated, so it outlives every member: the next leader goes on
-/// from there, and needs the same number of results in a row to change it.
+/// Runs this server's share of the health checks. The server holds a lease in the replicated state while there are checks; when it dies or loses the quorum, the
+/// lease ends and its checks move to the others. They inherit each status, and need the full number of results in a row to change it.
 /// </summary>
-internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, ILogger<CheckRunner> logger) : BackgroundService
+internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, ILogger<CheckRunner> logger) : BackgroundService, IApiMetrics
 {
-    private const int MostProbes = 256;
+    private const int MostProbes = 1024;
+
+    // Reading all checks takes at most one part in so many of the time, however often they change.
+    private const int RefreshShare = 20;
+
     private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan ShortestInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LongestRefreshPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RenewalPause = TimeSpan.FromSeconds(1);
 
     // A new output alone is written this rarely: dashboards need it, services do not.
     private static readonly TimeSpan OutputPause = TimeSpan.FromMinutes(5);
@@ -21,123 +28,159 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
     // A result that is older than its probe may take comes from a process that stood still.
     private static readonly TimeSpan LatestAfterTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<(string Node, string Id), Run> _runs = [];
-    private readonly SemaphoreSlim _probes = new(MostProbes);
+    private readonly List<Task> _running = [];
+    private readonly Sum _probes = new();
+    private readonly Sum _overruled = new();
+    private readonly long _start = time.GetTimestamp();
+    private volatile Dictionary<(string Node, string Id), Run> _runs = [];
+    private volatile CatalogRunner[] _runners = [];
+    private volatile bool _hasChecks;
     private long _seen = -1;
+    private TimeSpan _refreshAt;
 
-    /// <summary>One check as it is run here.</summary>
-    private sealed class Run(CatalogCheck check)
+    private TimeSpan Now => time.GetElapsedTime(_start);
+
+    /// <summary>One check as it is run here. While <see cref="Probing"/> runs, only that task changes it.</summary>
+    private sealed class Run
     {
-        public CatalogCheck Check { get; set; } = check;
+        public Run(CatalogCheck check, CatalogRunner runner, CheckRole role, TimeSpan now)
+        {
+            (Check, Runner, Definition) = (check, runner, JsonElement.Parse(check.Definition));
+            Duty = new CheckDuty(role, Definition.Signed("SuccessBeforePassing"), Definition.Signed("FailuresBeforeCritical"));
 
-        public JsonElement Definition { get; } = JsonDocument.Parse(check.Definition).RootElement;
+            // A random start keeps the checks of a dead server from running all at once. A doubt does not wait.
+            DueAt = role == CheckRole.Second ? now : now + (Interval * Random.Shared.NextDouble());
+        }
+
+        public CatalogCheck Check { get; }
+
+        public CatalogRunner Runner { get; }
+
+        public JsonElement Definition { get; }
+
+        public CheckDuty Duty { get; }
 
         public TimeSpan Interval => Definition.Duration("Interval") is var given && given > ShortestInterval ? given : ShortestInterval;
 
-        public long DueAt { get; set; }
+        public Task Probing { get; set; } = Task.CompletedTask;
 
-        public bool IsRunning { get; set; }
+        public TimeSpan DueAt { get; set; }
 
-        public long OutputAt { get; set; }
-
-        /// <summary>Results in a row that say the same.</summary>
-        public (bool IsPassing, int Count) Streak { get; set; }
+        public TimeSpan OutputAt { get; set; }
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    public void Write(MetricsText text)
+    {
+        text.Gauge("paxosstore_consul_check_runners", "Live servers that run health checks.", _runners.Length);
+        text.Gauge("paxosstore_consul_checks", "Health checks that this server runs.", _runs.Count);
+        text.Counter("paxosstore_consul_probes_total", "Probes that this server has made.", _probes.Value);
+        text.Counter("paxosstore_consul_probes_overruled_total", "Probes that succeeded here while another server's failed.", _overruled.Value);
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken) =>
+        await await Task.WhenAny(RenewAsync(stoppingToken), ScheduleAsync(stoppingToken));
+
+    private async Task RenewAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            // Without checks the log of an idle store stands still.
+            var renews = _hasChecks && store.Status.LeaderId != 0;
+            try
+            {
+                if (renews) await store.ExecuteAsync(new RunnerAliveCommand(store.Status.MemberId, Lifetime) { Caller = Caller.Node }, stopping);
+            }
+            catch (KvException e)
+            {
+                logger.RunnerNotRenewed(e.Code);
+            }
+
+            await Task.Delay(renews ? RenewalPause : Turn, time, stopping);
+        }
+    }
+
+    private async Task ScheduleAsync(CancellationToken stopping)
     {
         using var timer = new PeriodicTimer(Turn, time);
-        while (await timer.WaitForNextTickAsync(stoppingToken))
+        while (await timer.WaitForNextTickAsync(stopping))
         {
-            var status = store.Status;
-            if (status.LeaderId != status.MemberId || status.LeaderId == 0)
-            {
-                _runs.Clear();
-                _seen = -1;
-                continue;
-            }
-
+            if (store.Status.LeaderId == 0) continue;
             Refresh();
-            var now = time.GetTimestamp();
-            foreach (var run in _runs.Values)
-            {
-                if (run.IsRunning || now < run.DueAt || !_probes.Wait(0, CancellationToken.None)) continue;
-                run.IsRunning = true;
-                _ = RunAsync(run, stoppingToken);
-            }
+            _running.RemoveAll(probing => probing.IsCompleted);
+
+            // The longest wait goes first, so that slow targets starve no other check.
+            var now = Now;
+            var due = _runs.Values.Where(run => run.Probing.IsCompleted && run.DueAt <= now).OrderBy(run => run.DueAt);
+            foreach (var run in due.Take(MostProbes - _running.Count)) _running.Add(run.Probing = RunAsync(run, stopping));
         }
     }
 
-    public override void Dispose()
-    {
-        _probes.Dispose();
-        base.Dispose();
-    }
-
-    /// <summary>Takes in what clients have registered since the last look.</summary>
+    /// <summary>Finds this server's share in the newest state.</summary>
     private void Refresh()
     {
-        var catalog = new CatalogView(store.View);
-        if (catalog.LastChange(CatalogTopic.Checks) is var change && change == _seen) return;
-        _seen = change;
-        var gone = _runs.Keys.ToHashSet();
-        foreach (var (check, _, _) in catalog.Checks)
+        var (catalog, begun, member) = (new CatalogView(store.View), Now, store.Status.MemberId);
+        if (begun < _refreshAt || catalog.LastChangeOfDuties == _seen) return;
+        var runners = catalog.Runners.ToArray();
+        var self = Array.Find(runners, runner => runner.Member == member);
+        var checks = catalog.Checks.Select(check => check.Record).Where(IsProbed).ToList();
+        var runs = new Dictionary<(string, string), Run>();
+        foreach (var check in checks)
         {
-            if (check.Kind is not ("http" or "tcp" or "grpc" or "alias")) continue;
-            var key = (check.Node, check.Id);
-            gone.Remove(key);
-            if (_runs.TryGetValue(key, out var run) && run.Check.Definition == check.Definition)
-            {
-                run.Check = check;
-                continue;
-            }
-
-            // At a random moment of the first interval, or all checks of a new leader would run at once.
-            run = new Run(check);
-            run.DueAt = After(run.Interval * Random.Shared.NextDouble());
-            _runs[key] = run;
+            var role = CheckDuty.RoleOf(member, runners, check, catalog.Doubter(check.Node, check.Id));
+            if (role == CheckRole.None) continue;
+            var stays = _runs.TryGetValue((check.Node, check.Id), out var run)
+                && (run.Check.Definition, run.Runner, run.Duty.Role) == (check.Definition, self, role);
+            runs[(check.Node, check.Id)] = stays ? run! : new Run(check, self, role, begun);
         }
 
-        foreach (var key in gone) _runs.Remove(key);
+        (_runs, _runners, _hasChecks, _seen) = (runs, runners, checks.Count > 0, catalog.LastChangeOfDuties);
+        _refreshAt = begun + new TimeSpan(Math.Min((Now - begun).Ticks * RefreshShare, LongestRefreshPause.Ticks));
     }
+
+    private static bool IsProbed(CatalogCheck check) => check.Kind is "http" or "tcp" or "grpc" or "alias";
 
     private async Task RunAsync(Run run, CancellationToken stopping)
     {
         try
         {
-            var begun = time.GetTimestamp();
-            var result = run.Check.Kind == "alias" ? Alias(run) : await probe.RunAsync(run.Check.Kind, run.Definition, AddressOf(run.Check.Node), stopping);
-            if (time.GetElapsedTime(begun) <= CheckProbe.TimeoutOf(run.Definition) + LatestAfterTimeout) await ReportAsync(run, result, stopping);
+            var (catalog, begun) = (new CatalogView(store.View), Now);
+            var probed = catalog.Check(run.Check.Node, run.Check.Id);
+            if (probed is null || !IsProbed(probed.Record) || probed.Record.Definition != run.Check.Definition) return;
+            var address = catalog.Node(run.Check.Node)!.Record.Address;
+            var result = run.Check.Kind == "alias" ? Alias(run) : await probe.RunAsync(run.Check.Kind, run.Definition, address, stopping);
+            _probes.Add(1);
+            if (Now - begun <= CheckProbe.TimeoutOf(run.Definition) + LatestAfterTimeout) await ReportAsync(run, probed, result, stopping);
         }
         catch (KvException e)
         {
             // The next result is written instead.
             logger.CheckNotWritten(run.Check.Id, run.Check.Node, e.Code);
         }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        catch (Exception e) when (!stopping.IsCancellationRequested)
         {
-            // The member stops.
+            // One client's definition must not stop the checks of all others.
+            logger.CheckFailed(e, run.Check.Id, run.Check.Node);
         }
         finally
         {
-            run.DueAt = After(run.Interval);
-            run.IsRunning = false;
-            _probes.Release();
+            run.DueAt = Now + run.Interval;
         }
     }
 
-    private async Task ReportAsync(Run run, ProbeResult result, CancellationToken stopping)
+    private async Task ReportAsync(Run run, Recorded<CatalogCheck> probed, ProbeResult result, CancellationToken stopping)
     {
-        var (check, isPassing) = (run.Check, result.Status != CheckStatus.Critical);
-        run.Streak = run.Streak.Count > 0 && run.Streak.IsPassing == isPassing ? (isPassing, run.Streak.Count + 1) : (isPassing, 1);
+        var (check, catalog) = (probed.Record, new CatalogView(store.View));
+        var doubter = catalog.Doubter(check.Node, check.Id);
+        if (CheckDuty.RoleOf(run.Runner.Member, [.. catalog.Runners], check, doubter) != run.Duty.Role) return;
+        if (run.Duty.Take(check, result) is not var (verdict, shown)) return;
+        if (verdict == ProbeVerdict.Second && shown.Status != CheckStatus.Critical && check.Status != CheckStatus.Critical) _overruled.Add(1);
 
-        // The very first result of a check counts at once.
-        var needed = check.Output.Length == 0 ? 1 : Math.Max(1, run.Definition.Signed(isPassing ? "SuccessBeforePassing" : "FailuresBeforeCritical"));
-        var status = run.Streak.Count >= needed ? result.Status : check.Status;
-        if (status == check.Status && (result.Output == check.Output || (check.Output.Length > 0 && time.GetTimestamp() < run.OutputAt))) return;
-        if (new CatalogView(store.View).Check(check.Node, check.Id) is not { } now || now.Record.Definition != check.Definition) return;
-        run.OutputAt = After(OutputPause);
-        await store.ExecuteAsync(new CheckStatusCommand(check.Node, check.Id, status, result.Output, now.ModRevision) { Caller = Caller.Node }, stopping);
+        var movesDoubt = verdict != ProbeVerdict.Second && doubter != (verdict == ProbeVerdict.Doubt ? run.Runner.Member : 0);
+        var isOutputDue = shown.Output != check.Output && (check.Output.Length == 0 || Now >= run.OutputAt);
+        if (shown.Status == check.Status && !movesDoubt && !isOutputDue) return;
+        run.OutputAt = Now + OutputPause;
+        var status = new CheckStatusCommand(check.Node, check.Id, shown.Status, shown.Output, probed.ModRevision);
+        await store.ExecuteAsync(new ProbeCommand(run.Runner, verdict, status) { Caller = Caller.Node }, stopping);
     }
 
     private ProbeResult Alias(Run run)
@@ -151,8 +194,4 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
             .Select(check => check.Status).DefaultIfEmpty(CheckStatus.Passing).Max();
         return new ProbeResult(worst, worst == CheckStatus.Passing ? "All checks passing." : "Aliased check failing.");
     }
-
-    private string AddressOf(string node) => new CatalogView(store.View).Node(node)?.Record.Address ?? "127.0.0.1";
-
-    private long After(TimeSpan pause) => time.GetTimestamp() + (long)(pause.TotalSeconds * time.TimestampFrequency);
 }

@@ -41,9 +41,11 @@ public static class ConsulApi
         return services;
     }
 
-    /// <summary>Runs the health checks that clients register, while this member leads.</summary>
-    public static IServiceCollection AddConsulChecks(this IServiceCollection services) =>
-        services.AddSingleton<CheckProbe>().AddHostedService<CheckRunner>();
+    /// <summary>Runs this member's share of the health checks. They may connect to <paramref name="networks"/> only, unless that is empty.</summary>
+    public static IServiceCollection AddConsulChecks(this IServiceCollection services, IReadOnlyList<IPNetwork> networks) => services
+        .AddSingleton(new CheckGuard(networks)).AddSingleton<CheckProbe>().AddSingleton<CheckRunner>()
+        .AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<CheckRunner>())
+        .AddHostedService(provider => provider.GetRequiredService<CheckRunner>());
 
     /// <summary>Serves Consul's DNS interface on an address, over UDP and TCP.</summary>
     public static IServiceCollection AddConsulDns(this IServiceCollection services, IPEndPoint address) =>

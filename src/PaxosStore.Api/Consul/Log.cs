@@ -11,6 +11,12 @@ internal static partial class Log
     [LoggerMessage(LogLevel.Warning, "the result of check {check} on node {node} could not be written: {code}")]
     internal static partial void CheckNotWritten(this ILogger logger, string check, string node, KvErrorCode code);
 
+    [LoggerMessage(LogLevel.Error, "check {check} on node {node} could not be run")]
+    internal static partial void CheckFailed(this ILogger logger, Exception reason, string check, string node);
+
+    [LoggerMessage(LogLevel.Warning, "this server could not renew its share of the health checks, which may move to others: {code}")]
+    internal static partial void RunnerNotRenewed(this ILogger logger, KvErrorCode code);
+
     [LoggerMessage(LogLevel.Warning, "a DNS query could not be answered")]
     internal static partial void DnsQueryFailed(this ILogger logger, Exception reason);
 }

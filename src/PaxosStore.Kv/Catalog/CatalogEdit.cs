@@ -113,6 +113,7 @@ internal sealed class CatalogEdit(KvState state)
         }
 
         if (!Write(key, check.Write, lease)) return;
+        if (before?.Definition != check.Definition) Doubt(check, runner: 0);
         if (before is not null && !IsSame(before.ServiceId, check.ServiceId)) Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, before.Node, before.ServiceId, before.Id));
         Keys.Put(CatalogKeys.Of(CatalogKeys.ServiceChecks, check.Node, check.ServiceId, check.Id), default);
         MarkChecks(check);
@@ -137,11 +138,29 @@ internal sealed class CatalogEdit(KvState state)
         if (Check(node, id) is not { } check) return;
         var key = CatalogKeys.Of(CatalogKeys.Checks, node, id);
         if (Keys.Find(key) is { Lease: not 0 and var lease }) _leases[lease] = null;
+        Doubt(check, runner: 0);
         Keys.Delete(key);
         Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, node, check.ServiceId, id));
         MarkChecks(check);
         EndSessions(CatalogKeys.Of(CatalogKeys.Bindings, node, id));
         RemoveIfUnused(node);
+    }
+
+    /// <summary>Enters a server that runs checks. Renewing its time changes no key.</summary>
+    public void KeepRunner(ulong member, TimeSpan lifetime)
+    {
+        var key = CatalogKeys.Runner(member);
+        var lease = Keys.Find(key)?.Lease ?? NewLease();
+        _leases[lease] = state.LogTime + lifetime;
+        Keys.Put(key, new KeyContent(default, lease));
+    }
+
+    /// <summary>Notes which runner finds a check critical; 0 for none.</summary>
+    public void Doubt(CatalogCheck check, ulong runner)
+    {
+        var key = CatalogKeys.Of(CatalogKeys.Doubts, check.Node, check.Id);
+        if (runner == 0) Keys.Delete(key);
+        else Keys.Put(key, new KeyContent(Number((long)runner)));
     }
 
     // Sessions and locks.
@@ -205,7 +224,7 @@ internal sealed class CatalogEdit(KvState state)
             {
                 case CatalogKeys.Sessions when key[0] == (byte)KeySpace.Catalog: End(Read(content, CatalogSession.Read)); return;
                 case CatalogKeys.Checks when key[0] == (byte)KeySpace.Catalog: Lapse(Read(content, CatalogCheck.Read)); break;
-                case CatalogKeys.Delays when key[0] == (byte)KeySpace.Catalog: Keys.Delete(key); break;
+                case CatalogKeys.Delays or CatalogKeys.Runners when key[0] == (byte)KeySpace.Catalog: Keys.Delete(key); break;
             }
         }
     }

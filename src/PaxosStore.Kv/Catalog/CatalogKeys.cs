@@ -32,6 +32,12 @@ internal static class CatalogKeys
     /// <summary>By user key: until when nobody gets the lock on it.</summary>
     public const byte Delays = (byte)'d';
 
+    /// <summary>By member, without content, each on a lease: the servers that run checks.</summary>
+    public const byte Runners = (byte)'r';
+
+    /// <summary>By node and check: the runner that finds the check critical, and asks a second one to probe.</summary>
+    public const byte Doubts = (byte)'q';
+
     /// <summary>By what has changed: written with each change, so that a waiting query watches one key.</summary>
     public const byte Marks = (byte)'m';
 
@@ -51,6 +57,8 @@ internal static class CatalogKeys
     public static byte[] Found(byte[] key, byte[] prefix, byte table, params ReadOnlySpan<string> names) => [.. Of(table, names), .. key.AsSpan(prefix.Length)];
 
     public static byte[] Session(long id) => Of(Sessions, id);
+
+    public static byte[] Runner(ulong member) => Of(Runners, (long)member);
 
     public static byte[] Event(long revision) => Of(Events, revision);
 

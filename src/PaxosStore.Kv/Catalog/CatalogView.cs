@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace PaxosStore.Kv;
 
 /// <summary>A record of the catalog with the revisions of its creation and its last change.</summary>
@@ -21,6 +23,17 @@ public sealed class CatalogView(KvView view)
 
     /// <summary>The newest events, oldest first.</summary>
     public IEnumerable<Recorded<CatalogEvent>> Events => All(CatalogKeys.Of(CatalogKeys.Events), CatalogEvent.Read);
+
+    /// <summary>The live servers that run checks.</summary>
+    public IEnumerable<CatalogRunner> Runners => view.Under(CatalogKeys.Of(CatalogKeys.Runners))
+        .Select(version => new CatalogRunner(BinaryPrimitives.ReadUInt64BigEndian(version.Key.AsSpan(2)), version.CreateRevision));
+
+    /// <summary>Revision of the last change of checks, runners and doubts: these decide who probes what.</summary>
+    public long LastChangeOfDuties => Math.Max(LastChange(CatalogKeys.Checks), Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Doubts)));
+
+    /// <summary>The runner that finds a check critical, or 0.</summary>
+    public ulong Doubter(string node, string id) =>
+        view.Find(CatalogKeys.Of(CatalogKeys.Doubts, node, id)) is { } doubt ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span) : 0;
 
     /// <summary>A node, or null.</summary>
     public Recorded<CatalogNode>? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
@@ -76,6 +89,8 @@ public sealed class CatalogView(KvView view)
 
     /// <summary>Revision of the last change of what a query is about; 0 when there was none yet.</summary>
     public long LastChange(CatalogTopic topic) => view.Find(topic.Key) is { } mark ? mark.ModRevision : 0;
+
+    private long LastChange(byte table) => view.LastChange(KeyRange.Prefix(new[] { table }) with { Space = KeySpace.Catalog });
 
     private ConsulEntry Entry(KeyVersion version)
     {

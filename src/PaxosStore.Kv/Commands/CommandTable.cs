@@ -36,6 +36,8 @@ internal static class CommandTable
         ConsulTxnCommand.Tag => ConsulTxnCommand.Read(ref reader),
         CatalogRegisterCommand.Tag => CatalogRegisterCommand.Read(ref reader),
         CatalogDeregisterCommand.Tag => CatalogDeregisterCommand.Read(ref reader),
+        RunnerAliveCommand.Tag => RunnerAliveCommand.Read(ref reader),
+        ProbeCommand.Tag => ProbeCommand.Read(ref reader),
         CheckStatusCommand.Tag => CheckStatusCommand.Read(ref reader),
         SessionCreateCommand.Tag => SessionCreateCommand.Read(ref reader),
         SessionRenewCommand.Tag => SessionRenewCommand.Read(ref reader),

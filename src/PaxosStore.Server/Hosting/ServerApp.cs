@@ -69,7 +69,7 @@ internal static class ServerApp
     {
         if (options.ConsulUrls.Count == 0) return;
         services.AddConsulApi(new ServerPlace(options.Node.Name, options.Node.AdvertiseClientUrls[0].Host));
-        services.AddConsulChecks();
+        services.AddConsulChecks(options.Get(OptionTable.ConsulCheckNetworks));
         var port = options.Get(OptionTable.ConsulDnsPort);
         if (port == 0) return;
         foreach (var url in options.ConsulUrls.DistinctBy(url => url.Host)) services.AddConsulDns(new IPEndPoint(Ports.Address(url), port));

@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Node;
@@ -56,6 +57,10 @@ internal static class OptionTable
     internal static readonly ConfigOption<Uri[]> ConsulListenUrls = Urls(ConsulClients, "consul-listen-urls", "URLS",
         "Where Consul's HTTP API is served instead.", listens: true) with { DerivedDefault = "none" };
 
+    internal static readonly ConfigOption<IPNetwork[]> ConsulCheckNetworks = new(ConsulClients, "consul-check-networks", "NETWORKS",
+        "Networks that health checks may connect to. Link-local addresses and the peers' ports are always refused.",
+        "networks separated by commas, such as 10.0.0.0/8,fd00::/8", Networks) { DerivedDefault = "any" };
+
     internal static readonly ConfigOption<int> ConsulDnsPort = Number<int>(ConsulClients, "consul-dns-port", "PORT",
         "Port of Consul's DNS interface, over UDP and TCP, at the addresses of the HTTP API; 0 for none.", least: 0, most: 65535) with { Default = "8600" };
 
@@ -110,6 +115,12 @@ internal static class OptionTable
     /// <summary>Suggests a name similar to an unknown one, as the end of a sentence.</summary>
     internal static string Suggestion(string name, string prefix = "") =>
         Nearest.Find(name, [.. Names.Keys, "version", "help"]) is { } near ? $"; did you mean {prefix}{near}?" : "";
+
+    private static IPNetwork[]? Networks(string text)
+    {
+        var parts = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        return parts.All(part => IPNetwork.TryParse(part, out _)) ? [.. parts.Select(part => IPNetwork.Parse(part))] : null;
+    }
 
     private static string Token(string text)
     {
