@@ -28,13 +28,15 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
 
     private async Task MembersAsync(ConsulCall call)
     {
-        await reads.LocalCatalogAsync(call);
-        await call.JsonAsync(json => json.List(Members, member => Write(json, member)));
+        var catalog = await reads.LocalCatalogAsync(call);
+        await call.JsonAsync(json => json.List(Members.Where(member => catalog.Shows(AclResource.Node, member.Name)), member => Write(json, member)));
     }
 
     private async Task SelfAsync(ConsulCall call)
     {
-        var node = nodes.Find(await reads.LocalCatalogAsync(call), call);
+        var catalog = await reads.LocalCatalogAsync(call);
+        var node = nodes.Find(catalog, call);
+        catalog.Demand(AclResource.Agent, node.Name);
         var self = Members.FirstOrDefault(member => member.Id == store.Status.MemberId);
         await call.JsonAsync(json =>
         {

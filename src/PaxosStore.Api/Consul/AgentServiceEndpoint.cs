@@ -133,7 +133,7 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
     {
         var checks = ChecksOf(node, service).ToList();
         if (checks.Exists(check => check.Record.Kind == "maintenance")) return "maintenance";
-        return CatalogJson.Word(checks.Select(check => check.Record.Status).DefaultIfEmpty(CheckStatus.Passing).Max());
+        return CatalogJson.Word(node.StatusOf(service));
     }
 
     /// <summary>The checks of a service and of its node.</summary>

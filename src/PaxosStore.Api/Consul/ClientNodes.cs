@@ -29,7 +29,7 @@ internal sealed class ClientNodes(ServerPlace server, ConsulReads reads)
     {
         var address = AddressOf(call);
         if (catalog.Servers.FirstOrDefault(node => node.Address == address) is { } other) return other;
-        if (address == server.Address && catalog.Node(server.Name) is { } own) return own.Record;
+        if (address == server.Address && catalog.AnyNode(server.Name) is { } own) return own.Record;
         if (catalog.NodesAt(address).FirstOrDefault() is { } known) return known;
         var name = "host-" + address.Replace('.', '-').Replace(':', '-');
         var empty = ImmutableSortedDictionary<string, string>.Empty;
@@ -59,7 +59,16 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, long r
 
     internal IEnumerable<string> TagsOf(CatalogCheck check) => catalog.TagsOf(check);
 
-    internal CatalogService? Service(string id) => catalog.Service(node.Name, id)?.Record;
+    /// <exception cref="KvException">The client may not read it.</exception>
+    internal CatalogService? Service(string id)
+    {
+        var service = catalog.Service(node.Name, id)?.Record;
+        if (service is not null) catalog.Demand(AclResource.Service, service.Name);
+        return service;
+    }
+
+    /// <summary>The status of a service. Checks of the node count even if the client may not read them.</summary>
+    internal CheckStatus StatusOf(CatalogService service) => catalog.StatusOf(service);
 
     internal CatalogCheck? Check(string id) => catalog.Check(node.Name, id)?.Record;
 

@@ -32,6 +32,8 @@ public static class ConsulApi
             ServiceDescriptor.Singleton<IConsulEndpoint, AgentEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, EventEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, OperatorEndpoint>(),
+            ServiceDescriptor.Singleton<IConsulEndpoint, AclPolicyEndpoint>(),
+            ServiceDescriptor.Singleton<IConsulEndpoint, AclTokenEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, UiEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, AbsentEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, SnapshotEndpoint>(),

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Text;
 using System.Globalization;
 using System.Net;
 using System.Text;
@@ -62,6 +63,23 @@ internal sealed class ConsulCall
             var authorization = headers.Authorization.ToString();
             string[] shown = [First("token") ?? "", headers["X-Consul-Token"].ToString(), authorization.StartsWith(Bearer, StringComparison.Ordinal) ? authorization[Bearer.Length..] : ""];
             return shown.FirstOrDefault(token => token.Length > 0);
+        }
+    }
+
+    /// <summary>An ACL token, which is a UUID; else the token or the password of a user; else the anonymous token.</summary>
+    internal Credentials Credentials => Token switch
+    {
+        null when Login is { } login => new Credentials(Login: login),
+        null or "anonymous" => new Credentials { Secret = "" },
+        var token => Guid.TryParseExact(token, "D", out _) ? new Credentials { Secret = token } : new Credentials(token),
+    };
+
+    private Login? Login
+    {
+        get
+        {
+            if (_http.Request.Headers.Authorization.ToString().Split(' ') is not ["Basic", var encoded] || !Base64.IsValid(encoded)) return null;
+            return Encoding.UTF8.GetString(Convert.FromBase64String(encoded)).Split(':', 2) is [var user, var password] ? new Login(user, password) : null;
         }
     }
 

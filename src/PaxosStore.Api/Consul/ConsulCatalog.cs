@@ -7,9 +7,9 @@ namespace PaxosStore.Api.Consul;
 
 /// <summary>
 /// The catalog as clients see it: the records of one state, and entries without a record. Each server has a node and an instance of the service <c>consul</c>. Each node has
-/// the check <c>serfHealth</c>, which always passes.
+/// the check <c>serfHealth</c>, which always passes. Lists leave out what the caller may not read.
 /// </summary>
-internal sealed class ConsulCatalog(KvView view, IEnumerable<MemberInfo> members)
+internal sealed class ConsulCatalog(CallerView seen, IEnumerable<MemberInfo> members)
 {
     internal const string Datacenter = "dc1";
 
@@ -20,7 +20,7 @@ internal sealed class ConsulCatalog(KvView view, IEnumerable<MemberInfo> members
     internal const int ServerPort = 8300;
     private static readonly ImmutableSortedDictionary<string, string> NoTexts = ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal);
 
-    private readonly CatalogView _records = new(view);
+    private readonly CatalogView _records = new(seen.View);
 
     // By name. A member that has never started has none yet.
     private readonly Dictionary<string, CatalogNode> _servers = members.Where(member => member.Name.Length > 0).Select(Server)
@@ -36,18 +36,29 @@ internal sealed class ConsulCatalog(KvView view, IEnumerable<MemberInfo> members
         {
             var records = _records.Nodes.Select(Known).ToList();
             var unrecorded = _servers.Values.Where(server => _records.Node(server.Name) is null).Select(Unrecorded).ToList();
-            return unrecorded.Count == 0 ? records : Sorted(records.Concat(unrecorded), node => node.Record.Name);
+            var all = unrecorded.Count == 0 ? records : Sorted(records.Concat(unrecorded), node => node.Record.Name);
+            return all.Where(node => Shows(AclResource.Node, node.Record.Name));
         }
     }
 
     /// <summary>All services.</summary>
-    internal IEnumerable<Recorded<CatalogService>> Services => _records.Services.Concat(Instances()).DistinctBy(service => (service.Record.Node, service.Record.Id));
+    internal IEnumerable<Recorded<CatalogService>> Services =>
+        _records.Services.Concat(Instances()).Where(Shows).DistinctBy(service => (service.Record.Node, service.Record.Id));
 
     /// <summary>All checks.</summary>
     internal IEnumerable<Recorded<CatalogCheck>> Checks => Nodes.SelectMany(ChecksOf);
 
-    /// <summary>A node, or null.</summary>
-    internal Recorded<CatalogNode>? Node(string name)
+    /// <summary>Whether the caller may read a resource.</summary>
+    internal bool Shows(AclResource resource, string name) => !seen.View.Auth.Enabled || seen.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
+
+    /// <exception cref="KvException">The caller may not read the resource.</exception>
+    internal void Demand(AclResource resource, string name = "") => GuardedStore.Demand(seen.Check(AclRule.KeyOf(resource, name)));
+
+    /// <summary>A node that the caller may read, or null.</summary>
+    internal Recorded<CatalogNode>? Node(string name) => Shows(AclResource.Node, name) ? AnyNode(name) : null;
+
+    /// <summary>A node whatever the caller may read, or null.</summary>
+    internal Recorded<CatalogNode>? AnyNode(string name)
     {
         if (_records.Node(name) is { } record) return Known(record);
         return _servers.TryGetValue(name, out var server) ? Unrecorded(server) : null;
@@ -63,10 +74,10 @@ internal sealed class ConsulCatalog(KvView view, IEnumerable<MemberInfo> members
     internal Recorded<CatalogCheck>? Check(string node, string id) => _records.Check(node, id);
 
     /// <summary>The services of a node that were registered.</summary>
-    internal IEnumerable<Recorded<CatalogService>> RegisteredOn(string node) => _records.ServicesOf(node);
+    internal IEnumerable<Recorded<CatalogService>> RegisteredOn(string node) => _records.ServicesOf(node).Where(Shows);
 
     /// <summary>The checks of a node and its services that were registered.</summary>
-    internal IEnumerable<Recorded<CatalogCheck>> RegisteredChecksOf(string node) => _records.ChecksOf(node);
+    internal IEnumerable<Recorded<CatalogCheck>> RegisteredChecksOf(string node) => _records.ChecksOf(node).Where(Shows);
 
     /// <summary>Tags of the service that a check is about.</summary>
     internal IEnumerable<string> TagsOf(CatalogCheck check) => check.ServiceId.Length > 0 && Service(check.Node, check.ServiceId) is { } service ? service.Record.Tags : [];
@@ -74,21 +85,22 @@ internal sealed class ConsulCatalog(KvView view, IEnumerable<MemberInfo> members
     /// <summary>All services of a node.</summary>
     internal IEnumerable<Recorded<CatalogService>> ServicesOf(string node)
     {
-        var records = _records.ServicesOf(node);
+        var records = RegisteredOn(node);
         if (!_servers.TryGetValue(node, out var server) || _records.Service(node, ServerService) is not null) return records;
-        return Sorted(records.Append(Instance(server)), service => service.Record.Id);
+        return Sorted(records.Append(Instance(server)).Where(Shows), service => service.Record.Id);
     }
 
     /// <summary>The instances of a service, by node.</summary>
     internal IEnumerable<Recorded<CatalogService>> Instances(string service)
     {
-        var records = _records.Instances(service);
+        if (!Shows(AclResource.Service, service)) return [];
+        var records = _records.Instances(service).Where(ShowsNode);
         if (!string.Equals(service, ServerService, StringComparison.OrdinalIgnoreCase)) return records;
-        return Sorted(records.Concat(Instances()).DistinctBy(found => (found.Record.Node, found.Record.Id)), found => found.Record.Node);
+        return Sorted(records.Concat(Instances().Where(ShowsNode)).DistinctBy(found => (found.Record.Node, found.Record.Id)), found => found.Record.Node);
     }
 
     /// <summary>The checks of a node and of its services.</summary>
-    internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(Recorded<CatalogNode> node) => WithAlive(node, _records.ChecksOf(node.Record.Name));
+    internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(Recorded<CatalogNode> node) => WithAlive(node, RegisteredChecksOf(node.Record.Name));
 
     /// <summary>The checks of a node itself.</summary>
     internal IEnumerable<Recorded<CatalogCheck>> OwnChecksOf(Recorded<CatalogNode> node) => WithAlive(node, _records.ChecksOf(node.Record.Name, ""));
@@ -98,6 +110,16 @@ internal sealed class ConsulCatalog(KvView view, IEnumerable<MemberInfo> members
 
     /// <summary>The recorded nodes at an address.</summary>
     internal IEnumerable<CatalogNode> NodesAt(string address) => _records.NodesAt(address).Select(node => node.Record);
+
+    /// <summary>The worst status of the checks of a service and of its node.</summary>
+    internal CheckStatus StatusOf(CatalogService service) => _records.StatusOf(service);
+
+    private bool ShowsNode(Recorded<CatalogService> service) => Shows(AclResource.Node, service.Record.Node);
+
+    private bool Shows(Recorded<CatalogService> service) => Shows(AclResource.Service, service.Record.Name);
+
+    private bool Shows(Recorded<CatalogCheck> check) =>
+        check.Record.ServiceId.Length > 0 ? Shows(AclResource.Service, check.Record.ServiceName) : Shows(AclResource.Node, check.Record.Node);
 
     private IEnumerable<Recorded<CatalogCheck>> WithAlive(Recorded<CatalogNode> node, IEnumerable<Recorded<CatalogCheck>> records)
     {

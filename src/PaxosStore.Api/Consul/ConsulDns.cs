@@ -55,7 +55,7 @@ internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<Cons
     {
         var answer = query.CreateResponseInstance();
         answer.IsAuthoritiveAnswer = true;
-        var answers = new DnsAnswers(store.View, [.. store.Status.Members.Select(member => new Uri(member.PeerUrls[0]).Host)]);
+        var answers = new DnsAnswers(new ConsulCatalog(CallerView.Anonymous(store.View), store.Status.Members));
         if (question.Name.IsEqualOrSubDomainOf(Arpa))
         {
             if (answers.Reverse(question) is { } pointer) answer.AnswerRecords.Add(pointer);

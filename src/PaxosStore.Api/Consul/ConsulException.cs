@@ -16,6 +16,7 @@ internal sealed class ConsulException(int status, string text) : Exception(text)
     internal static ConsulException Of(KvException error) => error.Code switch
     {
         KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => new ConsulException(403, "Permission denied"),
+        KvErrorCode.AuthNotEnabled => new ConsulException(401, "ACL support disabled"),
         KvErrorCode.AuthFailed => new ConsulException(403, "ACL not found"),
         KvErrorCode.NoLeader or KvErrorCode.Timeout or KvErrorCode.LeaderChanged => Fault("No cluster leader"),
         KvErrorCode.NoSpace => Fault("The store is full: free space or raise the quota, then disarm the alarm NOSPACE"),

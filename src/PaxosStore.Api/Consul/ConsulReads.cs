@@ -18,14 +18,14 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     private static readonly TimeSpan LongestWait = TimeSpan.FromMinutes(10);
 
     /// <summary>The store as the client of one request uses it.</summary>
-    internal CallerStore For(ConsulCall call) => guarded.For(() => new Credentials(call.Token), isLong: false, call.Gone);
+    internal CallerStore For(ConsulCall call) => guarded.For(() => call.Credentials, isLong: false, call.Gone);
 
-    /// <summary>The catalog in a state that the client may read.</summary>
+    /// <summary>The part of the catalog that the client may read.</summary>
     /// <exception cref="KvException">The client may not read it.</exception>
     internal ConsulCatalog Catalog(CallerView seen)
     {
-        GuardedStore.Demand(seen.Check(CatalogTopic.Nodes.Range));
-        return new ConsulCatalog(seen.View, store.Status.Members);
+        GuardedStore.Demand(seen.View.Auth.CheckUser(seen.Caller));
+        return new ConsulCatalog(seen, store.Status.Members);
     }
 
     /// <summary>The catalog as this member knows it, without a quorum.</summary>

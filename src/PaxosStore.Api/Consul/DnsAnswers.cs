@@ -10,17 +10,13 @@ namespace PaxosStore.Api.Consul;
 /// <summary>
 /// Answers names below <c>consul.</c>: services, nodes and addresses. A service's name stands for its instances that are not critical.
 /// </summary>
-/// <param name="view">The state that the answer comes from.</param>
-/// <param name="servers">Addresses of the store's members: the instances of the service <c>consul</c>.</param>
-internal sealed class DnsAnswers(KvView view, IReadOnlyList<string> servers)
+/// <param name="catalog">What the anonymous token may read: DNS has no credentials.</param>
+internal sealed class DnsAnswers(ConsulCatalog catalog)
 {
     private const string Datacenter = "dc1";
-    private const int ServerPort = 8300;
 
     /// <summary>The top of all names here.</summary>
     internal static readonly DomainName Zone = DomainName.Parse("consul");
-
-    private readonly CatalogView _catalog = new(view);
 
     /// <summary>An instance as DNS needs it.</summary>
     private sealed record Instance(string Node, string Address, bool HasOwnAddress, int Port, long Weight);
@@ -55,8 +51,8 @@ internal sealed class DnsAnswers(KvView view, IReadOnlyList<string> servers)
     {
         var address = Reversed(question.Name);
         if (address is null) return null;
-        var name = _catalog.Nodes.FirstOrDefault(node => node.Record.Address == address) is { } host ? $"{host.Record.Name}.node.{Datacenter}.consul"
-            : _catalog.Services.FirstOrDefault(service => service.Record.Address == address) is { } found ? $"{found.Record.Name}.service.{Datacenter}.consul" : null;
+        var name = catalog.Nodes.FirstOrDefault(node => node.Record.Address == address) is { } host ? $"{host.Record.Name}.node.{Datacenter}.consul"
+            : catalog.Services.FirstOrDefault(service => service.Record.Address == address) is { } found ? $"{found.Record.Name}.service.{Datacenter}.consul" : null;
         return name is null ? null : new PtrRecord(question.Name, 0, DomainName.Parse(name));
     }
 
@@ -87,17 +83,15 @@ internal sealed class DnsAnswers(KvView view, IReadOnlyList<string> servers)
 
     private List<Instance> Instances(string name, string? tag)
     {
-        if (name.Equals("consul", StringComparison.OrdinalIgnoreCase))
-            return tag is null ? [.. servers.Select((address, i) => new Instance($"server-{i + 1}", address, HasOwnAddress: true, ServerPort, 1))] : [];
         var found = new List<Instance>();
-        foreach (var (service, _, _) in _catalog.Instances(name))
+        foreach (var (service, _, _) in catalog.Instances(name))
         {
             if (tag is not null && !service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase)) continue;
-            var status = _catalog.StatusOf(service);
+            var status = catalog.StatusOf(service);
             if (status == CheckStatus.Critical) continue;
             var own = service.Address.Length > 0;
             var weight = status == CheckStatus.Warning ? service.WarningWeight : service.PassingWeight;
-            found.Add(new Instance(service.Node, own ? service.Address : _catalog.Node(service.Node)!.Record.Address, own, (int)service.Port, weight));
+            found.Add(new Instance(service.Node, own ? service.Address : catalog.Node(service.Node)!.Record.Address, own, (int)service.Port, weight));
         }
 
         return found;
@@ -105,7 +99,7 @@ internal sealed class DnsAnswers(KvView view, IReadOnlyList<string> servers)
 
     private Found Node(string name, DnsQuestion question)
     {
-        if (_catalog.Node(name) is not { Record: var node }) return default;
+        if (catalog.Node(name) is not { Record: var node }) return default;
         List<DnsRecordBase> records = [AddressOrAlias(question.Name, node.Address)];
         records.AddRange(node.Meta.Select(pair => new TxtRecord(question.Name, 0, $"{pair.Key}={pair.Value}")));
         return Of(records, question);

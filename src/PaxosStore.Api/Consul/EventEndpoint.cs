@@ -28,8 +28,9 @@ internal sealed class EventEndpoint(ConsulReads reads, ClientNodes nodes) : ICon
     {
         var catalog = reads.Catalog(seen);
         var (node, name) = (nodes.Find(catalog, call), call.First("name") ?? "");
-        var services = catalog.ServicesOf(node.Name).Select(service => service.Record).ToList();
-        var events = new CatalogView(seen.View).Events.Where(told => (name.Length == 0 || told.Record.Name == name) && Concerns(told.Record, node, services)).ToList();
+        var services = new CatalogView(seen.View).ServicesOf(node.Name).Select(service => service.Record).ToList();
+        var events = new CatalogView(seen.View).Events.Where(told => catalog.Shows(AclResource.Event, told.Record.Name))
+            .Where(told => (name.Length == 0 || told.Record.Name == name) && Concerns(told.Record, node, services)).ToList();
         return new ConsulAnswer(
             events.Count > 0 ? events[^1].CreateRevision : 0, CatalogTopic.Events.Range,
             () => call.JsonAsync(json => json.List(events, told => Write(json, told.Record, told.CreateRevision, told.CreateRevision))));

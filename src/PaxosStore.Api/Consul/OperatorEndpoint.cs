@@ -18,7 +18,7 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
 
     private async Task ConfigurationAsync(ConsulCall call)
     {
-        await reads.LocalCatalogAsync(call);
+        (await reads.LocalCatalogAsync(call)).Demand(AclResource.Operator);
         await call.JsonAsync(json => Write(json, store.Status));
     }
 
@@ -44,7 +44,7 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
     /// <summary>The cluster counts as healthy while a quorum answers. The store does not tell which members are down.</summary>
     private async Task HealthAsync(ConsulCall call)
     {
-        await reads.LocalCatalogAsync(call);
+        (await reads.LocalCatalogAsync(call)).Demand(AclResource.Operator);
         var isHealthy = await AnswersAsync(call);
         var status = store.Status;
         await call.JsonAsync(

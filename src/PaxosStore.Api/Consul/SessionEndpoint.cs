@@ -93,7 +93,7 @@ internal sealed class SessionEndpoint(ConsulReads reads, ClientNodes nodes) : IC
     private async ValueTask<string> NodeAsync(ConsulCall call, CallerStore client, string name)
     {
         var catalog = reads.Catalog(await client.ReadAsync(ReadConsistency.Serializable, call.Gone));
-        var node = name.Length == 0 ? nodes.Find(catalog, call) : catalog.Node(name)?.Record;
+        var node = name.Length == 0 ? nodes.Find(catalog, call) : catalog.AnyNode(name)?.Record;
         if (node is null) return name;
         if (!catalog.IsRecorded(node)) await client.ExecuteAsync(new CatalogRegisterCommand(node, KeepsNode: true, null, [], KeepsStatus: true, ReplacesChecks: false), call.Gone);
         return node.Name;
@@ -102,8 +102,8 @@ internal sealed class SessionEndpoint(ConsulReads reads, ClientNodes nodes) : IC
     private Task AnswerAsync(ConsulCall call, Func<CallerView, Recorded<CatalogSession>[]> find) => reads.AnswerAsync(call, seen =>
     {
         var topic = CatalogTopic.Sessions;
-        GuardedStore.Demand(seen.Check(topic.Range));
-        var found = find(seen);
+        var catalog = reads.Catalog(seen);
+        var found = find(seen).Where(session => catalog.Shows(AclResource.Session, session.Record.Node));
         return new ConsulAnswer(new CatalogView(seen.View).LastChange(topic), topic.Range, () => call.JsonAsync(json => json.List(found, json.Write)));
     });
 

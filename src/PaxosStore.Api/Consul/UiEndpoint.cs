@@ -17,7 +17,8 @@ internal sealed class UiEndpoint(ConsulReads reads) : IConsulEndpoint
     private Task ServicesAsync(ConsulCall call) => reads.AnswerAsync(call, CatalogTopic.Checks, catalog => json =>
     {
         var checks = catalog.Checks.Select(check => check.Record).ToLookup(check => check.Node, StringComparer.OrdinalIgnoreCase);
-        json.List(catalog.Services.Select(service => service.Record).GroupBy(service => service.Name).OrderBy(same => same.Key, StringComparer.Ordinal), same =>
+        var services = catalog.Services.Select(service => service.Record).Where(service => catalog.Shows(AclResource.Node, service.Node));
+        json.List(services.GroupBy(service => service.Name).OrderBy(same => same.Key, StringComparer.Ordinal), same =>
         {
             var found = same.SelectMany(service => checks[service.Node].Where(check => check.ServiceId.Length == 0 || ConsulCatalog.IsSame(check.ServiceId, service.Id)))
                 .Distinct().ToList();

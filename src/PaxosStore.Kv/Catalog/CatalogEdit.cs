@@ -302,7 +302,7 @@ internal sealed class CatalogEdit(KvState state)
         Mark(CatalogTopic.Health(service.Name));
     }
 
-    private void Mark(CatalogTopic changed) => _marks.Add(changed.Key);
+    public void Mark(CatalogTopic changed) => _marks.Add(changed.Key);
 
     public static bool IsSame(string name, string other) => string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
 
@@ -314,7 +314,7 @@ internal sealed class CatalogEdit(KvState state)
     }
 
     /// <summary>Whether that changes anything.</summary>
-    private bool Write(byte[] key, Action<ByteWriter> write, long lease = 0)
+    public bool Write(byte[] key, Action<ByteWriter> write, long lease = 0)
     {
         var writer = new ByteWriter(256);
         write(writer);
@@ -324,10 +324,10 @@ internal sealed class CatalogEdit(KvState state)
         return true;
     }
 
-    private T? Find<T>(byte[] key, ByteReader.Item<T> read)
+    public T? Find<T>(byte[] key, ByteReader.Item<T> read)
         where T : class => Keys.Find(key) is { } content ? Read(content, read) : null;
 
-    private IEnumerable<T> All<T>(byte[] prefix, ByteReader.Item<T> read) => Keys.KeysUnder(prefix).Select(key => Read(Keys.Find(key)!.Value, read));
+    public IEnumerable<T> All<T>(byte[] prefix, ByteReader.Item<T> read) => Keys.KeysUnder(prefix).Select(key => Read(Keys.Find(key)!.Value, read));
 
     private static T Read<T>(KeyContent content, ByteReader.Item<T> read)
     {

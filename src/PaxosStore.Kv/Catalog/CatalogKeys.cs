@@ -38,6 +38,18 @@ internal static class CatalogKeys
     /// <summary>By node and check: the runner that finds the check critical, and asks a second one to probe.</summary>
     public const byte Doubts = (byte)'q';
 
+    /// <summary>By id: ACL policies.</summary>
+    public const byte Policies = (byte)'p';
+
+    /// <summary>By accessor: ACL tokens.</summary>
+    public const byte Tokens = (byte)'t';
+
+    /// <summary>By digest of the secret and accessor, without content: finds the token of a client.</summary>
+    public const byte Secrets = (byte)'k';
+
+    /// <summary>One key without content: the bootstrap token has been made.</summary>
+    public const byte Bootstrap = (byte)'o';
+
     /// <summary>By what has changed: written with each change, so that a waiting query watches one key.</summary>
     public const byte Marks = (byte)'m';
 

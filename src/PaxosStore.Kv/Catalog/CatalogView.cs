@@ -24,6 +24,15 @@ public sealed class CatalogView(KvView view)
     /// <summary>The newest events, oldest first.</summary>
     public IEnumerable<Recorded<CatalogEvent>> Events => All(CatalogKeys.Of(CatalogKeys.Events), CatalogEvent.Read);
 
+    /// <summary>All ACL policies by id.</summary>
+    public IEnumerable<Recorded<AclPolicy>> Policies => All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read);
+
+    /// <summary>All ACL tokens by accessor, expired ones included.</summary>
+    public IEnumerable<Recorded<AclToken>> Tokens => All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
+
+    /// <summary>Revision at which the bootstrap token was made, or 0.</summary>
+    public long BootstrapRevision => view.Find(CatalogKeys.Of(CatalogKeys.Bootstrap))?.CreateRevision ?? 0;
+
     /// <summary>The live servers that run checks.</summary>
     public IEnumerable<CatalogRunner> Runners => view.Under(CatalogKeys.Of(CatalogKeys.Runners))
         .Select(version => new CatalogRunner(BinaryPrimitives.ReadUInt64BigEndian(version.Key.AsSpan(2)), version.CreateRevision));
@@ -34,6 +43,19 @@ public sealed class CatalogView(KvView view)
     /// <summary>The runner that finds a check critical, or 0.</summary>
     public ulong Doubter(string node, string id) =>
         view.Find(CatalogKeys.Of(CatalogKeys.Doubts, node, id)) is { } doubt ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span) : 0;
+
+    /// <summary>An ACL policy, or null.</summary>
+    public Recorded<AclPolicy>? Policy(string id) => Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+
+    /// <summary>An ACL token, or null.</summary>
+    public Recorded<AclToken>? Token(string accessor) => Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
+
+    /// <summary>The ACL token whose secret has that digest, or null.</summary>
+    public Recorded<AclToken>? TokenOf(string digest)
+    {
+        var prefix = CatalogKeys.Of(CatalogKeys.Secrets, digest);
+        return view.Under(prefix) is [var version] ? Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Tokens), AclToken.Read) : null;
+    }
 
     /// <summary>A node, or null.</summary>
     public Recorded<CatalogNode>? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
@@ -130,6 +152,9 @@ public readonly struct CatalogTopic
 
     /// <summary>Events.</summary>
     public static CatalogTopic Events { get; } = new("events");
+
+    /// <summary>Tokens and policies.</summary>
+    public static CatalogTopic Acl { get; } = new("acl");
 
     /// <summary>What the store does not have, and so never changes.</summary>
     public static CatalogTopic Nothing { get; } = new("nothing");

@@ -10,7 +10,10 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
 {
     private const string CommonNameOid = "2.5.4.3";
 
-    internal bool IsNone => Token is null && Login is null && CertifiedUser is null;
+    /// <summary>The secret of a long-lived <see cref="Kv.AclToken"/>; empty for the anonymous one. It counts before all others.</summary>
+    internal string? Secret { get; init; }
+
+    internal bool IsNone => Token is null && Secret is null && Login is null && CertifiedUser is null;
 
     /// <summary>
     /// Returns the user that a certificate names: the common name of its subject. Null when the subject has none or several; alternative names don't count.

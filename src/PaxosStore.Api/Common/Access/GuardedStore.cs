@@ -9,6 +9,10 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
     /// <summary>The state's id of the caller's token; null when the state holds none.</summary>
     internal string? TokenId { get; init; }
 
+    /// <summary>A view for the anonymous token. It has no caller until that token has been made.</summary>
+    internal static CallerView Anonymous(KvView view) =>
+        new(view, view.Auth.Enabled && view.Auth.Users.ContainsKey(AclToken.Anonymous.User) ? new Caller(AclToken.Anonymous.User, view.Auth.Revision) : null);
+
     /// <summary>Whether the caller may read <paramref name="range"/>, or why not.</summary>
     internal KvErrorCode Check(in KeyRange range) => View.Auth.Check(Caller, Access.Read, range);
 
@@ -78,6 +82,7 @@ internal sealed class GuardedStore(
     /// <exception cref="KvException"><see cref="KvErrorCode.AuthFailed"/>: the credentials are invalid.</exception>
     internal async ValueTask<CallerView> IdentifyAsync(KvView view, Credentials shown, bool isFresh, CancellationToken cancellation)
     {
+        if (shown.Secret is { } secret) return await BySecretAsync(view, secret, isFresh, cancellation);
         if (shown.Token is not { } token)
         {
             if (shown.Login is { } login) return new CallerView(view, await ByPasswordAsync(view, login, cancellation));
@@ -107,6 +112,15 @@ internal sealed class GuardedStore(
     internal static void Demand(KvErrorCode verdict)
     {
         if (verdict != KvErrorCode.None) throw new KvException(verdict);
+    }
+
+    private async ValueTask<CallerView> BySecretAsync(KvView view, string secret, bool isFresh, CancellationToken cancellation)
+    {
+        if (secret.Length == 0 || !view.Auth.Enabled) return CallerView.Anonymous(view);
+        if (new CatalogView(view).TokenOf(Tokens.Id(secret))?.Record is { } token && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds()))
+            return new CallerView(view, new Caller(token.User, view.Auth.Revision));
+        if (isFresh) throw new KvException(KvErrorCode.AuthFailed);
+        return await BySecretAsync(await store.ReadAsync(ReadConsistency.Linearizable, cancellation), secret, isFresh: true, cancellation);
     }
 
     private async ValueTask<Caller> ByPasswordAsync(KvView view, Login login, CancellationToken cancellation)

@@ -2,26 +2,29 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>A command on nodes, services, checks and sessions. Callers need the right to write the catalog's key space.</summary>
+/// <summary>A command on nodes, services, checks and sessions.</summary>
 public abstract record CatalogCommand : KvCommand
 {
-    private static readonly KeyRange Everything = new(default, ReadOnlyMemory<byte>.Empty) { Space = KeySpace.Catalog };
-
     /// <summary>As etcd counts the metadata of a key.</summary>
     private const int RecordBytes = 256;
 
     /// <inheritdoc/>
     public override long AddedBytes() => RecordBytes;
 
-    internal sealed override KvErrorCode Check(in Authorisation caller) => caller.Check(Access.Write, Everything);
+    internal sealed override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal sealed override KvResult Apply(KvState state)
     {
         var edit = new CatalogEdit(state);
+        var caller = state.Authorise(Caller);
+        if (!caller.IsRoot && !IsAllowed(new CatalogRights(edit, caller))) return new RefusedResult(KvErrorCode.PermissionDenied);
         var result = Change(edit);
         if (result is not RefusedResult) edit.Commit();
         return result;
     }
+
+    /// <summary>Whether a caller other than <c>root</c> may run the command.</summary>
+    internal virtual bool IsAllowed(CatalogRights may) => false;
 
     /// <summary>Prepares the change, or refuses it.</summary>
     internal abstract KvResult Change(CatalogEdit edit);
@@ -48,6 +51,13 @@ public sealed record CatalogRegisterCommand(
         writer.Flag(KeepsNode).Flag(Service is not null);
         Service?.Write(writer);
         writer.List(Checks, static (w, check) => check.Write(w)).Flag(KeepsStatus).Flag(ReplacesChecks);
+    }
+
+    internal override bool IsAllowed(CatalogRights may)
+    {
+        // An owner's node is chosen by the server, and comes with the first service, check or session on it.
+        var bringsNode = KeepsStatus && KeepsNode && (Service is not null || !Checks.IsEmpty || may.Write(AclResource.Session, Node.Name));
+        return (bringsNode || may.Put(Node, KeepsNode)) && (Service is null || may.Put(Service)) && Checks.All(may.Put);
     }
 
     internal override KvResult Change(CatalogEdit edit)
@@ -87,6 +97,9 @@ public sealed record CatalogDeregisterCommand(string Node, string ServiceId, str
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Node).Text(ServiceId).Text(CheckId);
 
+    internal override bool IsAllowed(CatalogRights may) =>
+        may.Write(AclResource.Node, Node) || (CheckId.Length > 0 ? may.ChangeCheck(Node, CheckId) : ServiceId.Length > 0 && may.ChangeService(Node, ServiceId));
+
     internal override KvResult Change(CatalogEdit edit)
     {
         if (CheckId.Length > 0) edit.RemoveCheck(Node, CheckId);
@@ -112,6 +125,8 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
         new(reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Signed());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Node).Text(CheckId).Byte((byte)Status).Text(Output).Signed(Definition);
+
+    internal override bool IsAllowed(CatalogRights may) => may.ChangeCheck(Node, CheckId);
 
     internal override KvResult Change(CatalogEdit edit)
     {

@@ -13,6 +13,8 @@ public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
 
     internal override void Write(ByteWriter writer) => Event.Write(writer.Byte(Tag));
 
+    internal override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Event, Event.Name);
+
     internal override KvResult Change(CatalogEdit edit)
     {
         edit.Add(Event);

@@ -10,6 +10,8 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
     internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));
 
+    internal override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Session, Session.Node);
+
     internal override KvResult Change(CatalogEdit edit)
     {
         if (edit.Node(Session.Node) is null) return new RefusedResult(KvErrorCode.NodeNotFound);
@@ -38,6 +40,8 @@ public sealed record SessionRenewCommand(long Id) : CatalogCommand
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
 
+    internal override bool IsAllowed(CatalogRights may) => may.ChangeSession(Id);
+
     internal override KvResult Change(CatalogEdit edit)
     {
         if (edit.Session(Id) is not { } session) return new RefusedResult(KvErrorCode.SessionNotFound);
@@ -57,6 +61,8 @@ public sealed record SessionDestroyCommand(long Id) : CatalogCommand
     internal static SessionDestroyCommand Read(ref ByteReader reader) => new(reader.Signed());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
+
+    internal override bool IsAllowed(CatalogRights may) => may.ChangeSession(Id);
 
     internal override KvResult Change(CatalogEdit edit)
     {

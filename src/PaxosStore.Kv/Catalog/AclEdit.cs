@@ -1,0 +1,83 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.Kv;
+
+/// <summary>Changes of tokens and policies that one command makes, with the users and roles that follow from them.</summary>
+internal sealed class AclEdit
+{
+    private readonly CatalogEdit _edit;
+    private ImmutableSortedDictionary<string, AuthUser> _users;
+    private ImmutableSortedDictionary<string, AuthRole> _roles;
+    private AuthTokens _signedIn;
+
+    /// <summary>The first command makes the built-in records. Each command removes the tokens that have expired; APIs refuse them before that.</summary>
+    public AclEdit(CatalogEdit edit)
+    {
+        (_edit, _users, _roles, _signedIn) = (edit, edit.State.Auth.Users, edit.State.Auth.Roles, edit.State.Auth.Tokens);
+        var now = edit.State.Store.WallClockUnixMs;
+        foreach (var token in Tokens.Where(token => token.HasExpired(now)).ToArray()) Remove(token);
+        if (Policy(AclPolicy.Management.Id) is not null) return;
+        SetPolicy(AclPolicy.Management.Id, AclPolicy.Management);
+        Put(AclToken.Anonymous with { CreatedUnixMs = now }, []);
+    }
+
+    public IEnumerable<AclPolicy> Policies => _edit.All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read);
+
+    private IEnumerable<AclToken> Tokens => _edit.All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
+
+    private ImmutableArray<AclRule> Defaults => Policies.FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)?.Rules ?? [];
+
+    public AclPolicy? Policy(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+
+    public AclToken? Token(string accessor) => _edit.Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
+
+    public bool HasRole(string name) => name == AuthState.Root || _roles.ContainsKey(name);
+
+    /// <summary>Whether the secret of a new token, or the name of its user and role, is in use.</summary>
+    public bool IsTaken(AclToken token) =>
+        _users.ContainsKey(token.User) || HasRole(token.User) || !_edit.Keys.IsEmptyUnder(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest));
+
+    public bool TryBootstrap() => _edit.Write(CatalogKeys.Of(CatalogKeys.Bootstrap), _ => { });
+
+    /// <summary>Writes a policy, or deletes it. A user or role that an operator has deleted does not come back by this.</summary>
+    public void SetPolicy(string id, AclPolicy? policy)
+    {
+        var concernsAll = policy?.Name == AclPolicy.DefaultName || Policy(id)?.Name == AclPolicy.DefaultName;
+        if (policy is null) _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Policies, id));
+        else _edit.Write(CatalogKeys.Of(CatalogKeys.Policies, id), policy.Write);
+        var defaults = Defaults;
+        foreach (var token in Tokens.Where(token => HasRole(token.User) && (concernsAll || token.Policies.Contains(id)))) WriteRole(token, defaults);
+    }
+
+    public void Put(AclToken token, ImmutableArray<string> roles)
+    {
+        _edit.Write(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor), token.Write);
+        _edit.Keys.Put(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor), default);
+        var all = AuthState.NoNames.Union(roles).Add(token.User);
+        if (token.Policies.Contains(AclPolicy.Management.Id)) all = all.Add(AuthState.Root);
+        var user = _users.GetValueOrDefault(token.User) ?? new AuthUser(token.User, null, all) { AddedAt = _edit.State.Auth.Revision + 1 };
+        _users = _users.SetItem(token.User, user with { Roles = all });
+        WriteRole(token, Defaults);
+    }
+
+    public void Remove(AclToken token)
+    {
+        _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor));
+        _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor));
+        var name = token.User;
+        (_users, _roles, _signedIn) = (_users.Remove(name), _roles.Remove(name), _signedIn.RemoveOf(name));
+        foreach (var user in _users.Values.Where(user => user.Roles.Contains(name)))
+            _users = _users.SetItem(user.Name, user with { Roles = user.Roles.Remove(name) });
+    }
+
+    /// <summary>Writes users and roles. The <see cref="CatalogEdit"/> writes the records.</summary>
+    public void Commit()
+    {
+        _edit.Mark(CatalogTopic.Acl);
+        _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
+    }
+
+    /// <summary>All policies of a token make one role, because a rule of one may deny what another allows.</summary>
+    private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults) =>
+        _roles = _roles.SetItem(token.User, new AuthRole(token.User, AclRule.Permissions(token.Policies.SelectMany(id => Policy(id)?.Rules ?? []), defaults)));
+}
