@@ -28,21 +28,22 @@ internal static class CatalogBodies
 
     /// <summary>A node as <c>catalog/register</c> describes it.</summary>
     /// <exception cref="ConsulException">Something is missing or wrong.</exception>
-    internal static CatalogNode Node(JsonElement body)
+    internal static CatalogNode Node(JsonElement body, string meta = "NodeMeta", bool needsAddress = true)
     {
         var (name, id, address) = (body.Text("Node"), body.Text("ID"), body.Text("Address"));
         if (name.Length == 0) throw ConsulException.Fault("Must provide node");
-        if (address.Length == 0 && !body.Flag("SkipNodeUpdate")) throw ConsulException.Fault("Must provide address if SkipNodeUpdate is not set");
+        if (needsAddress && address.Length == 0 && !body.Flag("SkipNodeUpdate"))
+            throw ConsulException.Fault("Must provide address if SkipNodeUpdate is not set");
         if (id.Length > 0 && !Guid.TryParseExact(id, "D", out _)) throw ConsulException.Fault("Bad node ID: uuid string is " + (id.Length == 36 ? "malformed" : "wrong length"));
-        return new CatalogNode(name, id, address, body.Map("TaggedAddresses"), body.Map("NodeMeta"), IsImplied: false);
+        return new CatalogNode(name, id, address, body.Map("TaggedAddresses"), body.Map(meta), IsImplied: false);
     }
 
     /// <summary>A service as <c>catalog/register</c> describes it.</summary>
     /// <exception cref="ConsulException">Something is missing or wrong.</exception>
-    internal static CatalogService Service(JsonElement body, string node)
+    internal static CatalogService Service(JsonElement body, string node, bool needsName = true)
     {
         var name = body.Text("Service");
-        if (name.Length == 0) throw ConsulException.Fault("Must provide service name with ID");
+        if (needsName && name.Length == 0) throw ConsulException.Fault("Must provide service name with ID");
         return Service(body, node, name, WithAddresses(body, ""));
     }
 

@@ -46,13 +46,19 @@ internal static class CatalogJson
     }
 
     /// <summary>A service as the catalog's nodes and health queries show it.</summary>
-    internal static void Service(this Utf8JsonWriter json, Recorded<CatalogService> recorded)
+    internal static void Service(this Utf8JsonWriter json, Recorded<CatalogService> recorded) => json.Service(recorded, Empty.Shown);
+
+    /// <summary>A service as a transaction shows it.</summary>
+    internal static void TxnService(this Utf8JsonWriter json, Recorded<CatalogService> recorded) => json.Service(recorded, Empty.Null);
+
+    private static void Service(this Utf8JsonWriter json, Recorded<CatalogService> recorded, Empty noTags)
     {
         var service = recorded.Record;
         json.WriteStartObject();
         json.WriteString("ID", service.Id);
         json.WriteString("Service", service.Name);
-        json.Texts("Tags", service.Tags);
+        if (service.Tags.IsEmpty && noTags == Empty.Null) json.WriteNull("Tags");
+        else json.Texts("Tags", service.Tags);
         json.WriteString("Address", service.Address);
         json.Addresses("TaggedAddresses", service.TaggedAddresses);
         json.Map("Meta", service.Meta, Empty.Null);
@@ -84,7 +90,7 @@ internal static class CatalogJson
     /// <param name="json">Where to.</param>
     /// <param name="recorded">The check.</param>
     /// <param name="tags">Tags of its service.</param>
-    internal static void Check(this Utf8JsonWriter json, Recorded<CatalogCheck> recorded, IEnumerable<string> tags)
+    internal static void Check(this Utf8JsonWriter json, Recorded<CatalogCheck> recorded, IEnumerable<string>? tags)
     {
         var check = recorded.Record;
         json.WriteStartObject();
@@ -96,7 +102,8 @@ internal static class CatalogJson
         json.WriteString("Output", check.Output);
         json.WriteString("ServiceID", check.ServiceId);
         json.WriteString("ServiceName", check.ServiceName);
-        json.Texts("ServiceTags", tags);
+        if (tags is null) json.WriteNull("ServiceTags");
+        else json.Texts("ServiceTags", tags);
 
         // Checks of the catalog have no kind, since no server runs them. Their definition is shown as it was given.
         json.WriteString("Type", check.Kind.Length > 0 ? check.Kind : CheckDefinition.KindOf(check.Definition));

@@ -6,11 +6,13 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Consul;
 
-/// <summary><c>/v1/txn</c>: several operations on keys, all or none.</summary>
+/// <summary><c>/v1/txn</c>: several operations on keys, nodes, services and checks, all or none.</summary>
 internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
 {
     private const int MostBodyBytes = 512 * 1024;
     private const int MostOps = 128;
+
+    private static readonly string[] Kinds = ["KV", "Node", "Service", "Check"];
 
     // As clients name them, by verb.
     private static readonly string[] Verbs =
@@ -26,20 +28,60 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
             throw ConsulException.BadRequest("Failed to parse body: a list of operations is expected");
         var count = body.GetArrayLength();
         if (count > MostOps) throw new ConsulException(StatusCodes.Status413PayloadTooLarge, $"Transaction contains too many operations ({count} > {MostOps})");
-        var ops = body.EnumerateArray().Select(Op).ToImmutableArray();
-        var result = (ConsulTxnResult)await reads.For(call).ExecuteAsync(new ConsulTxnCommand(ops), call.Gone);
-        var isReadOnly = ops.All(op => op.Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists);
-        await call.JsonAsync(json => Write(json, ops, result, isReadOnly), result.Failures.IsEmpty ? StatusCodes.Status200OK : StatusCodes.Status409Conflict);
+        var (ops, errors) = (new List<ConsulOp>(), new List<(long Op, string What)>());
+        foreach (var (index, item) in body.EnumerateArray().Index())
+        {
+            try
+            {
+                ops.Add(Op(item));
+            }
+            catch (ConsulException e) when (e.Status == StatusCodes.Status500InternalServerError)
+            {
+                // Consul finds these behind its parser, and lists them as failed operations.
+                errors.Add((index, e.Message));
+            }
+        }
+
+        var client = reads.For(call);
+        var result = errors.Count > 0 ? new CatalogTxnResult([], []) : (CatalogTxnResult)await client.ExecuteAsync(new CatalogTxnCommand([.. ops]), call.Gone);
+        errors.AddRange(result.Failures.Select(failure => (failure.Op, Text(ops[(int)failure.Op], failure))));
+        var isReadOnly = !body.EnumerateArray().Any(Writes);
+        await call.JsonAsync(
+            json => Write(json, result.Entries, errors, isReadOnly, new CatalogView(client.View)),
+            errors.Count == 0 ? StatusCodes.Status200OK : StatusCodes.Status409Conflict);
     }
 
-    private static ConsulKvOp Op(JsonElement item)
+    private static (string Kind, JsonElement Fields, ConsulVerb? Verb) Parts(JsonElement item)
     {
-        if (item.Field("KV") is not { } kv) throw ConsulException.BadRequest("Failed to parse body: only operations on KV are served");
-        var verb = Array.IndexOf(Verbs, kv.Text("Verb"));
-        if (verb < 0) throw ConsulException.BadRequest($"unknown KV verb \"{kv.Text("Verb")}\"");
-        if (kv.Text("Key") is not { Length: > 0 } key) throw ConsulException.BadRequest("Must provide key");
+        var kind = Array.Find(Kinds, kind => item.Field(kind) is not null)
+            ?? throw ConsulException.BadRequest("Failed to parse body: an operation on KV, Node, Service or Check is expected");
+        var fields = item.Field(kind)!.Value;
+        var verb = Array.IndexOf(Verbs, fields.Text("Verb"));
+        var isKnown = verb >= 0 && (kind == "KV" || Verbs[verb] is "set" or "cas" or "get" or "delete" or "delete-cas");
+        return (kind, fields, isKnown ? (ConsulVerb)verb : null);
+    }
+
+    private static bool Writes(JsonElement item) => Parts(item) is (not "KV", _, null) or (_, _, < ConsulVerb.Get or > ConsulVerb.CheckNotExists);
+
+    private static ConsulOp Op(JsonElement item)
+    {
+        var (kind, fields, known) = Parts(item);
+        var verb = known ?? throw ConsulException.Fault($"unknown {kind} verb \"{fields.Text("Verb")}\"");
+        if (kind == "KV") return KeyOp(verb, fields);
+        var (record, puts) = (fields.Field(kind) ?? default, verb is ConsulVerb.Set or ConsulVerb.Cas);
+        return new CatalogOp(verb, (long)record.Unsigned("ModifyIndex"), kind switch
+        {
+            "Node" => CatalogBodies.Node(record, "Meta", needsAddress: false),
+            "Service" => CatalogBodies.Service(record, fields.Text("Node"), needsName: puts),
+            _ => CatalogBodies.Check(record, record.Text("Node")),
+        });
+    }
+
+    private static ConsulKvOp KeyOp(ConsulVerb verb, JsonElement kv)
+    {
+        if (kv.Text("Key") is not { Length: > 0 } key) throw ConsulException.Fault("Must provide key");
         var session = kv.Text("Session") is { Length: > 0 } id ? ConsulJson.Session(id) : 0;
-        return new ConsulKvOp((ConsulVerb)verb, Encoding.UTF8.GetBytes(key), Value(kv), kv.Unsigned("Flags"), (long)kv.Unsigned("Index"), session);
+        return new ConsulKvOp(verb, Encoding.UTF8.GetBytes(key), Value(kv), kv.Unsigned("Flags"), (long)kv.Unsigned("Index"), session);
     }
 
     private static byte[] Value(JsonElement kv)
@@ -54,21 +96,21 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
         }
     }
 
-    private static void Write(Utf8JsonWriter json, ImmutableArray<ConsulKvOp> ops, ConsulTxnResult result, bool isReadOnly)
+    private static void Write(Utf8JsonWriter json, ImmutableArray<TxnEntry> entries, List<(long Op, string What)> errors, bool isReadOnly, CatalogView catalog)
     {
         json.WriteStartObject();
         json.WritePropertyName("Results");
-        if (!result.Failures.IsEmpty) json.WriteNullValue();
-        else json.List(result.Entries, entry => Write(json, "KV", () => json.Write(entry)));
+        if (errors.Count > 0) json.WriteNullValue();
+        else json.List(entries, entry => Write(json, entry, catalog));
         json.WritePropertyName("Errors");
-        if (result.Failures.IsEmpty) json.WriteNullValue();
+        if (errors.Count == 0) json.WriteNullValue();
         else
         {
-            json.List(result.Failures, failure =>
+            json.List(errors, failure =>
             {
                 json.WriteStartObject();
                 json.WriteNumber("OpIndex", failure.Op);
-                json.WriteString("What", Text(ops[(int)failure.Op], failure));
+                json.WriteString("What", failure.What);
                 json.WriteEndObject();
             });
         }
@@ -84,15 +126,52 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
         json.WriteEndObject();
     }
 
-    private static void Write(Utf8JsonWriter json, string name, Action write)
+    private static void Write(Utf8JsonWriter json, TxnEntry entry, CatalogView catalog)
     {
         json.WriteStartObject();
-        json.WritePropertyName(name);
-        write();
+        switch (entry)
+        {
+            case ConsulEntry key:
+                json.WritePropertyName("KV");
+                json.Write(key);
+                break;
+            case CatalogEntry(var create, var mod, CatalogNode node):
+                json.WritePropertyName("Node");
+                json.Node(new(node, create, mod));
+                break;
+            case CatalogEntry(var create, var mod, CatalogService service):
+                json.WritePropertyName("Service");
+                json.TxnService(new(service, create, mod));
+                break;
+            case CatalogEntry(var create, var mod, CatalogCheck check):
+                json.WritePropertyName("Check");
+                json.Check(new(check, create, mod), catalog.Service(check.Node, check.ServiceId)?.Record.Tags is { IsEmpty: false } tags ? tags : null);
+                break;
+        }
+
         json.WriteEndObject();
     }
 
     /// <summary>In the words by which clients know the error.</summary>
+    private static string Text(ConsulOp op, ConsulFailure failure)
+    {
+        if (op is ConsulKvOp key) return Text(key, failure);
+        var what = ((CatalogOp)op).Item switch
+        {
+            CatalogService service => $"service \"{service.Id}\" on node \"{service.Node}\"",
+            CatalogCheck check => $"check \"{check.Id}\" on node \"{check.Node}\"",
+            var node => $"node \"{((CatalogNode)node).Name}\"",
+        };
+        return failure.Error switch
+        {
+            ConsulError.PermissionDenied => "Permission denied",
+            ConsulError.NodeMissing => "Missing node registration",
+            ConsulError.ServiceMissing => "Missing service registration",
+            ConsulError.StaleIndex => $"failed to {(op.Verb == ConsulVerb.Cas ? "set" : "delete")} {what}, index is stale",
+            _ => $"{what} doesn't exist",
+        };
+    }
+
     private static string Text(ConsulKvOp op, ConsulFailure failure)
     {
         var key = Encoding.UTF8.GetString(op.Key.Span);

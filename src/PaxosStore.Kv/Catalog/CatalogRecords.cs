@@ -3,6 +3,26 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Kv;
 
+/// <summary>A node, a service or a check.</summary>
+public abstract record CatalogItem
+{
+    internal abstract string NodeName { get; }
+
+    internal static CatalogItem ReadAny(ref ByteReader reader) => reader.Byte() switch
+    {
+        CatalogKeys.Nodes => CatalogNode.Read(ref reader),
+        CatalogKeys.Services => CatalogService.Read(ref reader),
+        CatalogKeys.Checks => CatalogCheck.Read(ref reader),
+        _ => throw ByteReader.Malformed("record is unknown"),
+    };
+
+    /// <summary>Writes the letter of its table, then its fields.</summary>
+    internal void WriteAny(ByteWriter writer) =>
+        Write(writer.Byte(this switch { CatalogNode => CatalogKeys.Nodes, CatalogService => CatalogKeys.Services, _ => CatalogKeys.Checks }));
+
+    internal abstract void Write(ByteWriter writer);
+}
+
 /// <summary>A host that services run on.</summary>
 /// <param name="Name">Its name; unique without regard to case.</param>
 /// <param name="Id">A UUID, or empty.</param>
@@ -10,12 +30,14 @@ namespace PaxosStore.Kv;
 /// <param name="TaggedAddresses">Other addresses, by purpose.</param>
 /// <param name="Meta">Whatever its operators note.</param>
 /// <param name="IsImplied">The store made it for a client's address: it goes with the last service, check and session on it.</param>
-public sealed record CatalogNode(string Name, string Id, string Address, Texts TaggedAddresses, Texts Meta, bool IsImplied)
+public sealed record CatalogNode(string Name, string Id, string Address, Texts TaggedAddresses, Texts Meta, bool IsImplied) : CatalogItem
 {
+    internal override string NodeName => Name;
+
     internal static CatalogNode Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Text(), reader.Text(), reader.NamedTexts(), reader.NamedTexts(), reader.Flag());
 
-    internal void Write(ByteWriter writer) => writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied);
+    internal override void Write(ByteWriter writer) => writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied);
 }
 
 /// <summary>An instance of a service.</summary>
@@ -32,13 +54,15 @@ public sealed record CatalogNode(string Name, string Id, string Address, Texts T
 /// <param name="EnableTagOverride">Others than its owner may change the tags.</param>
 public sealed record CatalogService(
     string Node, string Id, string Name, ImmutableArray<string> Tags, string Address, long Port, Texts TaggedAddresses, Texts Meta,
-    long PassingWeight, long WarningWeight, bool EnableTagOverride)
+    long PassingWeight, long WarningWeight, bool EnableTagOverride) : CatalogItem
 {
+    internal override string NodeName => Node;
+
     internal static CatalogService Read(ref ByteReader reader) => new(
         reader.Text(), reader.Text(), reader.Text(), reader.Texts(), reader.Text(), reader.Signed(), reader.NamedTexts(), reader.NamedTexts(),
         reader.Signed(), reader.Signed(), reader.Flag());
 
-    internal void Write(ByteWriter writer) =>
+    internal override void Write(ByteWriter writer) =>
         writer.Text(Node).Text(Id).Text(Name).Texts(Tags).Text(Address).Signed(Port).Texts(TaggedAddresses).Texts(Meta)
             .Signed(PassingWeight).Signed(WarningWeight).Flag(EnableTagOverride);
 }
@@ -71,16 +95,18 @@ public enum CheckStatus : byte
 /// <param name="DeregisterAfter">Its service is removed when it was critical for so long; zero for never.</param>
 public sealed record CatalogCheck(
     string Node, string Id, string Name, string ServiceId, string ServiceName, CheckStatus Status, string Notes, string Output, string Kind, string Definition,
-    TimeSpan Ttl, TimeSpan DeregisterAfter)
+    TimeSpan Ttl, TimeSpan DeregisterAfter) : CatalogItem
 {
     /// <summary>The check that every node has without a record. It always passes: there is no agent on the node that could die.</summary>
     public const string NodeAlive = "serfHealth";
+
+    internal override string NodeName => Node;
 
     internal static CatalogCheck Read(ref ByteReader reader) => new(
         reader.Text(), reader.Text(), reader.Text(), reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Text(), reader.Text(), reader.Text(),
         new TimeSpan(reader.Signed()), new TimeSpan(reader.Signed()));
 
-    internal void Write(ByteWriter writer) =>
+    internal override void Write(ByteWriter writer) =>
         writer.Text(Node).Text(Id).Text(Name).Text(ServiceId).Text(ServiceName).Byte((byte)Status).Text(Notes).Text(Output).Text(Kind).Text(Definition)
             .Signed(Ttl.Ticks).Signed(DeregisterAfter.Ticks);
 }

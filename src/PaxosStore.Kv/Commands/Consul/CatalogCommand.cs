@@ -6,7 +6,7 @@ namespace PaxosStore.Kv;
 public abstract record CatalogCommand : KvCommand
 {
     /// <summary>As etcd counts the metadata of a key.</summary>
-    private const int RecordBytes = 256;
+    internal const int RecordBytes = 256;
 
     /// <inheritdoc/>
     public override long AddedBytes() => RecordBytes;

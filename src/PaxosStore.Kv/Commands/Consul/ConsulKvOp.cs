@@ -53,20 +53,21 @@ public enum ConsulVerb : byte
 /// <param name="Index">The revision that is expected.</param>
 /// <param name="Session">The session that locks.</param>
 public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value = default, ulong Flags = 0, long Index = 0, long Session = 0)
+    : ConsulOp(Verb)
 {
     private bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
 
     private KeyRange Range => Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(Key) : KeyRange.SingleKey(Key);
 
-    internal long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;
+    internal override long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;
 
     internal static ConsulKvOp Read(ref ByteReader reader) =>
         new(reader.Enum<ConsulVerb>(), reader.Bytes(), reader.Bytes(), reader.Unsigned(), reader.Signed(), reader.Signed());
 
-    internal void Write(ByteWriter writer) => writer.Byte((byte)Verb).Bytes(Key.Span).Bytes(Value.Span).Unsigned(Flags).Signed(Index).Signed(Session);
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte((byte)Verb).Bytes(Key.Span).Bytes(Value.Span).Unsigned(Flags).Signed(Index).Signed(Session);
 
-    /// <summary>Prepares the change and adds what is to be answered, or says why it fails.</summary>
-    internal ConsulFailure? Run(CatalogEdit edit, in Authorisation caller, ImmutableArray<ConsulEntry>.Builder entries)
+    internal override ConsulFailure? Run(CatalogEdit edit, in Authorisation caller, ImmutableArray<TxnEntry>.Builder entries)
     {
         var key = KeyRange.Inner(KeySpace.User, Key.Span);
         if (Verb == ConsulVerb.GetTree)
@@ -84,7 +85,7 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
         return Reads ? Look(edit, key, entries) : Verb >= ConsulVerb.Delete ? Delete(edit, key) : Put(edit, key, entries);
     }
 
-    private ConsulFailure? Look(CatalogEdit edit, byte[] key, ImmutableArray<ConsulEntry>.Builder entries)
+    private ConsulFailure? Look(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
         var now = edit.Keys.Find(key);
         if (Verb == ConsulVerb.CheckNotExists) return now is null ? null : Fails(ConsulError.KeyExists);
@@ -96,7 +97,7 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
         return null;
     }
 
-    private ConsulFailure? Put(CatalogEdit edit, byte[] key, ImmutableArray<ConsulEntry>.Builder entries)
+    private ConsulFailure? Put(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
         var now = edit.Keys.Find(key);
         var (lease, lockIndex) = (now?.Lease ?? 0, now?.Attributes?.LockIndex ?? 0);
@@ -139,8 +140,6 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
         edit.Keys.Delete(key);
         return null;
     }
-
-    private static ConsulFailure Fails(ConsulError error, long found = 0) => new(0, error, found);
 
     private static ConsulEntry Entry(CatalogEdit edit, byte[] key, bool withValue)
     {

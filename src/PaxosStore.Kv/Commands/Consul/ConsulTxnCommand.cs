@@ -22,18 +22,8 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 
     internal override KvResult Apply(KvState state)
     {
-        var edit = new CatalogEdit(state);
-        var caller = state.Authorise(Caller);
-        var entries = ImmutableArray.CreateBuilder<ConsulEntry>();
-        var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
-        for (var i = 0; i < Ops.Length; i++)
-        {
-            if (Ops[i].Run(edit, caller, entries) is { } failure) failures.Add(failure with { Op = i });
-        }
-
-        if (failures.Count > 0) return new ConsulTxnResult([], failures.ToImmutable());
-        edit.Commit();
-        return new ConsulTxnResult(entries.ToImmutable(), []);
+        var result = CatalogTxnCommand.Run(state, Caller, Ops);
+        return new ConsulTxnResult([.. result.Entries.Cast<ConsulEntry>()], result.Failures);
     }
 }
 
@@ -57,11 +47,12 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
 /// <param name="CreateRevision">Revision of its creation.</param>
 /// <param name="ModRevision">Revision of its last change.</param>
 public sealed record ConsulEntry(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, ulong Flags, long LockIndex, long Session, long CreateRevision, long ModRevision)
+    : TxnEntry
 {
     internal static ConsulEntry Read(ref ByteReader reader) => new(
         reader.Bytes(), reader.Flag() ? reader.Bytes() : (ReadOnlyMemory<byte>?)null, reader.Unsigned(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
 
-    internal void Write(ByteWriter writer)
+    internal override void Write(ByteWriter writer)
     {
         writer.Bytes(Key.Span).Flag(Value is not null);
         if (Value is { } value) writer.Bytes(value.Span);
@@ -95,6 +86,12 @@ public enum ConsulError : byte
 
     /// <summary>There is no such session.</summary>
     InvalidSession = 7,
+
+    /// <summary>The node of a service or check is not there.</summary>
+    NodeMissing = 8,
+
+    /// <summary>The service of a check is not there.</summary>
+    ServiceMissing = 9,
 }
 
 /// <summary>A failed operation.</summary>

@@ -1,0 +1,77 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.Kv;
+
+/// <summary>As <see cref="ConsulTxnCommand"/>, with operations on nodes, services and checks among those on keys.</summary>
+public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
+{
+    internal const byte Tag = 34;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Ops.Sum(op => op.AddedBytes());
+
+    internal static CatalogTxnCommand Read(ref ByteReader reader) =>
+        new(reader.List<ConsulOp>(static (ref r) => r.Flag() ? ConsulKvOp.Read(ref r) : CatalogOp.Read(ref r)));
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
+
+    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+
+    internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
+
+    internal static CatalogTxnResult Run(KvState state, Caller? by, IReadOnlyList<ConsulOp> ops)
+    {
+        var edit = new CatalogEdit(state);
+        var caller = state.Authorise(by);
+        var entries = ImmutableArray.CreateBuilder<TxnEntry>();
+        var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
+        for (var i = 0; i < ops.Count; i++)
+        {
+            if (ops[i].Run(edit, caller, entries) is { } failure) failures.Add(failure with { Op = i });
+        }
+
+        if (failures.Count > 0) return new CatalogTxnResult([], failures.ToImmutable());
+        edit.Commit();
+        return new CatalogTxnResult(entries.ToImmutable(), []);
+    }
+}
+
+/// <summary>One operation of a transaction of Consul's API.</summary>
+/// <param name="Verb">What it does.</param>
+public abstract record ConsulOp(ConsulVerb Verb)
+{
+    internal abstract long AddedBytes();
+
+    internal abstract void Write(ByteWriter writer);
+
+    /// <summary>Prepares the change and adds what is to be answered, or says why it fails.</summary>
+    internal abstract ConsulFailure? Run(CatalogEdit edit, in Authorisation caller, ImmutableArray<TxnEntry>.Builder entries);
+
+    private protected static ConsulFailure Fails(ConsulError error, long found = 0) => new(0, error, found);
+}
+
+/// <summary>What an operation answers.</summary>
+public abstract record TxnEntry
+{
+    internal abstract void Write(ByteWriter writer);
+}
+
+/// <summary>A node, a service or a check in the reply of a transaction.</summary>
+public sealed record CatalogEntry(long CreateRevision, long ModRevision, CatalogItem Item) : TxnEntry
+{
+    internal static CatalogEntry Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed(), CatalogItem.ReadAny(ref reader));
+
+    internal override void Write(ByteWriter writer) => Item.WriteAny(writer.Signed(CreateRevision).Signed(ModRevision));
+}
+
+/// <summary>Reply to <see cref="CatalogTxnCommand"/>: what was asked for, or all that failed.</summary>
+public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, ImmutableArray<ConsulFailure> Failures) : KvResult
+{
+    internal const byte Tag = 11;
+
+    internal static CatalogTxnResult Read(ref ByteReader reader) =>
+        new(reader.List<TxnEntry>(static (ref r) => r.Flag() ? ConsulEntry.Read(ref r) : CatalogEntry.Read(ref r)), reader.List(ConsulFailure.Read));
+
+    internal override void Write(ByteWriter writer) => WriteHead(writer, Tag)
+        .List(Entries, static (w, entry) => entry.Write(w.Flag(entry is ConsulEntry))).List(Failures, static (w, failure) => failure.Write(w));
+}
