@@ -9,10 +9,10 @@ internal sealed class AgentCheckEndpoint(ClientNodes nodes) : IConsulEndpoint
     [
         new("GET", "/v1/agent/checks", ListAsync),
         new("PUT", "/v1/agent/check/register", RegisterAsync),
-        new("PUT", "/v1/agent/check/deregister/", DeregisterAsync),
-        new("PUT", "/v1/agent/check/pass/", call => ReportAsync(call, CheckStatus.Passing, call.First("note") ?? "")),
-        new("PUT", "/v1/agent/check/warn/", call => ReportAsync(call, CheckStatus.Warning, call.First("note") ?? "")),
-        new("PUT", "/v1/agent/check/fail/", call => ReportAsync(call, CheckStatus.Critical, call.First("note") ?? "")),
+        new("PUT", "/v1/agent/check/deregister/", DeregisterAsync) { TakesGet = true },
+        new("PUT", "/v1/agent/check/pass/", call => ReportAsync(call, CheckStatus.Passing, call.First("note") ?? "")) { TakesGet = true },
+        new("PUT", "/v1/agent/check/warn/", call => ReportAsync(call, CheckStatus.Warning, call.First("note") ?? "")) { TakesGet = true },
+        new("PUT", "/v1/agent/check/fail/", call => ReportAsync(call, CheckStatus.Critical, call.First("note") ?? "")) { TakesGet = true },
         new("PUT", "/v1/agent/check/update/", UpdateAsync),
     ];
 

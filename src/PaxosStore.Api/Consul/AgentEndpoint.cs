@@ -6,9 +6,11 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary><c>/v1/agent/</c>: the agent itself and the members of the cluster. Needs no quorum.</summary>
-internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulReads reads) : IConsulEndpoint
+internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulReads reads, StoreInstruments instruments) : IConsulEndpoint
 {
     private const int GossipPort = 8301;
+    private const int Alive = 1;
+    private const int Failed = 4;
     private static readonly TimeSpan ShortestSession = TimeSpan.FromSeconds(10);
 
     public IEnumerable<ConsulRoute> Routes =>
@@ -20,8 +22,8 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
         // A client must not stop a server. The other three have nothing to do: the cluster forms by itself.
         new("PUT", "/v1/agent/leave", _ => throw new ConsulException(StatusCodes.Status403Forbidden, "Endpoint is blocked by agent configuration")),
         new("PUT", "/v1/agent/reload", call => call.EmptyAsync()),
-        new("PUT", "/v1/agent/join/", call => call.EmptyAsync()),
-        new("PUT", "/v1/agent/force-leave/", call => call.EmptyAsync()),
+        new("PUT", "/v1/agent/join/", call => call.EmptyAsync()) { TakesGet = true },
+        new("PUT", "/v1/agent/force-leave/", call => call.EmptyAsync()) { TakesGet = true },
     ];
 
     private IEnumerable<MemberInfo> Members => store.Status.Members.Where(member => member.Name.Length > 0);
@@ -82,7 +84,7 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
         });
     }
 
-    private static void Write(Utf8JsonWriter json, MemberInfo member)
+    private void Write(Utf8JsonWriter json, MemberInfo member)
     {
         var node = ConsulCatalog.Server(member);
         json.WriteStartObject();
@@ -90,7 +92,7 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
         json.WriteString("Addr", node.Address);
         json.WriteNumber("Port", GossipPort);
         json.WriteStartObject("Tags");
-        json.WriteString("acls", "0");
+        json.WriteString("acls", store.View.Auth.Enabled ? "1" : "0");
         json.WriteString("build", ConsulCatalog.Version + ":");
         json.WriteString("dc", ConsulCatalog.Datacenter);
         json.WriteString("id", node.Id);
@@ -102,7 +104,7 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
         json.WriteString("vsn_max", "3");
         json.WriteString("vsn_min", "2");
         json.WriteEndObject();
-        json.WriteNumber("Status", 1);
+        json.WriteNumber("Status", instruments.Peer(member.Id).IsSilent ? Failed : Alive);
         json.WriteNumber("ProtocolMin", 1);
         json.WriteNumber("ProtocolMax", 5);
         json.WriteNumber("ProtocolCur", 2);

@@ -22,7 +22,7 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
         new("GET", "/v1/agent/services", ListAsync),
         new("GET", "/v1/agent/service/", GetAsync),
         new("PUT", "/v1/agent/service/register", RegisterAsync),
-        new("PUT", "/v1/agent/service/deregister/", DeregisterAsync),
+        new("PUT", "/v1/agent/service/deregister/", DeregisterAsync) { TakesGet = true },
         new("PUT", "/v1/agent/service/maintenance/", MaintainServiceAsync),
         new("PUT", "/v1/agent/maintenance", MaintainNodeAsync),
         new("GET", "/v1/agent/health/service/id/", HealthByIdAsync),

@@ -74,7 +74,11 @@ internal interface IConsulEndpoint
 /// <param name="Method">HTTP method.</param>
 /// <param name="Path">The path; one that ends in a slash stands for all that begin with it.</param>
 /// <param name="Handler">Answers the request.</param>
-internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, Task> Handler);
+internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, Task> Handler)
+{
+    /// <summary>Whether GET works too, as python-consul 0.7 sends it. A browser's does not: any web page could cause it.</summary>
+    public bool TakesGet { get; init; }
+}
 
 /// <summary>Finds the handler of a request by Consul's rules.</summary>
 internal sealed class ConsulRoutes
@@ -132,9 +136,11 @@ internal sealed class ConsulRoutes
             return;
         }
 
-        if (Array.Find(handlers, route => route.Method == call.Method) is { } found)
+        if (Array.Find(handlers, route => route.Method == call.Method || (route.TakesGet && call.Method == "GET" && !call.IsFromBrowser)) is { } found)
         {
             DemandThisDatacenter(call);
+            if (call.Namespace is not ("" or "default"))
+                throw ConsulException.BadRequest("Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature");
             await found.Handler(call);
             return;
         }

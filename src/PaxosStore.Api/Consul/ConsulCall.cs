@@ -83,6 +83,13 @@ internal sealed class ConsulCall
         }
     }
 
+    /// <summary>Whether a web page may have caused the request. Over plain HTTP a page can suppress all of these headers but the user agent.</summary>
+    internal bool IsFromBrowser => _http.Request.Headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal)
+        || Array.Exists(["Origin", "Referer", "Sec-Fetch-Site"], _http.Request.Headers.ContainsKey);
+
+    /// <summary>The namespace that the client names, or empty.</summary>
+    internal string Namespace => First("ns") ?? _http.Request.Headers["X-Consul-Namespace"].ToString();
+
     /// <summary>Whether the client prefers plain text where both are offered.</summary>
     internal bool WantsText => First("format") == "text" || _http.Request.Headers.Accept.ToString().StartsWith("text/plain", StringComparison.Ordinal);
 

@@ -52,6 +52,9 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
         var (index, wait) = (call.Number("index", _ => ConsulException.BadRequest("Invalid index")) ?? 0, Wait(call));
         var client = For(call);
         var seen = await client.ReadAsync(Consistency(call), call.Gone);
+
+        // The client has seen a newer state on another server. Its index must not fall.
+        if (index > (ulong)seen.View.Revision && store.Status.LeaderId != 0) seen = await client.ReadAsync(ReadConsistency.Linearizable, call.Gone);
         var answer = ask(seen);
 
         // If the last change is not newer, the wait begins here: a compaction may have cut the history at the index.
@@ -94,6 +97,8 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     {
         var isStale = call.Has("stale") || call.Has("max_stale");
         if (isStale && call.Has("consistent")) throw ConsulException.BadRequest("Cannot specify ?stale with ?consistent, conflicting semantics.");
+        if (call.Has("cached") && call.Has("consistent"))
+            throw ConsulException.BadRequest("Cannot specify ?cached with ?consistent, conflicting semantics.");
         return isStale ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
     }
 

@@ -5,7 +5,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary><c>/v1/operator/</c> and <c>/v1/coordinate/</c>: the configuration and health of the cluster.</summary>
-internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : IConsulEndpoint
+internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads, StoreInstruments instruments) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
     [
@@ -41,20 +41,23 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
         json.WriteEndObject();
     }
 
-    /// <summary>The cluster counts as healthy while a quorum answers. The store does not tell which members are down.</summary>
+    /// <summary>The cluster counts as healthy while it has a quorum and all members answer the pings of this one.</summary>
     private async Task HealthAsync(ConsulCall call)
     {
         (await reads.LocalCatalogAsync(call)).Demand(AclResource.Operator);
-        var isHealthy = await AnswersAsync(call);
+        var hasQuorum = await AnswersAsync(call);
         var status = store.Status;
+        var silent = status.Members.Where(member => instruments.Peer(member.Id).IsSilent).ToList();
+        var isHealthy = hasQuorum && silent.Count == 0;
+        var spare = ((status.Members.Count(member => !member.IsNonVoting) - 1) / 2) - silent.Count(member => !member.IsNonVoting);
         await call.JsonAsync(
             json =>
             {
                 json.WriteStartObject();
                 json.WriteBoolean("Healthy", isHealthy);
-                json.WriteNumber("FailureTolerance", isHealthy ? (status.Members.Count(member => !member.IsNonVoting) - 1) / 2 : 0);
+                json.WriteNumber("FailureTolerance", hasQuorum ? Math.Max(0, spare) : 0);
                 json.WritePropertyName("Servers");
-                json.List(status.Members, member => Write(json, member, status, isHealthy));
+                json.List(status.Members, member => Write(json, member, status, hasQuorum, isAlive: !silent.Contains(member)));
                 json.WriteEndObject();
             },
             isHealthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests);
@@ -73,19 +76,19 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
         }
     }
 
-    private static void Write(Utf8JsonWriter json, MemberInfo member, StoreStatus status, bool isHealthy)
+    private static void Write(Utf8JsonWriter json, MemberInfo member, StoreStatus status, bool hasQuorum, bool isAlive)
     {
         json.WriteStartObject();
         json.WriteString("ID", ConsulJson.ServerId(member.Id));
         json.WriteString("Name", member.Name);
         json.WriteString("Address", StatusEndpoint.Address(member));
-        json.WriteString("SerfStatus", "alive");
+        json.WriteString("SerfStatus", isAlive ? "alive" : "failed");
         json.WriteString("Version", ConsulCatalog.Version);
         json.WriteBoolean("Leader", member.Id == status.LeaderId);
         json.WriteString("LastContact", "0s");
         json.WriteNumber("LastTerm", status.Term);
         json.WriteNumber("LastIndex", status.AppliedSlot);
-        json.WriteBoolean("Healthy", isHealthy);
+        json.WriteBoolean("Healthy", hasQuorum && isAlive);
         json.WriteBoolean("Voter", !member.IsNonVoting);
         json.WriteString("StableSince", "1970-01-01T00:00:00Z");
         json.WriteEndObject();
