@@ -39,6 +39,7 @@ internal sealed partial record Mutant
         Whole("pass-does-not-extend", 56, "the time of a check runs from its registration, not from the last pass", WholeDefect.PassDoesNotExtend),
         Whole("session-forgets-checks", 57, "a session goes on though its check is critical", WholeDefect.SessionForgetsChecks),
         Whole("late-probe-counts", 58, "the result of a probe counts though the check was changed meanwhile", WholeDefect.LateProbeCounts),
+        Whole("lapsed-runner-counts", 58, "the result of a probe counts though its server had lost its share of the checks", WholeDefect.LapsedRunnerCounts),
         Whole("registration-forgets-status", 59, "a check that is registered again forgets what it said", WholeDefect.RegistrationForgetsStatus),
         Whole("transaction-loses-flags", 60, "a transaction writes keys without their flags", WholeDefect.TransactionLosesFlags),
     ];

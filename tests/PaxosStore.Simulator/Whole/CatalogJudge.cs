@@ -7,8 +7,8 @@ namespace PaxosStore.Simulator.Whole;
 /// </summary>
 internal sealed class CatalogJudge(Model model)
 {
-    // Checks, then withheld locks: neighbours in the store's key space.
-    private static readonly RangeOp Timed = new(new KeyRange("c"u8.ToArray(), "e"u8.ToArray()) { Space = KeySpace.Catalog });
+    // The part of the store's key space that holds checks, withheld locks and runners.
+    private static readonly RangeOp Timed = new(new KeyRange("c"u8.ToArray(), "s"u8.ToArray()) { Space = KeySpace.Catalog });
 
     // The answer of each query at the last look, and the store's revision then.
     private readonly Dictionary<string, (string Answer, long Revision)> _answers = [];
@@ -37,6 +37,8 @@ internal sealed class CatalogJudge(Model model)
         Compare("checks", catalog.Checks.Select(Text), held.Checks.Select(c => c.ToString()));
         Compare("sessions", catalog.Sessions.Select(Text), held.Sessions.Select(s => s.ToString()));
         Compare("events", catalog.Events.Select(Text), held.Events.Select(e => e.ToString()));
+        Compare("runners", catalog.Runners.Select(r => $"{r}"), held.Runners.Select(r => $"{r}"));
+        Compare("doubts", held.Checks.Select(c => $"{catalog.Doubter(c.What.Node, c.What.Id)}"), held.Checks.Select(c => $"{held.Doubter(c.What)}"));
         Wakes("events", CatalogTopic.Events, held.Events);
         Wakes("nodes", CatalogTopic.Nodes, held.Nodes);
         Wakes("services", CatalogTopic.Services, held.Services);

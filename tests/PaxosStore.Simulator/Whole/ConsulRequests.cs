@@ -27,6 +27,8 @@ internal static class ConsulRequests
         StepKind.Register => Register(step, r),
         StepKind.Deregister => new CatalogDeregisterCommand(Pick(r, NodeNames), r.Below(4) > 0 ? Pick(r, ServiceIds) : "", r.Below(2) > 0 ? Pick(r, CheckIds) : ""),
         StepKind.TellStatus => Status(step, view, r),
+        StepKind.Probe => Probe(step, view, r),
+        StepKind.CatalogTxn => new CatalogTxnCommand([.. Enumerable.Range(0, 1 + r.Below(3)).Select(_ => AnyOp(step, view, r))]),
         StepKind.FireEvent => new FireEventCommand(new CatalogEvent($"e{r.Below(2)}", ReplyText.Bytes($"v{step.Id}"), "", Pick(r, ServiceNames), "")),
         StepKind.ConsulSequence => new SequenceCommand([.. Enumerable.Range(0, 2 + r.Below(3)).Select(_ => Part(step, view, r))]),
         _ => null,
@@ -107,6 +109,29 @@ internal static class ConsulRequests
         var check = Pick(r, checks);
         var probed = r.Below(2) == 0 ? 0 : check.ModRevision - (r.Below(3) == 0 ? 1 : 0);
         return new CheckStatusCommand(check.Record.Node, check.Record.Id, status, r.Below(3) == 0 ? $"o{step.Id}" : check.Record.Output, probed);
+    }
+
+    /// <summary>A server offers to run checks, or reports a probe; now and then as the runner that it was before it lapsed.</summary>
+    private static CatalogCommand Probe(Step step, KvView view, SplitMix r)
+    {
+        CatalogRunner[] runners = [.. new CatalogView(view).Runners];
+        if (runners.Length == 0 || r.Below(5) == 0) return new RunnerAliveCommand((ulong)(1 + r.Below(3)), TimeSpan.FromMilliseconds(100 * (1 + r.Below(9))));
+        var (runner, result) = (Pick(r, runners), Status(step, view, r));
+        if (result.Definition == 0) result = result with { Definition = new CatalogView(view).Check(result.Node, result.CheckId)?.ModRevision ?? 0 };
+        return new ProbeCommand(r.Below(4) == 0 ? runner with { Since = runner.Since - 1 } : runner, (ProbeVerdict)r.Below(3), result);
+    }
+
+    private static ConsulOp AnyOp(Step step, KvView view, SplitMix r)
+    {
+        var (catalog, drawn) = (new CatalogView(view), Register(step, r));
+        var verb = Pick(r, [ConsulVerb.Set, ConsulVerb.Set, ConsulVerb.Set, ConsulVerb.Cas, ConsulVerb.Get, ConsulVerb.Delete, ConsulVerb.DeleteCas]);
+        return (r.Below(4), drawn) switch
+        {
+            (0, _) => Op(step, view, r),
+            (1, { Service: { } service }) => new CatalogOp(verb, catalog.Service(service.Node, service.Id)?.ModRevision ?? 0, service),
+            (2, { Checks: [var check, ..] }) => new CatalogOp(verb, catalog.Check(check.Node, check.Id)?.ModRevision ?? 0, check),
+            _ => new CatalogOp(verb, catalog.Node(drawn.Node.Name)?.ModRevision ?? 0, drawn.Node),
+        };
     }
 
     // Parts.

@@ -15,6 +15,8 @@ internal static class ConsulTampering
         (WholeDefect.SessionForgetsChecks, SessionCreateCommand c) when MayBegin(before, c.Session) => c with { Session = c.Session with { NodeChecks = [], ServiceChecks = [] } },
         (WholeDefect.RenewalChangesNothing, SessionRenewCommand c) when Session(before, c.Id) is not null => new SessionDestroyCommand(0) { Caller = c.Caller },
         (WholeDefect.LateProbeCounts, CheckStatusCommand c) => c with { Definition = 0 },
+        (WholeDefect.LapsedRunnerCounts, ProbeCommand c) =>
+            c with { Runner = new CatalogView(before).Runners.FirstOrDefault(r => r.Member == c.Runner.Member && r.Since > c.Runner.Since, c.Runner) },
         (WholeDefect.PassDoesNotExtend, CheckStatusCommand c) when IsSaidAlready(before, c) => c with { Definition = -1 },
         (WholeDefect.RegistrationForgetsStatus, CatalogRegisterCommand c) => c with { KeepsStatus = false },
         (WholeDefect.TransactionInParts, ConsulTxnCommand c) when c.Ops.Skip(1).Any(op => MustFail(before, op)) =>

@@ -134,9 +134,11 @@ internal sealed class Model
             case SequenceCommand c:
                 return ReplyText.InTurn([.. c.Commands.Select(inner => Text(Run(inner with { Caller = c.Caller }, chosenId)))]);
             case ConsulTxnCommand c:
-                return Catalog.Run(c, _auth);
+                return Catalog.Run(c.Ops, c.Caller, _auth);
+            case CatalogTxnCommand c:
+                return Catalog.Run(c.Ops, c.Caller, _auth);
             case CatalogCommand c:
-                return Catalog.Run(c, chosenId);
+                return Catalog.Run(c, _auth, chosenId);
             case AuthCommand c:
                 (_auth, var denied) = _auth.Change(c);
                 return DoneUnless(denied);

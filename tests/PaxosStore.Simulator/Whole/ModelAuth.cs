@@ -101,7 +101,7 @@ internal sealed record ModelAuth
         LeaseRevokeCommand c => MayLease(c.Caller, c.Id, keysOfLease),
         LeaseGrantCommand or LeaseKeepAliveCommand or SequenceCommand or ConsulTxnCommand => Knows(command.Caller),
         AuthenticateCommand => KvErrorCode.None,
-        CatalogCommand => May(command.Caller, Access.Write, new KeyRange(default, ReadOnlyMemory<byte>.Empty) { Space = KeySpace.Catalog }),
+        CatalogCommand or CatalogTxnCommand => Knows(command.Caller),
         _ => Admin(command.Caller),
     };
 

@@ -26,6 +26,9 @@ internal readonly record struct ModelTimer(TimeSpan Until, long Id, Action End);
 /// </summary>
 internal sealed class ModelCatalog(ModelKeys keys)
 {
+    /// <summary>The users of a run have rights to all of the catalog or to none of it.</summary>
+    public static readonly KeyRange Everything = new(default, ReadOnlyMemory<byte>.Empty) { Space = KeySpace.Catalog };
+
     private static readonly TimeSpan Never = TimeSpan.MaxValue;
 
     private Tables _tables = new();
@@ -48,10 +51,13 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     public IEnumerable<ModelRow<CatalogEvent>> Events => _tables.Events.Values;
 
+    public IEnumerable<CatalogRunner> Runners => _tables.Runners.Values.Select(r => new CatalogRunner(r.What, r.Create));
+
     public IEnumerable<ModelTimer> Timers =>
         Sessions.Select(s => new ModelTimer(s.Until, s.What.Id, () => Change(() => End(s.What))))
             .Concat(_tables.Checks.Select(c => new ModelTimer(c.Value.Until, ChosenIds.GetValueOrDefault("c" + c.Key), () => Change(() => Lapse(c.Value.What)))))
             .Concat(_tables.Withheld.Select(w => new ModelTimer(w.Until, ChosenIds.GetValueOrDefault("d" + w.Keys[0]), () => Change(() => Release(w)))))
+            .Concat(_tables.Runners.Select(r => new ModelTimer(r.Value.Until, ChosenIds.GetValueOrDefault("r" + r.Key), () => Change(() => Retire(r.Key)))))
             .Where(t => t.Until < Never);
 
     // Locks.
@@ -68,16 +74,20 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     // Commands.
 
-    public string Run(ConsulTxnCommand c, ModelAuth auth)
+    public string Run(IReadOnlyList<ConsulOp> ops, Caller? caller, ModelAuth auth)
     {
-        var draft = new ModelDraft(keys);
-        var (reply, succeeds) = new ModelTxn(draft, this, (access, range) => auth.May(c.Caller, access, range) == KvErrorCode.None).Run(c.Ops);
-        if (succeeds) keys.Take(draft, false);
+        var before = _tables;
+        (_draft, _changed) = (new ModelDraft(keys), false);
+        var (reply, succeeds) = new ModelTxn(_draft, this, (access, range) => auth.May(caller, access, range) == KvErrorCode.None).Run(ops);
+        if (succeeds) keys.Take(_draft, _changed);
+        else _tables = before;
         return reply;
     }
 
-    public string Run(CatalogCommand command, Func<long> chosenId)
+    public string Run(CatalogCommand command, ModelAuth auth, Func<long> chosenId)
     {
+        if (auth.May(command.Caller, Access.Write, Everything) != KvErrorCode.None && NeedsRights(command))
+            return ReplyText.Refused(KvErrorCode.PermissionDenied);
         var before = _tables;
         (_draft, _changed) = (new ModelDraft(keys), false);
         var (reply, refusal) = Change(command, chosenId);
@@ -108,6 +118,12 @@ internal sealed class ModelCatalog(ModelKeys keys)
                 if (!_tables.Checks.TryGetValue(Name(c.Node, c.CheckId), out var known)) return ("", KvErrorCode.CheckNotFound);
                 if (c.Definition == 0 || c.Definition == known.Mod) Put(known.What with { Status = c.Status, Output = c.Output });
                 break;
+            case RunnerAliveCommand c:
+                _tables = _tables with { Runners = With(_tables.Runners, $"{(char)c.Member}".PadLeft(8, '\0'), c.Member, Time + c.Lifetime) };
+                break;
+            case ProbeCommand c:
+                Probe(c);
+                break;
             case SessionCreateCommand c:
                 return Begin(c.Session, chosenId);
             case SessionRenewCommand c:
@@ -126,6 +142,76 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
         return (ReplyText.Done, KvErrorCode.None);
     }
+
+    /// <summary>A command that finds nothing to change needs no rights.</summary>
+    private bool NeedsRights(CatalogCommand command) => command switch
+    {
+        CatalogRegisterCommand c => c.Service is not null || c.Checks.Any(NeedsRights) || !((c.KeepsNode && c.KeepsStatus && c.Checks.Length > 0)
+            || (_tables.Nodes.TryGetValue(Name(c.Node.Name), out var node) && (c.KeepsNode || node.Text == ReplyText.Record(c.Node)))),
+        CatalogDeregisterCommand { CheckId.Length: > 0 } c => _tables.Checks.ContainsKey(Name(c.Node, c.CheckId)),
+        CatalogDeregisterCommand { ServiceId.Length: > 0 } c => _tables.Services.ContainsKey(Name(c.Node, c.ServiceId)),
+        CheckStatusCommand c => _tables.Checks.ContainsKey(Name(c.Node, c.CheckId)),
+        SessionRenewCommand c => HasSession(c.Id),
+        SessionDestroyCommand c => HasSession(c.Id),
+        _ => true,
+    };
+
+    private bool NeedsRights(CatalogCheck c) => c.ServiceId.Length == 0 || _tables.Services.ContainsKey(Name(c.Node, c.ServiceId)) || Row(c) is not null;
+
+    // Operations of transactions.
+
+    /// <summary>Runs an operation and adds its answer, or says why it fails.</summary>
+    public ConsulError? Run(CatalogOp op, bool hasRights, List<string> entries)
+    {
+        var (now, puts, deletes) = (Row(op.Item), op.Verb <= ConsulVerb.Cas, op.Verb >= ConsulVerb.Delete);
+        var needsRights = puts ? op.Item is not CatalogCheck check || NeedsRights(check) : deletes && (op.Item is CatalogNode || now is not null);
+        if (needsRights && !hasRights) return ConsulError.PermissionDenied;
+        if ((op.Verb == ConsulVerb.Cas && op.Index != (now?.Mod ?? 0)) || (op.Verb == ConsulVerb.DeleteCas && op.Index != now?.Mod))
+            return ConsulError.StaleIndex;
+        switch (op.Item)
+        {
+            case CatalogNode n when deletes: RemoveNode(Name(n.Name)); return null;
+            case CatalogService s when deletes: RemoveService(Name(s.Node, s.Id)); return null;
+            case CatalogCheck c when deletes: RemoveCheck(Name(c.Node, c.Id)); return null;
+        }
+
+        if (puts)
+        {
+            var (service, given) = (op.Item as CatalogService, op.Item as CatalogCheck);
+            var node = op.Item as CatalogNode ?? _tables.Nodes.GetValueOrDefault(Name(service?.Node ?? given!.Node))?.What;
+            if (node is null) return ConsulError.NodeMissing;
+            if (Register(new(node, false, service, given is null ? [] : [given], false, false)) != KvErrorCode.None) return ConsulError.ServiceMissing;
+        }
+
+        if (Row(op.Item) is not { } row) return ConsulError.KeyMissing;
+        if (hasRights) entries.Add(row.Text);
+        return null;
+    }
+
+    private (string Text, long Mod)? Row(CatalogItem item) => item switch
+    {
+        CatalogNode n when _tables.Nodes.TryGetValue(Name(n.Name), out var row) => (row.ToString(), row.Mod),
+        CatalogService s when _tables.Services.TryGetValue(Name(s.Node, s.Id), out var row) => (row.ToString(), row.Mod),
+        CatalogCheck c when _tables.Checks.TryGetValue(Name(c.Node, c.Id), out var row) => (row.ToString(), row.Mod),
+        _ => null,
+    };
+
+    // Servers that run checks.
+
+    public ulong Doubter(CatalogCheck check) => _tables.Doubts.GetValueOrDefault(Name(check.Node, check.Id));
+
+    private void Probe(ProbeCommand c)
+    {
+        var name = Name(c.Result.Node, c.Result.CheckId);
+        if (!Runners.Contains(c.Runner) || !_tables.Checks.TryGetValue(name, out var check) || check.Mod != c.Result.Definition) return;
+        var doubter = c.Verdict switch { ProbeVerdict.Sure => 0UL, ProbeVerdict.Doubt => c.Runner.Member, _ => Doubter(check.What) };
+        if (c.Verdict == ProbeVerdict.Second && doubter == 0) return;
+        _changed |= doubter != Doubter(check.What);
+        _tables = _tables with { Doubts = _tables.Doubts.SetItem(name, doubter) };
+        Put(check.What with { Status = c.Result.Status, Output = c.Result.Output });
+    }
+
+    private void Retire(string runner) => (_tables, _changed) = (_tables with { Runners = _tables.Runners.Remove(runner) }, true);
 
     // Nodes and services.
 
@@ -206,7 +292,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
     private void RemoveCheck(string name)
     {
         if (!_tables.Checks.TryGetValue(name, out var check)) return;
-        _tables = _tables with { Checks = _tables.Checks.Remove(name) };
+        _tables = _tables with { Checks = _tables.Checks.Remove(name), Doubts = _tables.Doubts.Remove(name) };
         _changed = true;
         EndBound(check.What.Node, check.What.Id);
         Tidy(check.What.Node);
@@ -292,6 +378,10 @@ internal sealed class ModelCatalog(ModelKeys keys)
         public ImmutableSortedDictionary<string, ModelRow<CatalogSession>> Sessions { get; init; } = Empty<CatalogSession>();
 
         public ImmutableSortedDictionary<string, ModelRow<CatalogEvent>> Events { get; init; } = Empty<CatalogEvent>();
+
+        public ImmutableSortedDictionary<string, ModelRow<ulong>> Runners { get; init; } = Empty<ulong>();
+
+        public ImmutableDictionary<string, ulong> Doubts { get; init; } = ImmutableDictionary<string, ulong>.Empty;
 
         public ImmutableList<Withheld> Withheld { get; init; } = [];
 

@@ -11,7 +11,7 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
     private readonly List<string> _entries = [];
 
     /// <summary>The answer, and whether the transaction takes effect.</summary>
-    public (string Reply, bool Succeeds) Run(IReadOnlyList<ConsulKvOp> ops)
+    public (string Reply, bool Succeeds) Run(IReadOnlyList<ConsulOp> ops)
     {
         var failures = new List<string>();
         for (var i = 0; i < ops.Count; i++)
@@ -21,6 +21,9 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
 
         return (ReplyText.Consul(failures.Count == 0 ? _entries : [], failures), failures.Count == 0);
     }
+
+    private (ConsulError Error, long Found)? Run(ConsulOp op) => op is ConsulKvOp key ? Run(key)
+        : catalog.Run((CatalogOp)op, may(Access.Write, ModelCatalog.Everything), _entries) is { } error ? (error, 0) : null;
 
     private (ConsulError Error, long Found)? Run(ConsulKvOp op)
     {

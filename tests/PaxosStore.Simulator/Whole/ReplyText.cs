@@ -58,6 +58,8 @@ internal static class ReplyText
 
     public static string Of(ConsulEntry e) => Entry(Text(e.Key), e.Value is { } value ? Text(value) : null, e.Flags, e.LockIndex, e.Session, e.CreateRevision, e.ModRevision);
 
+    public static string Of(TxnEntry entry) => entry is CatalogEntry e ? Recorded(Record(e.Item), e.CreateRevision, e.ModRevision) : Of((ConsulEntry)entry);
+
     public static string Of(KvOpResult result) => result switch
     {
         RangeResult r => Range(r.Kvs.Select(Of), r.More, r.Count),
@@ -76,6 +78,7 @@ internal static class ReplyText
             LeaseRevokeResult r => Revoked(r.DeletedKeys),
             LeaseKeepAliveResult r => Kept(r.TtlSeconds),
             RefusedResult r => Refused(r.Code),
+            CatalogTxnResult r => Consul(r.Entries.Select(Of), r.Failures.Select(f => Failure(f.Op, f.Error, f.Found))),
             ConsulTxnResult r => Consul(r.Entries.Select(Of), r.Failures.Select(f => Failure(f.Op, f.Error, f.Found))),
             SessionResult r => Session(r.Session),
             SequenceResult r => InTurn(r.Results.Select(Of)),

@@ -37,6 +37,8 @@ internal enum StepKind
     Register,
     Deregister,
     TellStatus,
+    Probe,
+    CatalogTxn,
     ConsulSequence,
     FireEvent,
 }
@@ -96,6 +98,8 @@ internal static class Steps
                 at += think + (2 * plan.DelayMean);
                 var kind = auth && r.Below(client == 0 ? 2 : 8) == 0 ? Pick(r, Admin) : compacts && r.Below(8) == 0 ? StepKind.Compact : Pick(r, Usual);
                 if (consul && Writes(kind) && other.Below(4) > 0) kind = Pick(other, Consul);
+                if (plan.Seed % 14 == 12 && kind is StepKind.ConsulTxn or StepKind.TellStatus && other.Below(4) > 0)
+                    kind = other.Below(3) == 0 ? StepKind.CatalogTxn : StepKind.Probe;
                 steps.Add(new Step(steps.Count + 1, client, think, kind, r.Below(plan.Nodes), r.Below(1 << 16), r.Below(1 << 16)));
             }
         }

@@ -98,6 +98,9 @@ internal enum WholeDefect
     /// <summary>The result of a probe counts though the check was changed meanwhile.</summary>
     LateProbeCounts,
 
+    /// <summary>The result of a probe counts though its server had lost its share of the checks.</summary>
+    LapsedRunnerCounts,
+
     /// <summary>The time of a check runs from its registration, not from the last pass.</summary>
     PassDoesNotExtend,
 
