@@ -21,12 +21,13 @@ internal sealed class CheckProbe : IDisposable
 
     private readonly IKvStore _store;
     private readonly CheckGuard _guard;
+    private readonly string _member;
     private readonly HttpClient _http;
     private readonly HttpClient _unverified;
 
-    public CheckProbe(IKvStore store, CheckGuard guard)
+    public CheckProbe(IKvStore store, CheckGuard guard, ServerPlace server)
     {
-        (_store, _guard) = (store, guard);
+        (_store, _guard, _member) = (store, guard, Uri.EscapeDataString(server.Name));
         _http = new HttpClient(Handler(verifies: true)) { Timeout = Timeout.InfiniteTimeSpan };
         _unverified = new HttpClient(Handler(verifies: false)) { Timeout = Timeout.InfiniteTimeSpan };
     }
@@ -75,6 +76,7 @@ internal sealed class CheckProbe : IDisposable
         using var request = new HttpRequestMessage(new HttpMethod(method), Local(new Uri(shown), nodeAddress));
         request.Headers.TryAddWithoutValidation("User-Agent", "Consul Health Check");
         request.Headers.TryAddWithoutValidation("Accept", "text/plain, text/*, */*");
+        request.Headers.TryAddWithoutValidation("X-PaxosStore-Member", _member);
         if (definition.Text("Body") is { Length: > 0 } body) request.Content = new ByteArrayContent(Encoding.UTF8.GetBytes(body));
         foreach (var line in definition.Field("Header")?.EnumerateObject() ?? default)
         {

@@ -77,9 +77,19 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, long r
     internal ValueTask<KvResult> RegisterAsync(CatalogService? service, ImmutableArray<CatalogCheck> checks, bool replacesChecks) =>
         client.ExecuteAsync(new CatalogRegisterCommand(node, KeepsNode: true, service, checks, KeepsStatus: true, replacesChecks), gone);
 
-    internal ValueTask<KvResult> RemoveServiceAsync(string id) => client.ExecuteAsync(new CatalogDeregisterCommand(node.Name, id, ""), gone);
+    /// <summary>An agent asks for the right to the service, where the catalog takes that to the node too.</summary>
+    internal ValueTask<KvResult> RemoveServiceAsync(string id)
+    {
+        if (Service(id) is { } service) catalog.Demand(AclResource.Service, service.Name, Access.Write);
+        return client.ExecuteAsync(new CatalogDeregisterCommand(node.Name, id, ""), gone);
+    }
 
-    internal ValueTask<KvResult> RemoveCheckAsync(string id) => client.ExecuteAsync(new CatalogDeregisterCommand(node.Name, "", id), gone);
+    /// <inheritdoc cref="RemoveServiceAsync"/>
+    internal ValueTask<KvResult> RemoveCheckAsync(string id)
+    {
+        if (Check(id) is { ServiceId.Length: > 0 } check) catalog.Demand(AclResource.Service, check.ServiceName, Access.Write);
+        return client.ExecuteAsync(new CatalogDeregisterCommand(node.Name, "", id), gone);
+    }
 
     /// <summary>Writes the status of a TTL check.</summary>
     internal ValueTask<KvResult> ReportAsync(CatalogCheck check, CheckStatus status, string output) =>

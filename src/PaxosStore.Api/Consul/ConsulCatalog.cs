@@ -51,8 +51,9 @@ internal sealed class ConsulCatalog(CallerView seen, IEnumerable<MemberInfo> mem
     /// <summary>Whether the caller may read a resource.</summary>
     internal bool Shows(AclResource resource, string name) => !seen.View.Auth.Enabled || seen.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
 
-    /// <exception cref="KvException">The caller may not read the resource.</exception>
-    internal void Demand(AclResource resource, string name = "") => GuardedStore.Demand(seen.Check(AclRule.KeyOf(resource, name)));
+    /// <exception cref="KvException">The caller lacks the access.</exception>
+    internal void Demand(AclResource resource, string name = "", Access access = Access.Read) =>
+        GuardedStore.Demand(seen.View.Auth.Check(seen.Caller, access, AclRule.KeyOf(resource, name)));
 
     /// <summary>A node that the caller may read, or null.</summary>
     internal Recorded<CatalogNode>? Node(string name) => Shows(AclResource.Node, name) ? AnyNode(name) : null;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using System.Text.RegularExpressions;
@@ -36,14 +37,13 @@ public sealed partial class ConsulTests
                 Assert.Equal($"{command}: {expected}", $"{command}: {got}");
             }
 
-            var members = await RunAsync(addresses[1], "members");
-            Assert.Equal(3, members.Split("alive").Length - 1);
+            await UntilAsync("three members are alive", async () => (await RunAsync(addresses[1], "members")).Split("alive").Length - 1 == 3);
             var backup = Path.Combine(cluster.Directory, "backup.snap");
             Assert.Contains("Saved and verified snapshot", await RunAsync(addresses[2], $"snapshot save {backup}"), StringComparison.Ordinal);
         });
     }
 
-    /// <summary>The server that took the registration and the lock runs the check and leads: it dies.</summary>
+    /// <summary>One after the other they die under load, and come back: the server that runs the check, the one that took the registration, the leader.</summary>
     [SkippableFact]
     public async Task A_service_stays_healthy_and_a_lock_held_when_their_server_dies()
     {
@@ -51,29 +51,60 @@ public sealed partial class ConsulTests
         await using var cluster = await StartAsync("consul-kill", out var addresses);
         await cluster.RunAsync(async () =>
         {
-            var leader = await cluster.LeaderAsync(Patience);
-            var (first, other) = (Client(addresses[leader]), Client(addresses[(leader + 1) % 3]));
-            await PutAsync(first, "/v1/agent/service/register", 
-                $$$"""{"Name":"web","Port":{{{service.Port}}},"Check":{"HTTP":"http://127.0.0.1:{{{service.Port}}}/","Interval":"1s"}}""");
-            var session = JsonDocument.Parse(await PutAsync(first, "/v1/session/create", """{"TTL":"10s","Checks":[]}""")).RootElement.GetProperty("ID").GetString();
-            Assert.Equal("true", await PutAsync(first, $"/v1/kv/lock?acquire={session}", "me"));
-            await UntilAsync("the service passes", async () => await PassingAsync(other) is { Count: 1 });
-            var index = (await PassingAsync(other))!.Value.Index;
+            var clients = addresses.Select(Client).ToArray();
+            var runner = await RegisterAsync(cluster, clients[0], service);
+            var session = JsonElement.Parse(await PutAsync(clients[0], "/v1/session/create", """{"TTL":"5m","Checks":["service:web"]}""")).GetProperty("ID");
+            Assert.Equal("true", await PutAsync(clients[0], $"/v1/kv/lock?acquire={session}", "me"));
+            var healthy = await PassingAsync(clients[0]);
 
-            cluster.Nodes[leader].Kill();
-            for (var end = DateTime.UtcNow + TimeSpan.FromSeconds(12); DateTime.UtcNow < end; await Task.Delay(100))
+            await KillAsync(runner, async () => service.LastRunner != cluster.Nodes[runner].Name
+                && (await RunAsync(addresses[(runner + 1) % 3], "members")).Contains("failed", StringComparison.Ordinal));
+            await KillAsync(0, () => Task.FromResult(true));
+            await KillAsync(await cluster.LeaderAsync(Patience), () => Task.FromResult(true));
+
+            await service.DisposeAsync();
+            await UntilAsync("the service fails", async () => await PassingAsync(clients[0]) is { Count: 0 });
+            Assert.False(await IsHeldAsync(clients[0]));
+
+            async Task KillAsync(int victim, Func<Task<bool>> isNoticed)
             {
-                if (await PassingAsync(other) is not { } seen) continue;
-                Assert.Equal(1, seen.Count);
-                Assert.True(seen.Index >= index, $"the index fell from {index} to {seen.Index}");
-                index = seen.Index;
-                var held = await other.GetStringAsync(new Uri("/v1/kv/lock?stale", UriKind.Relative));
-                Assert.Contains(session!, held, StringComparison.Ordinal);
+                var other = clients[(victim + 1) % 3];
+                await using (var load = new Load(other))
+                {
+                    await load.GoesOnAsync();
+                    cluster.Nodes[victim].Kill();
+                    await load.GoesOnAsync();
+                    await UntilAsync("the others take over", isNoticed);
+                }
+
+                // Every change of the service's health raises the index, so an equal one proves that there was none in between.
+                Assert.Equal(healthy, await PassingAsync(other));
+                Assert.True(await IsHeldAsync(other));
+                cluster.Nodes[victim].Start();
+                await cluster.WaitServingAsync(victim, Patience);
+                Assert.Equal(healthy, await PassingAsync(clients[victim]));
             }
 
-            // The next leader runs the check.
-            await service.DisposeAsync();
-            await UntilAsync("the service fails", async () => await PassingAsync(other) is { Count: 0 });
+            async Task<bool> IsHeldAsync(HttpClient client) =>
+                (await client.GetStringAsync(new Uri("/v1/kv/lock?stale", UriKind.Relative))).Contains($"{session}", StringComparison.Ordinal);
+        });
+    }
+
+    [SkippableFact]
+    public async Task A_service_that_only_its_runner_can_not_reach_stays_healthy()
+    {
+        await using var service = new Service();
+        await using var cluster = await StartAsync("consul-doubt", out var addresses);
+        await cluster.RunAsync(async () =>
+        {
+            var client = Client(addresses[0]);
+            var runner = await RegisterAsync(cluster, client, service);
+            var healthy = await PassingAsync(client);
+
+            service.FailsFor = cluster.Nodes[runner].Name;
+            await UntilAsync("a second server overrules the first", async () => (await MetricsAsync(cluster, "probes_overruled_total")).Sum() >= 2);
+
+            Assert.Equal(healthy, await PassingAsync(client));
         });
     }
 
@@ -125,7 +156,7 @@ public sealed partial class ConsulTests
         return Index().Replace(Host().Replace(result.Output + result.Error, "HOST"), "$1 N");
     }
 
-    private static HttpClient Client(Uri address) => new() { BaseAddress = address, Timeout = TimeSpan.FromSeconds(3) };
+    private static HttpClient Client(Uri address) => new() { BaseAddress = address, Timeout = Patience };
 
     private static async Task<string> PutAsync(HttpClient client, string path, string body)
     {
@@ -136,20 +167,37 @@ public sealed partial class ConsulTests
         return text;
     }
 
-    /// <summary>How many instances pass, and the index; null while the store elects a leader.</summary>
-    private static async Task<(int Count, long Index)?> PassingAsync(HttpClient client)
+    /// <summary>Registers the service, and returns the node that probes it once all three share the checks.</summary>
+    private static async Task<int> RegisterAsync(TestCluster cluster, HttpClient client, Service service)
     {
-        try
+        await PutAsync(client, "/v1/agent/service/register", $$$"""{"Name":"web","Check":{"HTTP":"http://127.0.0.1:{{{service.Port}}}/","Interval":"1s"}}""");
+        var runner = -1;
+        await UntilAsync("one of three servers probes the service", async () => await MetricsAsync(cluster, "check_runners") is [3, 3, 3]
+            && (runner = Array.IndexOf(await MetricsAsync(cluster, "checks"), 1)) >= 0 && service.LastRunner == cluster.Nodes[runner].Name);
+        await UntilAsync("the service passes", async () => await PassingAsync(client) is { Count: 1 });
+        return runner;
+    }
+
+    private static Task<int[]> MetricsAsync(TestCluster cluster, string name) => Task.WhenAll(cluster.Nodes.Select(async node =>
+    {
+        using var client = Client(new Uri(node.ClientUrl));
+        var lines = (await client.GetStringAsync(new Uri("/metrics", UriKind.Relative))).Split('\n').Select(line => line.Split(' '));
+        return int.Parse(lines.Single(words => words[0] == "paxosstore_consul_" + name)[1], CultureInfo.InvariantCulture);
+    }));
+
+    /// <summary>How many instances pass, and the index. Asks again while the store elects a leader.</summary>
+    private static async Task<(int Count, long Index)> PassingAsync(HttpClient client)
+    {
+        (int, long) seen = default;
+        await UntilAsync("the store answers", async () =>
         {
             using var response = await client.GetAsync(new Uri("/v1/health/service/web?passing", UriKind.Relative));
-            if (response.StatusCode != HttpStatusCode.OK) return null;
-            var count = JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement.GetArrayLength();
-            return (count, long.Parse(response.Headers.GetValues("X-Consul-Index").Single(), System.Globalization.CultureInfo.InvariantCulture));
-        }
-        catch (TaskCanceledException)
-        {
-            return null;
-        }
+            if (response.StatusCode != HttpStatusCode.OK) return false;
+            var count = JsonElement.Parse(await response.Content.ReadAsStringAsync()).GetArrayLength();
+            seen = (count, long.Parse(response.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture));
+            return true;
+        });
+        return seen;
     }
 
     private static async Task UntilAsync(string what, Func<Task<bool>> holds)
@@ -212,10 +260,40 @@ public sealed partial class ConsulTests
         }
     }
 
-    /// <summary>A web service that answers everything with 200.</summary>
+    /// <summary>Four clients that write keys without a pause.</summary>
+    private sealed class Load : IAsyncDisposable
+    {
+        private readonly Task _writing;
+        private volatile bool _ended;
+        private int _written;
+
+        public Load(HttpClient client) => _writing = Task.WhenAll(Enumerable.Range(0, 4).Select(async writer =>
+        {
+            for (var i = 0; !_ended; i++)
+            {
+                using var response = await client.PutAsync(new Uri($"/v1/kv/load/{writer}?flags={i}", UriKind.Relative), null);
+                if (response.IsSuccessStatusCode) Interlocked.Increment(ref _written);
+                else Assert.Equal("No cluster leader", await response.Content.ReadAsStringAsync());
+            }
+        }));
+
+        public Task GoesOnAsync()
+        {
+            var goal = Volatile.Read(ref _written) + 50;
+            return UntilAsync("writes go on", () => Task.FromResult(Volatile.Read(ref _written) >= goal));
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            _ended = true;
+            await _writing;
+        }
+    }
+
+    /// <summary>A web service that notes which server probes it, and can fail for one of them.</summary>
     private sealed class Service : IAsyncDisposable
     {
-        private readonly HttpListener _listener = new();
+        private readonly HttpListener _listener = new() { IgnoreWriteExceptions = true };
         private readonly Task _serving;
         private bool _ended;
 
@@ -227,6 +305,10 @@ public sealed partial class ConsulTests
         }
 
         public int Port { get; } = FreePorts.One();
+
+        public string? LastRunner { get; private set; }
+
+        public string FailsFor { get; set; } = "";
 
         public async ValueTask DisposeAsync()
         {
@@ -240,7 +322,13 @@ public sealed partial class ConsulTests
         {
             try
             {
-                while (true) (await _listener.GetContextAsync()).Response.Close();
+                while (true)
+                {
+                    var probe = await _listener.GetContextAsync();
+                    LastRunner = probe.Request.Headers["X-PaxosStore-Member"];
+                    probe.Response.StatusCode = LastRunner == FailsFor ? 503 : 200;
+                    probe.Response.Close();
+                }
             }
             catch (Exception e) when (_ended && e is HttpListenerException or ObjectDisposedException)
             {

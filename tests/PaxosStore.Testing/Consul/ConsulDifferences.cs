@@ -40,6 +40,12 @@ internal static class ConsulDifferences
         ("The store says in words of its own what is wrong with a filter.", "Failed to create boolean expression evaluator: "),
     ];
 
+    /// <summary>
+    /// Whether an operation of a transaction is not sent. When <c>cas</c> can't create a check because its node or service is missing, Consul loses the error
+    /// and commits the other operations. The store rolls the transaction back.
+    /// </summary>
+    internal static bool Avoids(string kind, string verb, int index) => (kind, verb, index) is ("Check", "cas", 0);
+
     /// <summary>An error without the part that differs.</summary>
     internal static string Shorten(string error) => Errors.FirstOrDefault(difference => error.StartsWith(difference.Beginning, StringComparison.Ordinal)).Beginning ?? error;
 

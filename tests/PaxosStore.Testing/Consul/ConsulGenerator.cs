@@ -39,7 +39,8 @@ public sealed class ConsulGenerator(int seed, int run)
     /// <summary>The next request.</summary>
     public ConsulRequest Next() => _random.Next(100) switch
     {
-        < 40 => Keys(),
+        < 34 => Keys(),
+        < 40 => new("PUT", "/v1/txn", $"[{string.Join(',', Enumerable.Range(0, 1 + _random.Next(2)).Select(_ => CatalogOp()))}]"),
         < 48 => Sessions(),
         < 64 => Catalog(),
         < 78 => Health(),
@@ -121,7 +122,7 @@ public sealed class ConsulGenerator(int seed, int run)
         return new("PUT", "/v1/session/create", body, name);
     }
 
-    private ConsulRequest Odd() => _random.Next(16) switch
+    private ConsulRequest Odd() => _random.Next(21) switch
     {
         0 => new("POST", $"/v1/kv/{Key()}"),
         1 => new("PUT", $"/v1/kv/{Key()}?cas=0&acquire={{s0}}", "x"),
@@ -138,6 +139,11 @@ public sealed class ConsulGenerator(int seed, int run)
         12 => new("PUT", "/v1/agent/service/register", Json(("Name", "odd"), ("Meta", new Dictionary<string, string> { ["a b"] = "c" }))),
         13 => new("PUT", "/v1/event/fire/odd?tag=a"),
         14 => new("GET", "/v1/catalog/datacenters"),
+        15 => new("GET", $"/v1/acl/{Any("tokens", "policies", "token/self", "roles")}"),
+        16 => new("GET", $"/v1/kv/{Key()}?ns=other"),
+        17 => new("GET", "/v1/catalog/services?cached&consistent"),
+        18 => new("PUT", "/v1/txn", Any("""[{"KV":{"Verb":"odd","Key":"a"}}]""", """[{"KV":{"Verb":"set"}}]""", "[]")),
+        19 => new("PUT", $"/v1/event/fire/{Name()}", Value()),
         _ => new("PUT", "/v1/session/renew/00000000-0000-4000-8000-000000000000"),
     };
 
@@ -146,6 +152,22 @@ public sealed class ConsulGenerator(int seed, int run)
         var (verb, key) = (Verbs[_random.Next(Verbs.Length)], $"run{run}/{Uri.UnescapeDataString(Names[_random.Next(Names.Length)])}");
         var value = Convert.ToBase64String(Encoding.UTF8.GetBytes(Value()));
         return $$$"""{"KV":{"Verb":"{{{verb}}}","Key":"{{{key}}}","Value":"{{{value}}}","Index":{{{Index()}}},"Session":"{s{{{_random.Next(2)}}}}"}}""";
+    }
+
+    private string CatalogOp()
+    {
+        var (verb, node, id) = (Any("set", "set", "set", "cas", "get", "delete", "delete-cas"), Node(), Id());
+        var (kind, record) = _random.Next(3) switch
+        {
+            0 => ("Node", Object(("Node", node), ("Address", $"10.0.0.{_random.Next(2)}"), ("Meta", Maybe<object>(new { rack = "a" })))),
+            1 => ("Service", new(Service("Service", id)) { ["ID"] = id }),
+            _ => ("Check", Object(("Node", node), ("CheckID", Check()), ("Name", "n"), ("Status", Maybe("passing")), ("ServiceID", Maybe(id)))),
+        };
+        var index = _random.Next(3) / 2;
+        record["ModifyIndex"] = index;
+        var op = Object(("Verb", verb), (kind, record));
+        if (kind == "Service") op["Node"] = node;
+        return _random.Next(6) == 0 || ConsulDifferences.Avoids(kind, verb, index) ? Op() : Json((kind, op));
     }
 
     private string Key() => $"run{run}/{Names[_random.Next(Names.Length)]}";

@@ -6,6 +6,9 @@ namespace PaxosStore.Testing;
 /// <summary>A real Consul server on free ports in a temporary folder; ended and removed with the object.</summary>
 public sealed class RealConsul : IAsyncDisposable
 {
+    /// <summary>The token that may do everything while ACLs are on.</summary>
+    public const string ManagementToken = "11111111-0000-4000-8000-000000000000";
+
     private readonly Process _process;
     private readonly string _folder;
 
@@ -23,7 +26,7 @@ public sealed class RealConsul : IAsyncDisposable
     }
 
     /// <summary>Starts one and waits until it leads and has entered its own node with all addresses.</summary>
-    public static async Task<RealConsul> StartAsync(CancellationToken cancellation = default)
+    public static async Task<RealConsul> StartAsync(bool withAcls = false, CancellationToken cancellation = default)
     {
         var (ports, folder) = (FreePorts.Take(5), Directory.CreateTempSubdirectory("paxosstore-consul-").FullName);
         var configuration = new Dictionary<string, object>
@@ -33,6 +36,8 @@ public sealed class RealConsul : IAsyncDisposable
             ["performance"] = new { raft_multiplier = 1 },
             ["ports"] = new { http = ports[0], dns = ports[1], server = ports[2], serf_lan = ports[3], serf_wan = ports[4], grpc = -1 },
         };
+        var tokens = new { master = ManagementToken, agent = ManagementToken };
+        if (withAcls) configuration["acl"] = new { enabled = true, default_policy = "deny", tokens };
         var file = Path.Combine(folder, "consul.json");
         await File.WriteAllTextAsync(file, JsonSerializer.Serialize(configuration), cancellation);
         var start = new ProcessStartInfo(RealEtcd.Find("consul")!, ["agent", "-config-file", file]) { RedirectStandardOutput = true, RedirectStandardError = true };
@@ -48,7 +53,7 @@ public sealed class RealConsul : IAsyncDisposable
 
     private async Task WaitUntilReadyAsync(CancellationToken cancellation)
     {
-        using var client = new HttpClient { BaseAddress = Address };
+        using var client = new HttpClient { BaseAddress = Address, DefaultRequestHeaders = { { "X-Consul-Token", ManagementToken } } };
         for (var since = Stopwatch.StartNew(); ; await Task.Delay(100, cancellation))
         {
             try

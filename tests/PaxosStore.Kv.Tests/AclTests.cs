@@ -1,0 +1,74 @@
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>Tokens and policies of Consul's API as users and roles.</summary>
+public class AclTests
+{
+    private static readonly AclToken Token = new("a", "digest", "", ["p0", "p1"], false, 0, 0);
+    private static readonly string[] Names = ["", "a", "aa", "ab", "aba", "abb", "b", "ba", "c"];
+    private readonly Machine _machine = new();
+
+    public AclTests() => Run(
+        new UserAddCommand("root", null), new UserRoleCommand("root", "root", Grant: true), new AuthSwitchCommand(true),
+        new AclTokenCommand(AclTokenMode.Create, [], Token));
+
+    [Fact]
+    public void A_token_may_do_what_the_most_exact_rule_of_all_its_policies_says()
+    {
+        var random = new Random(1);
+        Access[] strongestFirst = [Access.None, Access.ReadWrite, Access.Read];
+        for (var round = 0; round < 300; round++)
+        {
+            var (first, second, defaults) = (Draw(), Draw(), Draw());
+            Run(Policy("p0", first), Policy("p1", second), Policy(AclPolicy.DefaultName, defaults));
+            foreach (var (resource, name) in Enumerable.Range(0, 3).SelectMany(kind => Names.Select(name => ((AclResource)kind, name))))
+                Assert.Equal(Winner([.. first, .. second], resource, name) ?? Winner(defaults, resource, name) ?? 0, Granted(_machine.View, resource, name));
+        }
+
+        AclRule[] Draw() => [.. random.GetItems(Names, random.Next(6))
+            .Select(name => new AclRule((AclResource)random.Next(3), name, random.Next(3) > 0, strongestFirst[random.Next(3)]))];
+
+        Access? Winner(AclRule[] rules, AclResource resource, string name) => rules
+            .Where(rule => rule.Resource == resource && (rule.IsPrefix ? name.StartsWith(rule.Name, StringComparison.Ordinal) : name == rule.Name))
+            .OrderBy(rule => (rule.IsPrefix, -rule.Name.Length, Array.IndexOf(strongestFirst, rule.Access)))
+            .Select(rule => (Access?)rule.Access).FirstOrDefault();
+    }
+
+    [Fact]
+    public void A_permission_keeps_its_key_space_in_a_snapshot()
+    {
+        Run(Policy("p0", new(AclResource.Service, "web", false, Access.ReadWrite), new(AclResource.Key, "", true, Access.Read)));
+
+        var restored = Bytes.Restore(Bytes.Snapshot(_machine.View)).View;
+
+        Assert.Equal(Access.ReadWrite, Granted(restored, AclResource.Service, "WEB"));
+        Assert.Equal(Bytes.Digest(_machine.View), Bytes.Digest(restored));
+    }
+
+    [Fact]
+    public void A_deleted_user_does_not_come_back_with_a_change_of_its_policy()
+    {
+        Run(new UserDeleteCommand(Token.User), Policy("p0", new AclRule(AclResource.Key, "", true, Access.Read)));
+
+        Assert.Equal(Access.None, Granted(_machine.View, AclResource.Key, "a"));
+    }
+
+    [Fact]
+    public void A_refused_command_changes_neither_records_nor_users()
+    {
+        var before = _machine.View;
+
+        var result = _machine.Run(new AclTokenCommand(AclTokenMode.Bootstrap, [], Token with { Accessor = "b" }) { Caller = Caller.Node });
+
+        Assert.Equal(KvErrorCode.UserExists, Assert.IsType<RefusedResult>(result).Code);
+        Assert.Equal((before.Revision, before.Auth), (_machine.View.Revision, _machine.View.Auth));
+    }
+
+    private static AclPolicyCommand Policy(string name, params AclRule[] rules) => new(new AclPolicy(name, name, "", "", [.. rules]), IsNew: true);
+
+    private static Access Granted(KvView view, AclResource resource, string name) => Array.Find(
+        [Access.ReadWrite, Access.Read, Access.Write],
+        access => view.Auth.Check(new Caller(Token.User, view.Auth.Revision), access, AclRule.KeyOf(resource, name)) == KvErrorCode.None);
+
+    private void Run(params KvCommand[] commands) =>
+        Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Node })));
+}
