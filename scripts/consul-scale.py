@@ -10,8 +10,10 @@ import argparse
 import asyncio
 import json
 import os
+import socket
 import statistics
 import subprocess
+import threading
 import time
 
 MOST_CALLS = 64
@@ -140,11 +142,14 @@ async def wake(options, port):
 
 
 async def main(options):
-    async def accept(_, writer):
-        writer.close()
+    def accept():
+        while True:
+            listener.accept()[0].close()
 
-    listener = await asyncio.start_server(accept, "127.0.0.1", 0, backlog=4096)
-    port = listener.sockets[0].getsockname()[1]
+    # A thread of its own answers the probes: they go on while the event loop ends.
+    listener = socket.create_server(("127.0.0.1", 0), backlog=4096)
+    threading.Thread(target=accept, daemon=True).start()
+    port = listener.getsockname()[1]
     await register(options, port)
     await all_pass(options)
     await rest(options, servers(options.address), "checks only")

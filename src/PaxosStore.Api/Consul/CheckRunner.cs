@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>
-/// Runs this server's share of the health checks. The server holds a lease in the replicated state while there are checks; when it dies or loses the quorum, the
-/// lease ends and its checks move to the others. They inherit each status, and need the full number of results in a row to change it.
+/// Runs this server's share of the health checks. The server holds a lease in the replicated state while there are checks; when it dies or loses the quorum,
+/// the lease ends and its checks move to the others. They inherit each status, and need the full number of results in a row to change it.
 /// </summary>
 internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, ILogger<CheckRunner> logger) : BackgroundService, IApiMetrics
 {

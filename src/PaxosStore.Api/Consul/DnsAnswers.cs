@@ -52,7 +52,8 @@ internal sealed class DnsAnswers(ConsulCatalog catalog)
         var address = Reversed(question.Name);
         if (address is null) return null;
         var name = catalog.Nodes.FirstOrDefault(node => node.Record.Address == address) is { } host ? $"{host.Record.Name}.node.{Datacenter}.consul"
-            : catalog.Services.FirstOrDefault(service => service.Record.Address == address) is { } found ? $"{found.Record.Name}.service.{Datacenter}.consul" : null;
+            : catalog.Services.FirstOrDefault(service => service.Record.Address == address) is { } found
+                ? $"{found.Record.Name}.service.{Datacenter}.consul" : null;
         return name is null ? null : new PtrRecord(question.Name, 0, DomainName.Parse(name));
     }
 

@@ -43,7 +43,7 @@ public sealed partial class ConsulTests
         });
     }
 
-    /// <summary>One after the other they die under load, and come back: the server that runs the check, the one that took the registration, the leader.</summary>
+    /// <summary>These die in turn, under load: the server that runs the check, the one that took the registration, the leader.</summary>
     [SkippableFact]
     public async Task A_service_stays_healthy_and_a_lock_held_when_their_server_dies()
     {
