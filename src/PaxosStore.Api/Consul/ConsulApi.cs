@@ -40,7 +40,7 @@ public static class ConsulApi
             ServiceDescriptor.Singleton<IConsulEndpoint, StatusEndpoint>(),
         ]);
         services.TryAddSingleton<ConsulRoutes>();
-        return services;
+        return services.AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<ConsulRoutes>());
     }
 
     /// <summary>Runs this member's share of the health checks. They may connect to <paramref name="networks"/> only, unless that is empty.</summary>
@@ -81,17 +81,28 @@ internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, 
 }
 
 /// <summary>Finds the handler of a request by Consul's rules.</summary>
-internal sealed class ConsulRoutes
+internal sealed class ConsulRoutes : IApiMetrics
 {
     // By path. A path that ends in a slash stands for all that begin with it.
     private readonly Dictionary<string, ConsulRoute[]> _routes;
     private readonly ILogger<ConsulRoutes> _logger;
+    private readonly CallCounters<HttpStatusCode> _calls = new();
 
     public ConsulRoutes(IEnumerable<IConsulEndpoint> endpoints, ILogger<ConsulRoutes> logger)
     {
         _logger = logger;
         _routes = endpoints.SelectMany(endpoint => endpoint.Routes).GroupBy(route => route.Path)
             .ToDictionary(path => path.Key, path => path.DistinctBy(route => route.Method).ToArray(), StringComparer.Ordinal);
+    }
+
+    public void Write(MetricsText text)
+    {
+        const string Name = "paxosstore_consul_requests_total";
+        text.Head(Name, "Requests of Consul's API that have ended, by route and status.", "counter");
+        foreach (var route in _calls.Methods)
+        {
+            foreach (var (status, calls) in route.Ended) text.Sample(Name, $"route=\"{route.Name}\",code=\"{status:D}\"", calls);
+        }
     }
 
     internal async Task ServeAsync(HttpContext http)
@@ -119,6 +130,9 @@ internal sealed class ConsulRoutes
             _logger.ConsulRequestFailed(e, http.Request.Method, call?.Path ?? "");
             await AnswerAsync(http, ConsulException.Fault("internal error"));
         }
+
+        // Only known routes are counted, so clients can't make the table grow.
+        if (call?.Route is { } route) _calls.Of($"{route.Method} {route.Path}", "", isTimed: false).End((HttpStatusCode)http.Response.StatusCode, default);
     }
 
     private async Task ServeAsync(ConsulCall call)
@@ -138,6 +152,7 @@ internal sealed class ConsulRoutes
 
         if (Array.Find(handlers, route => route.Method == call.Method || (route.TakesGet && call.Method == "GET" && !call.IsFromBrowser)) is { } found)
         {
+            call.Route = found;
             DemandThisDatacenter(call);
             if (call.Namespace is not ("" or "default"))
                 throw ConsulException.BadRequest("Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature");

@@ -42,6 +42,9 @@ internal sealed class ConsulCall
     /// <summary>As it was sent.</summary>
     internal string Query { get; }
 
+    /// <summary>The kind of request; null until it is found.</summary>
+    internal ConsulRoute? Route { get; set; }
+
     /// <summary>What follows the part of the path that names the request.</summary>
     internal byte[] Rest { get; set; } = [];
 

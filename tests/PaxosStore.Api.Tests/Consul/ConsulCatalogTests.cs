@@ -7,6 +7,7 @@ using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
+using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Kv;
 using PaxosStore.Testing;
@@ -73,6 +74,24 @@ public class ConsulCatalogTests
         await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/deregister/web");
         Assert.Equal(["one", "host-10-0-0-8"], Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/nodes"), "Node").Order(StringComparer.Ordinal).Reverse());
         Assert.Contains("\"Port\":8", await AskAsync("10.0.0.8", "GET", "/v1/agent/services"), StringComparison.Ordinal);
+
+        var metrics = new MetricsText();
+        routes.Write(metrics);
+        Assert.Contains("""{route="PUT /v1/agent/service/register",code="200"} 2""", metrics.ToString(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("python-requests/2.28", HttpStatusCode.OK, 0)]
+    [InlineData("Mozilla/5.0", HttpStatusCode.MethodNotAllowed, 1)]
+    public async Task Old_clients_deregister_by_get_and_browsers_do_not(string agent, HttpStatusCode status, int left)
+    {
+        await using var host = await ConsulHost.StartAsync();
+        using var client = new HttpClient { BaseAddress = host.Address, DefaultRequestHeaders = { { "User-Agent", agent } } };
+        await PutAsync(client, "agent/service/register", """{"Name":"web"}""");
+
+        using var response = await client.GetAsync(new Uri("/v1/agent/service/deregister/web", UriKind.Relative));
+
+        Assert.Equal((status, left), (response.StatusCode, new CatalogView(host.Store.View).Services.Count()));
     }
 
     [Theory]
