@@ -22,7 +22,7 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
         new("GET", "/v1/agent/services", ListAsync),
         new("GET", "/v1/agent/service/", GetAsync),
         new("PUT", "/v1/agent/service/register", RegisterAsync),
-        new("PUT", "/v1/agent/service/deregister/", DeregisterAsync),
+        new("PUT", "/v1/agent/service/deregister/", DeregisterAsync) { TakesGet = true },
         new("PUT", "/v1/agent/service/maintenance/", MaintainServiceAsync),
         new("PUT", "/v1/agent/maintenance", MaintainNodeAsync),
         new("GET", "/v1/agent/health/service/id/", HealthByIdAsync),
@@ -133,7 +133,7 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
     {
         var checks = ChecksOf(node, service).ToList();
         if (checks.Exists(check => check.Record.Kind == "maintenance")) return "maintenance";
-        return CatalogJson.Word(checks.Select(check => check.Record.Status).DefaultIfEmpty(CheckStatus.Passing).Max());
+        return CatalogJson.Word(node.StatusOf(service));
     }
 
     /// <summary>The checks of a service and of its node.</summary>

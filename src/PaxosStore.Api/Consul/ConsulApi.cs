@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
 
@@ -31,22 +32,27 @@ public static class ConsulApi
             ServiceDescriptor.Singleton<IConsulEndpoint, AgentEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, EventEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, OperatorEndpoint>(),
+            ServiceDescriptor.Singleton<IConsulEndpoint, AclPolicyEndpoint>(),
+            ServiceDescriptor.Singleton<IConsulEndpoint, AclTokenEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, UiEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, AbsentEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, SnapshotEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, StatusEndpoint>(),
         ]);
         services.TryAddSingleton<ConsulRoutes>();
-        return services;
+        return services.AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<ConsulRoutes>());
     }
 
-    /// <summary>Runs the health checks that clients register, while this member leads.</summary>
-    public static IServiceCollection AddConsulChecks(this IServiceCollection services) =>
-        services.AddSingleton<CheckProbe>().AddHostedService<CheckRunner>();
+    /// <summary>Runs this member's share of the health checks. They may connect to <paramref name="networks"/> only, unless that is empty.</summary>
+    public static IServiceCollection AddConsulChecks(this IServiceCollection services, IReadOnlyList<IPNetwork> networks) => services
+        .AddSingleton(new CheckGuard(networks)).AddSingleton<CheckProbe>().AddSingleton<CheckRunner>()
+        .AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<CheckRunner>())
+        .AddHostedService(provider => provider.GetRequiredService<CheckRunner>());
 
     /// <summary>Serves Consul's DNS interface on an address, over UDP and TCP.</summary>
     public static IServiceCollection AddConsulDns(this IServiceCollection services, IPEndPoint address) =>
-        services.AddHostedService(provider => new ConsulDns(provider.GetRequiredService<IKvStore>(), address, provider.GetRequiredService<ILogger<ConsulDns>>()));
+        services.AddSingleton<IHostedService>(
+            provider => new ConsulDns(provider.GetRequiredService<IKvStore>(), address, provider.GetRequiredService<ILogger<ConsulDns>>()));
 
     /// <summary>Serves the API on some ports, and nothing else there.</summary>
     public static void MapConsulApi(this IApplicationBuilder app, IReadOnlyCollection<int> ports)
@@ -68,20 +74,35 @@ internal interface IConsulEndpoint
 /// <param name="Method">HTTP method.</param>
 /// <param name="Path">The path; one that ends in a slash stands for all that begin with it.</param>
 /// <param name="Handler">Answers the request.</param>
-internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, Task> Handler);
+internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, Task> Handler)
+{
+    /// <summary>Whether GET works too, as python-consul 0.7 sends it. A browser's does not: any web page could cause it.</summary>
+    public bool TakesGet { get; init; }
+}
 
 /// <summary>Finds the handler of a request by Consul's rules.</summary>
-internal sealed class ConsulRoutes
+internal sealed class ConsulRoutes : IApiMetrics
 {
     // By path. A path that ends in a slash stands for all that begin with it.
     private readonly Dictionary<string, ConsulRoute[]> _routes;
     private readonly ILogger<ConsulRoutes> _logger;
+    private readonly CallCounters<HttpStatusCode> _calls = new();
 
     public ConsulRoutes(IEnumerable<IConsulEndpoint> endpoints, ILogger<ConsulRoutes> logger)
     {
         _logger = logger;
         _routes = endpoints.SelectMany(endpoint => endpoint.Routes).GroupBy(route => route.Path)
             .ToDictionary(path => path.Key, path => path.DistinctBy(route => route.Method).ToArray(), StringComparer.Ordinal);
+    }
+
+    public void Write(MetricsText text)
+    {
+        const string Name = "paxosstore_consul_requests_total";
+        text.Head(Name, "Requests of Consul's API that have ended, by route and status.", "counter");
+        foreach (var route in _calls.Methods)
+        {
+            foreach (var (status, calls) in route.Ended) text.Sample(Name, $"route=\"{route.Name}\",code=\"{status:D}\"", calls);
+        }
     }
 
     internal async Task ServeAsync(HttpContext http)
@@ -109,6 +130,9 @@ internal sealed class ConsulRoutes
             _logger.ConsulRequestFailed(e, http.Request.Method, call?.Path ?? "");
             await AnswerAsync(http, ConsulException.Fault("internal error"));
         }
+
+        // Only known routes are counted, so clients can't make the table grow.
+        if (call?.Route is { } route) _calls.Of($"{route.Method} {route.Path}", "", isTimed: false).End((HttpStatusCode)http.Response.StatusCode, default);
     }
 
     private async Task ServeAsync(ConsulCall call)
@@ -126,9 +150,12 @@ internal sealed class ConsulRoutes
             return;
         }
 
-        if (Array.Find(handlers, route => route.Method == call.Method) is { } found)
+        if (Array.Find(handlers, route => route.Method == call.Method || (route.TakesGet && call.Method == "GET" && !call.IsFromBrowser)) is { } found)
         {
+            call.Route = found;
             DemandThisDatacenter(call);
+            if (call.Namespace is not ("" or "default"))
+                throw ConsulException.BadRequest("Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature");
             await found.Handler(call);
             return;
         }

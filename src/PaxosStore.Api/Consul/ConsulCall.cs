@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Text;
 using System.Globalization;
 using System.Net;
 using System.Text;
@@ -41,6 +42,9 @@ internal sealed class ConsulCall
     /// <summary>As it was sent.</summary>
     internal string Query { get; }
 
+    /// <summary>The kind of request; null until it is found.</summary>
+    internal ConsulRoute? Route { get; set; }
+
     /// <summary>What follows the part of the path that names the request.</summary>
     internal byte[] Rest { get; set; } = [];
 
@@ -64,6 +68,30 @@ internal sealed class ConsulCall
             return shown.FirstOrDefault(token => token.Length > 0);
         }
     }
+
+    /// <summary>An ACL token, which is a UUID; else the token or the password of a user; else the anonymous token.</summary>
+    internal Credentials Credentials => Token switch
+    {
+        null when Login is { } login => new Credentials(Login: login),
+        null or "anonymous" => new Credentials { Secret = "" },
+        var token => Guid.TryParseExact(token, "D", out _) ? new Credentials { Secret = token } : new Credentials(token),
+    };
+
+    private Login? Login
+    {
+        get
+        {
+            if (_http.Request.Headers.Authorization.ToString().Split(' ') is not ["Basic", var encoded] || !Base64.IsValid(encoded)) return null;
+            return Encoding.UTF8.GetString(Convert.FromBase64String(encoded)).Split(':', 2) is [var user, var password] ? new Login(user, password) : null;
+        }
+    }
+
+    /// <summary>Whether a web page may have caused the request. Over plain HTTP a page can suppress all of these headers but the user agent.</summary>
+    internal bool IsFromBrowser => _http.Request.Headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal)
+        || Array.Exists(["Origin", "Referer", "Sec-Fetch-Site"], _http.Request.Headers.ContainsKey);
+
+    /// <summary>The namespace that the client names, or empty.</summary>
+    internal string Namespace => First("ns") ?? _http.Request.Headers["X-Consul-Namespace"].ToString();
 
     /// <summary>Whether the client prefers plain text where both are offered.</summary>
     internal bool WantsText => First("format") == "text" || _http.Request.Headers.Accept.ToString().StartsWith("text/plain", StringComparison.Ordinal);

@@ -18,14 +18,14 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     private static readonly TimeSpan LongestWait = TimeSpan.FromMinutes(10);
 
     /// <summary>The store as the client of one request uses it.</summary>
-    internal CallerStore For(ConsulCall call) => guarded.For(() => new Credentials(call.Token), isLong: false, call.Gone);
+    internal CallerStore For(ConsulCall call) => guarded.For(() => call.Credentials, isLong: false, call.Gone);
 
-    /// <summary>The catalog in a state that the client may read.</summary>
+    /// <summary>The part of the catalog that the client may read.</summary>
     /// <exception cref="KvException">The client may not read it.</exception>
     internal ConsulCatalog Catalog(CallerView seen)
     {
-        GuardedStore.Demand(seen.Check(CatalogTopic.Nodes.Range));
-        return new ConsulCatalog(seen.View, store.Status.Members);
+        GuardedStore.Demand(seen.View.Auth.CheckUser(seen.Caller));
+        return new ConsulCatalog(seen, store.Status.Members);
     }
 
     /// <summary>The catalog as this member knows it, without a quorum.</summary>
@@ -52,6 +52,9 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
         var (index, wait) = (call.Number("index", _ => ConsulException.BadRequest("Invalid index")) ?? 0, Wait(call));
         var client = For(call);
         var seen = await client.ReadAsync(Consistency(call), call.Gone);
+
+        // The client has seen a newer state on another server. Its index must not fall.
+        if (index > (ulong)seen.View.Revision && store.Status.LeaderId != 0) seen = await client.ReadAsync(ReadConsistency.Linearizable, call.Gone);
         var answer = ask(seen);
 
         // If the last change is not newer, the wait begins here: a compaction may have cut the history at the index.
@@ -94,6 +97,8 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     {
         var isStale = call.Has("stale") || call.Has("max_stale");
         if (isStale && call.Has("consistent")) throw ConsulException.BadRequest("Cannot specify ?stale with ?consistent, conflicting semantics.");
+        if (call.Has("cached") && call.Has("consistent"))
+            throw ConsulException.BadRequest("Cannot specify ?cached with ?consistent, conflicting semantics.");
         return isStale ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
     }
 
