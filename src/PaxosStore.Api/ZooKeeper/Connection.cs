@@ -140,6 +140,9 @@ internal sealed class Connection(
 
             // These requests of a few bytes copy the znode's data, and the store checks its quota only between commands.
             if (write.Ops is [(ZnodeSetAcl or ZnodeRestore) and var op] && !(copied ??= []).Add(op.Path)) break;
+
+            // Other clients get their turn between two long reads of the state machine.
+            if (write.Ops.Any(static op => op is ZnodeCreate create && create.CountsSubtree())) break;
         }
 
         await FlushAsync();

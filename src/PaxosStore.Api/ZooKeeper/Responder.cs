@@ -9,7 +9,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class Responder(IKvStore store, WatchTable watches, long sessionId, ClientIdentity identity, JuteWriter output) : IDisposable
 {
     /// <summary>A short multiRead can ask for the same large znode thousands of times.</summary>
-    private const int LargestMultiRead = 64 << 20;
+    private const int LargestMultiRead = 16 << 20;
 
     /// <summary>Null until the connection sets a watch.</summary>
     public Watcher? Watcher { get; private set; }

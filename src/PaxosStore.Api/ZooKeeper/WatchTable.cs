@@ -21,9 +21,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     /// <summary>Returns this member's newest view, once the watchers have its events.</summary>
     public KvView CatchUp()
     {
-        var newest = store.View;
-        if (Volatile.Read(ref _view) is { } view && view.Revision >= newest.Revision) return view.Revision > newest.Revision ? view : newest;
-        lock (_gate) return MoveTo(newest);
+        lock (_gate) return MoveTo(store.View);
     }
 
     /// <summary>Arms the watches that <paramref name="choose"/> picks from the newest tree, and returns that tree.</summary>
@@ -31,7 +29,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     {
         lock (_gate)
         {
-            var tree = new ZnodeTree(MoveTo(store.View));
+            _view = MoveTo(store.View);
+            var tree = new ZnodeTree(_view);
             foreach (var (path, kind) in choose(tree)) Set(watcher, path, Held(watcher, path) | kind);
             if (!_isFollowing) _ = Task.Run(FollowAsync);
             _isFollowing = true;
@@ -103,7 +102,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             foreach (var watcher in _byPath.Values.SelectMany(watchers => watchers.Keys)) watcher.Fail(e.Code);
         }
 
-        Volatile.Write(ref _view, view);
+        // A table without watches stands still, and must not keep an old state in memory.
+        _view = Count > 0 || view.Revision > store.View.Revision ? view : null;
         return view;
     }
 

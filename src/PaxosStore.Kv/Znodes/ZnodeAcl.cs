@@ -88,7 +88,7 @@ public static class ZnodeAcl
 
     /// <summary>Rough size in bytes of the resolved list.</summary>
     internal static long Size(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids) =>
-        IsOpen(acl) ? 0 : acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size);
+        IsOpen(acl) ? 0 : Math.Min(MostBytes, acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size));
 
     internal static ImmutableArray<AclEntry> Read(ref ByteReader reader) =>
         reader.Flag() ? Open : reader.List(static (ref r) => new AclEntry((ZnodeRights)r.Int(), AclId.Read(ref r)));

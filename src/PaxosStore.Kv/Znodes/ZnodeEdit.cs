@@ -6,6 +6,9 @@ namespace PaxosStore.Kv;
 /// </summary>
 internal sealed class ZnodeEdit(KvState state)
 {
+    private const long MostAclBytes = 64 << 20;
+    private const int MostRecounts = 8;
+
     /// <summary>How long a container, or a TTL node whose time is up, stays after its last child. Recipes reuse their parents in that time.</summary>
     private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
 
@@ -14,6 +17,11 @@ internal sealed class ZnodeEdit(KvState state)
     private readonly List<Action> _steps = [];
     private SortedSet<string>? _usages;
     private int _leasesDrawn;
+    private long _aclBytes;
+    private int _recounts;
+
+    /// <summary>Whether a multi must stop, or it would stall every member. An operation of a few bytes may check and copy a long ACL, or count a subtree.</summary>
+    public bool IsTooCostly => _aclBytes > MostAclBytes || _recounts > MostRecounts;
 
     /// <summary>The revision at which the changes will be written.</summary>
     public long Zxid => _store.Revision + 1;
@@ -35,7 +43,12 @@ internal sealed class ZnodeEdit(KvState state)
     }
 
     /// <summary>The znode after the steps so far; null when there is none.</summary>
-    public Znode? Find(string path) => _seen.TryGetValue(path, out var node) ? node : _seen[path] = Stored.Find(path);
+    public Znode? Find(string path)
+    {
+        if (!_seen.TryGetValue(path, out var node)) _seen[path] = node = Stored.Find(path);
+        if (node is not null) _aclBytes += ZnodeAcl.Size(node.Acl, []);
+        return node;
+    }
 
     /// <summary>Adds a znode whose parent exists.</summary>
     public Znode Create(string path, Znode node)
@@ -44,7 +57,9 @@ internal sealed class ZnodeEdit(KvState state)
         Put(path, node, ZnodeChange.Created);
         CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
-        if (ZnodeQuota.CountedBy(path) is { } counted) SetUsage(path, ZnodeQuota.Usage(Stored, _seen, counted));
+        if (ZnodeQuota.CountedBy(path) is not { } counted) return node;
+        _recounts++;
+        SetUsage(path, ZnodeQuota.Usage(Stored, _seen, counted));
         return node;
     }
 

@@ -11,6 +11,7 @@ internal static class ZnodeQuota
 {
     private const string Limits = "/zookeeper_limits";
     private const string Stats = "/zookeeper_stats";
+    private const int LongestText = 256;
 
     /// <summary>Whether so many more znodes and bytes at a path would exceed a hard limit.</summary>
     public static bool Exceeds(ZnodeEdit edit, string path, int count, int bytes)
@@ -67,7 +68,7 @@ internal static class ZnodeQuota
     /// <summary>A number from data such as <c>count=-1,bytes=-1=;byteHardLimit=5</c>; −1 when it is missing.</summary>
     private static long Field(Znode node, string name)
     {
-        var words = Encoding.UTF8.GetString(node.Data.GetValueOrDefault().Span).Split(',', ';', '=');
+        var words = Encoding.UTF8.GetString(node.Data.GetValueOrDefault().Span[..Math.Min(node.Length, LongestText)]).Split(',', ';', '=');
         var value = words.SkipWhile(word => word != name).ElementAtOrDefault(1);
         return long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number : -1;
     }

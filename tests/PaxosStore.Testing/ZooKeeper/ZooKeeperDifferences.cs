@@ -15,6 +15,7 @@ namespace PaxosStore.Testing;
 /// <item>A client that has seen a higher zxid than the cluster learns that its session has expired. ZooKeeper closes, and the client retries for ever.</item>
 /// <item>An event has the zxid of its change, as in 3.9.</item>
 /// <item>An ACL above 8 KiB is invalid, because each write of its node copies it.</item>
+/// <item>A multi has a bound on its work and a multiRead on its reply, because one request must not stall the members.</item>
 /// </list>
 /// </remarks>
 internal static class ZooKeeperDifferences

@@ -11,6 +11,9 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
 {
+    /// <summary>An invalid byte becomes one byte that no path may hold. The usual U+FFFD has three, and would triple the size of a command.</summary>
+    private static readonly Encoding Utf8 = Encoding.GetEncoding("utf-8", EncoderFallback.ExceptionFallback, new DecoderReplacementFallback("\u007F"));
+
     public int Remaining => frame.Length;
 
     public bool Bool() => Take(1).Span[0] != 0;
@@ -22,7 +25,7 @@ internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
     /// <summary>Returns a slice of the frame.</summary>
     public ReadOnlyMemory<byte>? Buffer() => Int() is not -1 and var length ? Take(length) : default(ReadOnlyMemory<byte>?);
 
-    public string? OptionalText() => Buffer() is { } bytes ? Encoding.UTF8.GetString(bytes.Span) : null;
+    public string? OptionalText() => Buffer() is { } bytes ? Utf8.GetString(bytes.Span) : null;
 
     public string Text() => OptionalText() ?? throw new FormatException("a text is null");
 

@@ -7,6 +7,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class RequestFrames(int maxRequestBytes)
 {
     private const int HeaderBytes = 8;
+    private const int LargestSetWatches = 16 << 20;
 
     private long _toSkip;
 
@@ -23,7 +24,12 @@ internal sealed class RequestFrames(int maxRequestBytes)
         if (!header.TryReadBigEndian(out int length)) return null;
         IsBroken = length < HeaderBytes;
         if (IsBroken || !header.TryReadBigEndian(out int xid) || !header.TryReadBigEndian(out int type)) return null;
-        if (length > maxRequestBytes)
+
+        // Clients ignore an error of setWatches, and would wait for ever on watches that the server does not hold.
+        var setsWatches = (OpCode)type is OpCode.SetWatches or OpCode.SetWatches2;
+        IsBroken = setsWatches && length > LargestSetWatches;
+        if (IsBroken) return null;
+        if (length > maxRequestBytes && !setsWatches)
         {
             _toSkip = 4L + length;
             return new Call(xid, new Request.Refused(ZnodeError.ConnectionLoss), HeaderBytes);

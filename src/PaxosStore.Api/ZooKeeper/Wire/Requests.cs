@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -107,7 +108,9 @@ internal abstract record Request
     private static Auth ParseAuth(JuteReader body)
     {
         body.Int();
-        return new Auth(body.OptionalText() ?? "", body.OptionalText());
+
+        // Java decodes a password this way before it hashes it.
+        return new Auth(body.OptionalText() ?? "", body.Buffer() is { } bytes ? Encoding.UTF8.GetString(bytes.Span) : null);
     }
 
     private static WatchKinds WatchType(int type) => type switch

@@ -58,6 +58,9 @@ public sealed record ZnodeCreate(string Path, ReadOnlyMemory<byte>? Data, Immuta
 
     private const long LongestTtlMs = (1L << 40) - 1;
 
+    /// <summary>Whether the znode shows the usage of a quota, so that creating it reads a whole subtree.</summary>
+    public bool CountsSubtree() => ZnodeQuota.CountedBy(Path) is not null;
+
     private bool IsValidMode => Mode switch
     {
         CreateMode.Ttl or CreateMode.TtlSequential => TtlMs is > 0 and <= LongestTtlMs,

@@ -39,7 +39,7 @@ public sealed record ZnodeWriteCommand(ZnodeSession Session, ImmutableArray<AclI
         var outcomes = new ZnodeOutcome[Ops.Length];
         for (var i = 0; i < outcomes.Length; i++)
         {
-            outcomes[i] = Ops[i].Run(edit, this);
+            outcomes[i] = edit.IsTooCostly ? new ZnodeOutcome(ZnodeError.BadArguments) : Ops[i].Run(edit, this);
             if (outcomes[i].Error != ZnodeError.None) return new ZnodeWriteResult([.. Enumerable.Repeat(new ZnodeOutcome(ZnodeError.None), i), outcomes[i]]);
         }
 

@@ -1,0 +1,49 @@
+using System.Text;
+using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Testing;
+using static PaxosStore.Testing.ZkRequest;
+
+namespace PaxosStore.Api.Tests.ZooKeeper;
+
+/// <summary>Small requests that would cost the members much, and a large one that must not be lost.</summary>
+public sealed class ZooKeeperLimitTests : ZooKeeperTest
+{
+    [Fact]
+    public async Task A_multi_does_not_copy_a_long_acl_without_end()
+    {
+        var client = await ConnectAsync();
+        await client.DoAsync(Create("/a", acl: [ZkAcl.World(), ZkAcl.Digest(new string('u', 8_000) + ":p")]));
+        var reply = await client.AskAsync(Multi([.. Enumerable.Repeat(SetData("/a", ""), 10_000)]));
+        Assert.Single(reply.Results!, result => result.Error == ZkError.BadArguments);
+        Assert.Equal(0, (await client.DoAsync(Exists("/a"))).Stat!.Version);
+    }
+
+    [Fact]
+    public async Task A_multi_does_not_count_the_tree_again_and_again()
+    {
+        const string stats = "/zookeeper/quota/zookeeper_stats";
+        var reply = await (await ConnectAsync()).AskAsync(Multi([.. Enumerable.Range(0, 100).Select(i => i % 2 == 0 ? Create(stats) : Delete(stats))]));
+        Assert.Single(reply.Results!, result => result.Error == ZkError.BadArguments);
+    }
+
+    [Fact]
+    public async Task A_multiRead_does_not_repeat_a_large_node_without_end()
+    {
+        var client = await ConnectAsync();
+        await client.DoAsync(Create("/a", new string('x', 1_000_000)));
+        Assert.Equal([(ZkError)(-5), ZkError.Ok], await PipelineAsync(client, MultiRead([.. Enumerable.Repeat(GetData("/a"), 20)]), Ping()));
+    }
+
+    [Fact]
+    public async Task A_setWatches_above_the_size_limit_arms_its_watches()
+    {
+        var client = await ConnectAsync();
+        string[] paths = [.. Enumerable.Range(0, 2_000).Select(i => $"/{i}".PadRight(1_000, 'x'))];
+        await client.DoAsync(SetWatches(0, [], paths, []), Create(paths[^1]));
+        Assert.Equal([Created(paths[^1])], client.TakeEvents());
+    }
+
+    [Fact]
+    public void Invalid_text_does_not_grow_on_its_way_into_the_log() =>
+        Assert.Equal(3, Encoding.UTF8.GetByteCount(new JuteReader(Convert.FromHexString("000000032FFFFF")).Text()));
+}
