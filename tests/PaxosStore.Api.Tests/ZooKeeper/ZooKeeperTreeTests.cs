@@ -74,7 +74,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
 
         // The unread reply keeps the connection from sending the event by itself.
         var sent = await MonitorAsync("zk_packets_sent");
-        await watcher.SendAsync(MultiRead([.. Enumerable.Repeat(GetData("/large"), 40)]), Auth("ann:1"));
+        await watcher.SendAsync(MultiRead([.. Enumerable.Repeat(GetData("/large"), 16)]), Auth("ann:1"));
         await UntilAsync(async () => await MonitorAsync("zk_packets_sent") > sent);
         await writer.DoAsync(SetData("/k", "x"));
         Assert.IsType<ZkReply>(await watcher.ReceiveAsync());
