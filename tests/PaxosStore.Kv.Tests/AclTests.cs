@@ -45,6 +45,29 @@ public class AclTests
     }
 
     [Fact]
+    public void A_rule_for_the_empty_key_grants_no_other_key_after_a_backup()
+    {
+        Run(Policy("p0", new AclRule(AclResource.Key, "", false, Access.ReadWrite)));
+
+        Assert.Equal(Access.None, Granted(BackupTests.Read(BackupTests.Write(_machine.State)).View, AclResource.Key, "a"));
+    }
+
+    [Theory]
+    [InlineData("SerfHealth", false)]
+    [InlineData("_node_maintenance", false)]
+    [InlineData("own", true)]
+    public void A_service_cannot_take_the_id_of_a_check_that_stands_for_its_node(string id, bool isAllowed)
+    {
+        var none = System.Collections.Immutable.ImmutableSortedDictionary<string, string>.Empty;
+        var register = new CatalogRegisterCommand(
+            new CatalogNode("n", "", "10.0.0.1", none, none, false), true, new CatalogService("n", "web", "web", [], "", 80, none, none, 1, 1, false), [], false, false);
+        Run(register, Policy("p0", new AclRule(AclResource.Service, "web", false, Access.ReadWrite)));
+        var check = new CatalogCheck("n", id, "", "web", "", CheckStatus.Critical, "", "", "", "", TimeSpan.Zero, TimeSpan.Zero);
+
+        Assert.Equal(isAllowed, _machine.Run(register with { Checks = [check], Caller = new Caller(Token.User, _machine.View.Auth.Revision) }) is DoneResult);
+    }
+
+    [Fact]
     public void A_deleted_user_does_not_come_back_with_a_change_of_its_policy()
     {
         Run(new UserDeleteCommand(Token.User), Policy("p0", new AclRule(AclResource.Key, "", true, Access.Read)));

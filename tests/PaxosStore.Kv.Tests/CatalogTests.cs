@@ -273,6 +273,15 @@ public class CatalogTests
         Assert.Equal(Bytes.Digest(_machine.View), Bytes.Digest(restored.View));
     }
 
+    [Fact]
+    public void A_check_moves_between_services_whose_ids_are_equal_only_in_upper_case()
+    {
+        foreach (var service in (string[])["σ", "ς"]) Register("n1", service, Check("n1", service, CheckStatus.Passing) with { Id = "c" });
+        _machine.Run(new CatalogDeregisterCommand("n1", "", "c"));
+
+        Assert.IsType<DoneResult>(_machine.Run(new CatalogDeregisterCommand("n1", "σ", "")));
+    }
+
     // Parts.
 
     private void Register(string node, string service, CatalogCheck? check = null, bool implied = false, string? name = null) => Assert.IsType<DoneResult>(_machine.Run(new CatalogRegisterCommand(

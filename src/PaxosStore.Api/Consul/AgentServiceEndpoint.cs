@@ -12,7 +12,6 @@ namespace PaxosStore.Api.Consul;
 /// </summary>
 internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes) : IConsulEndpoint
 {
-    private const string NodeMaintenance = "_node_maintenance";
 
     // Best first.
     private static readonly string[] Words = ["passing", "warning", "critical", "maintenance"];
@@ -77,7 +76,7 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
     private async Task MaintainNodeAsync(ConsulCall call)
     {
         var enables = Enables(call);
-        await MaintainAsync(call, await nodes.FindAsync(call), enables, NodeMaintenance, "Node Maintenance Mode", "");
+        await MaintainAsync(call, await nodes.FindAsync(call), enables, CatalogCheck.NodeMaintenance, "Node Maintenance Mode", "");
     }
 
     /// <summary>Adds or removes a check that is always critical. A second call keeps the first reason.</summary>

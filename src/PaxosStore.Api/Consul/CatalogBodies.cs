@@ -12,6 +12,10 @@ internal static class CatalogBodies
 {
     internal const int MostBytes = 512 * 1024;
 
+    // Each check holds the names of its node and its service, so these two bounds multiply.
+    private const int MostChecks = 256;
+    private const int LongestName = 1024;
+
     private const int MostMeta = 64;
     private const int LongestMetaKey = 128;
     private const int LongestMetaValue = 512;
@@ -35,7 +39,7 @@ internal static class CatalogBodies
         if (needsAddress && address.Length == 0 && !body.Flag("SkipNodeUpdate"))
             throw ConsulException.Fault("Must provide address if SkipNodeUpdate is not set");
         if (id.Length > 0 && !Guid.TryParseExact(id, "D", out _)) throw ConsulException.Fault("Bad node ID: uuid string is " + (id.Length == 36 ? "malformed" : "wrong length"));
-        return new CatalogNode(name, id, address, body.Map("TaggedAddresses"), body.Map(meta), IsImplied: false);
+        return new CatalogNode(Short(name), id, address, body.Map("TaggedAddresses"), body.Map(meta), IsImplied: false);
     }
 
     /// <summary>A service as <c>catalog/register</c> describes it.</summary>
@@ -82,7 +86,7 @@ internal static class CatalogBodies
     {
         var bodies = new List<JsonElement>();
         if (body.Fields("Check").Any()) bodies.Add(body.Field("Check")!.Value);
-        bodies.AddRange(body.Items("Checks"));
+        bodies.AddRange(Checks(body));
         for (var i = 0; i < bodies.Count; i++)
         {
             var position = bodies.Count > 1 ? string.Create(CultureInfo.InvariantCulture, $":{i + 1}") : "";
@@ -112,6 +116,15 @@ internal static class CatalogBodies
             kind.Length > 0 ? CheckDefinition.Of(body) : "", ttl, deregister);
     }
 
+    /// <summary>The list of checks in a registration.</summary>
+    /// <exception cref="ConsulException">It is too long.</exception>
+    internal static JsonElement[] Checks(JsonElement body) => body.Items("Checks").ToArray() is { Length: <= MostChecks } checks
+        ? checks
+        : throw ConsulException.BadRequest($"Too many checks: register at most {MostChecks} in one request");
+
+    private static string Short(string name) =>
+        name.Length <= LongestName ? name : throw ConsulException.BadRequest($"Name or ID is too long (limit: {LongestName} characters)");
+
     /// <summary>Whether a value says more than its absence would: clients send empty objects.</summary>
     private static bool IsSet(JsonElement? value) => value switch
     {
@@ -127,8 +140,8 @@ internal static class CatalogBodies
         var weights = body.Field("Weights");
         var (passing, warning) = (weights?.Signed("Passing") ?? 1, weights?.Signed("Warning") ?? 1);
         return new CatalogService(
-            node, body.Text("ID") is { Length: > 0 } id ? id : name, name, [.. body.Texts("Tags") ?? []], body.Text("Address"), body.Signed("Port"), addresses, body.Map("Meta"),
-            passing, warning, body.Flag("EnableTagOverride"));
+            node, Short(body.Text("ID")) is { Length: > 0 } id ? id : name, Short(name), [.. body.Texts("Tags") ?? []], body.Text("Address"), body.Signed("Port"),
+            addresses, body.Map("Meta"), passing, warning, body.Flag("EnableTagOverride"));
     }
 
     /// <summary>The tagged addresses of a service, and its own one for LAN and WAN if that is an IP address.</summary>

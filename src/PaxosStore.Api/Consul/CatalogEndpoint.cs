@@ -24,7 +24,7 @@ internal sealed class CatalogEndpoint(ConsulReads reads) : IConsulEndpoint
         DemandThisDatacenter(body);
         var node = CatalogBodies.Node(body);
         var service = body.Field("Service") is { } given ? CatalogBodies.Service(given, node.Name) : null;
-        var checks = body.Items("Checks").Select(check => CatalogBodies.Check(check, node.Name));
+        var checks = CatalogBodies.Checks(body).Select(check => CatalogBodies.Check(check, node.Name));
         if (body.Field("Check") is { } single) checks = checks.Append(CatalogBodies.Check(single, node.Name));
         try
         {

@@ -8,7 +8,8 @@ namespace PaxosStore.Api.Consul;
 internal sealed class CheckGuard(IReadOnlyList<IPNetwork> allowed)
 {
     // Clouds serve the credentials of their machines here.
-    private static readonly IPNetwork[] Metadata = Networks("169.254.0.0/16", "fe80::/10", "fd00:ec2::/32", "100.100.100.200/32");
+    private static readonly IPNetwork[] Metadata =
+        Networks("169.254.0.0/16", "fe80::/10", "fd00:ec2::/32", "fd20:ce::254/128", "fd00:c1::a9fe:a9fe/128", "100.100.100.200/32", "168.63.129.16/32");
     private static readonly IPNetwork[] ThisHost = Networks("127.0.0.0/8", "0.0.0.0/8", "::/127");
 
     /// <summary>Why a probe may not connect; null if it may.</summary>

@@ -18,6 +18,7 @@ internal sealed class CheckProbe : IDisposable
 {
     private const int MostOutputBytes = 4096;
     private static readonly TimeSpan UsualTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LongestTimeout = TimeSpan.FromMinutes(1);
 
     private readonly IKvStore _store;
     private readonly CheckGuard _guard;
@@ -32,8 +33,9 @@ internal sealed class CheckProbe : IDisposable
         _unverified = new HttpClient(Handler(verifies: false)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
-    /// <summary>How long a probe may take.</summary>
-    internal static TimeSpan TimeoutOf(JsonElement definition) => definition.Duration("Timeout") is var given && given > TimeSpan.Zero ? given : UsualTimeout;
+    /// <summary>How long a probe may take. It holds one of few places meanwhile, so silent targets must not keep them for ever.</summary>
+    internal static TimeSpan TimeoutOf(JsonElement definition) =>
+        definition.Duration("Timeout") is { Ticks: > 0 } given ? new TimeSpan(Math.Min(given.Ticks, LongestTimeout.Ticks)) : UsualTimeout;
 
     /// <summary>Runs one probe. Whatever goes wrong is its result.</summary>
     /// <param name="kind"><c>http</c>, <c>tcp</c> or <c>grpc</c>.</param>

@@ -24,7 +24,7 @@ internal sealed class ClientNodes(ServerPlace server, ConsulReads reads)
         return new ClientNode(Find(catalog, call), catalog, seen.View.Revision, client, call.Gone);
     }
 
-    /// <summary>The node at the client's address: a server's, else the first one in the catalog, else a new one without a record.</summary>
+    /// <summary>The node at the client's address: a server's, else the oldest one in the catalog, else a new one without a record.</summary>
     internal CatalogNode Find(ConsulCatalog catalog, ConsulCall call)
     {
         var address = AddressOf(call);

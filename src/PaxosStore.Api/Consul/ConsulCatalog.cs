@@ -110,7 +110,7 @@ internal sealed class ConsulCatalog(CallerView seen, IEnumerable<MemberInfo> mem
     internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(CatalogService service) => _records.ChecksOf(service.Node, service.Id);
 
     /// <summary>The recorded nodes at an address.</summary>
-    internal IEnumerable<CatalogNode> NodesAt(string address) => _records.NodesAt(address).Select(node => node.Record);
+    internal IEnumerable<CatalogNode> NodesAt(string address) => _records.NodesAt(address).OrderBy(node => node.CreateRevision).Select(node => node.Record);
 
     /// <summary>The worst status of the checks of a service and of its node.</summary>
     internal CheckStatus StatusOf(CatalogService service) => _records.StatusOf(service);

@@ -59,7 +59,10 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
         foreach (var (start, end) in cuts.Zip(cuts.Skip(1)))
         {
             var access = own.At(start) ?? others.At(start) ?? Access.None;
-            if (access != Access.None) permissions.Add(new Permission(access, new KeyRange(start.AsMemory(1), end.AsMemory(1)) { Space = (KeySpace)start[0] }));
+
+            // Backups and etcd's clients take an end of one zero byte for no end at all.
+            var range = end is [_, 0] ? KeyRange.SingleKey(start.AsMemory(1)) : new KeyRange(start.AsMemory(1), end.AsMemory(1));
+            if (access != Access.None) permissions.Add(new Permission(access, range with { Space = (KeySpace)start[0] }));
         }
 
         return permissions.ToImmutable();

@@ -304,7 +304,8 @@ internal sealed class CatalogEdit(KvState state)
 
     public void Mark(CatalogTopic changed) => _marks.Add(changed.Key);
 
-    public static bool IsSame(string name, string other) => string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
+    /// <summary>Two names are the same exactly when their keys are. Any other rule would leave keys behind that find no record.</summary>
+    public static bool IsSame(string name, string other) => CatalogKeys.Of(0, name).AsSpan().SequenceEqual(CatalogKeys.Of(0, other));
 
     private static byte[] Number(long value)
     {

@@ -100,6 +100,9 @@ public sealed record CatalogCheck(
     /// <summary>The check that every node has without a record. It always passes: there is no agent on the node that could die.</summary>
     public const string NodeAlive = "serfHealth";
 
+    /// <summary>The check that a node has while it is in maintenance.</summary>
+    public const string NodeMaintenance = "_node_maintenance";
+
     internal override string NodeName => Node;
 
     internal static CatalogCheck Read(ref ByteReader reader) => new(

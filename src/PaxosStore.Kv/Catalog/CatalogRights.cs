@@ -25,5 +25,9 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
 
     public bool ChangeSession(long id) => edit.Session(id) is not { } session || Write(AclResource.Session, session.Node);
 
-    private bool Owns(CatalogCheck check) => check.ServiceId.Length == 0 ? Write(AclResource.Node, check.Node) : ChangeService(check.Node, check.ServiceId);
+    /// <summary>Two ids stand for the node, whatever service the check names: the sessions of other clients end with them.</summary>
+    private bool Owns(CatalogCheck check) => check.ServiceId.Length == 0 ? Write(AclResource.Node, check.Node)
+        : ChangeService(check.Node, check.ServiceId) && (!IsOfNode(check.Id) || Write(AclResource.Node, check.Node));
+
+    private static bool IsOfNode(string id) => CatalogEdit.IsSame(id, CatalogCheck.NodeAlive) || CatalogEdit.IsSame(id, CatalogCheck.NodeMaintenance);
 }

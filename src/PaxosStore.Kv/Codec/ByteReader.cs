@@ -119,11 +119,12 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     public ImmutableSortedDictionary<string, string> NamedTexts()
     {
         var texts = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
-        for (var left = Count(); left > 0; left--)
+        for (var (left, last) = (Count(), ""); left > 0; left--)
         {
             var name = Text();
-            if (texts.Count > 0 && string.CompareOrdinal(name, texts.Last().Key) <= 0) throw Malformed("names are not in order");
+            if (texts.Count > 0 && string.CompareOrdinal(name, last) <= 0) throw Malformed("names are not in order");
             texts.Add(name, Text());
+            last = name;
         }
 
         return texts.ToImmutable();

@@ -67,6 +67,7 @@ public class CheckDutyTests
     [InlineData("10.0.0.1:2380", null, false)]
     [InlineData("169.254.169.254:80", "0.0.0.0/0", false)]
     [InlineData("[::ffff:169.254.169.254]:80", null, false)]
+    [InlineData("[fd20:ce::254]:80", null, false)]
     [InlineData("[fe80::1]:80", null, false)]
     [InlineData("127.0.0.2:80", null, false)]
     [InlineData("0.0.0.0:80", null, false)]

@@ -57,6 +57,19 @@ public class ConsulCatalogTests
         Assert.Equal(2, (await waiting.WaitAsync(TimeSpan.FromSeconds(30))).Body.AsArray().Count);
     }
 
+    [Theory]
+    [InlineData(1024, 256, HttpStatusCode.OK)]
+    [InlineData(1025, 1, HttpStatusCode.BadRequest)]
+    [InlineData(1, 257, HttpStatusCode.BadRequest)]
+    public async Task A_registration_does_not_copy_a_long_name_into_countless_checks(int letters, int checks, HttpStatusCode expected)
+    {
+        await using var host = await ConsulHost.StartAsync();
+        using var client = new HttpClient { BaseAddress = host.Address };
+        using var response = await client.PutAsJsonAsync(
+            "/v1/agent/service/register", new { Name = new string('n', letters), Checks = Enumerable.Repeat(new { TTL = "1h" }, checks) });
+        Assert.Equal(expected, response.StatusCode);
+    }
+
     [Fact]
     public async Task Hosts_that_register_the_same_id_stay_apart()
     {
@@ -69,6 +82,11 @@ public class ConsulCatalogTests
         await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/register", """{"Name":"web","Port":7}""");
         await AskAsync("10.0.0.8", "PUT", "/v1/agent/service/register", """{"Name":"web","Port":8}""");
         Assert.Equal(["10.0.0.7", "10.0.0.8"], Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/service/web"), "Address"));
+
+        // A later node with the same address does not take the client over.
+        await AskAsync("10.0.0.9", "PUT", "/v1/catalog/register", """{"Node":"aaa","Address":"10.0.0.7"}""");
+        Assert.Contains("web", await AskAsync("10.0.0.7", "GET", "/v1/agent/services"), StringComparison.Ordinal);
+        await AskAsync("10.0.0.9", "PUT", "/v1/catalog/deregister", """{"Node":"aaa"}""");
 
         // A node that was made for a client goes with its last service.
         await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/deregister/web");
