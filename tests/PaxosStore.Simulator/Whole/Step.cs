@@ -123,7 +123,7 @@ internal static class Steps
         return HasZnodes(plan.Seed) ? [.. steps.SelectMany(step => WithZnodeStep(step, steps.Count + step.Id, other))] : steps;
     }
 
-    /// <summary>ZooKeeper's steps come between the others and shorten their pauses, so that they displace no reads and watches.</summary>
+    /// <summary>ZooKeeper's steps come between the others and shorten their pauses, so that they displace few reads and watches.</summary>
     private static Step[] WithZnodeStep(Step step, int id, SplitMix r) =>
         [step with { Think = step.Think / 4 }, step with { Id = id, Think = step.Think / 4, Kind = Pick(r, ZooKeeper) }];
 
