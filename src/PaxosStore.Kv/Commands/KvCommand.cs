@@ -12,6 +12,9 @@ public abstract record KvCommand
     /// <summary>Roughly how many bytes the command may add to the store. A command that adds none is never refused for lack of space.</summary>
     public virtual long AddedBytes() => 0;
 
+    /// <summary>Whether it puts or deletes bare keys of an API's own space. That API's commands rely on their records, so no client may send it.</summary>
+    public virtual bool WritesRawRecords() => false;
+
     /// <summary>Whether the command may run while <see cref="AlarmKind.Corrupt"/> is up. Only commands that leave keys and leases as they are may.</summary>
     internal virtual bool RunsWhenCorrupt => false;
 

@@ -13,6 +13,9 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     /// <inheritdoc/>
     public override long AddedBytes() => Commands.Sum(command => command.AddedBytes());
 
+    /// <inheritdoc/>
+    public override bool WritesRawRecords() => Commands.Any(command => command.WritesRawRecords());
+
     internal static SequenceCommand Read(ref ByteReader reader)
     {
         reader.Enter();

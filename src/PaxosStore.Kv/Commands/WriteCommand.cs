@@ -8,6 +8,13 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     /// <inheritdoc/>
     public override long AddedBytes() => Op.AddedBytes();
 
+    /// <inheritdoc/>
+    public override bool WritesRawRecords() => IsRaw(Op);
+
+    private static bool IsRaw(KvOp op) => op is TxnOp txn
+        ? txn.Success.Any(IsRaw) || txn.Failure.Any(IsRaw)
+        : op is PutOp { Space: not KeySpace.User } or DeleteRangeOp { Range.Space: not KeySpace.User };
+
     internal static WriteCommand Read(ref ByteReader reader) => new(CommandTable.ReadOp(ref reader));
 
     internal override void Write(ByteWriter writer) => Op.Write(writer.Byte(Tag));

@@ -70,6 +70,7 @@ internal sealed class PaxosKvStore : IKvStore
 
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {
+        if (command.WritesRawRecords()) throw new KvException(KvErrorCode.PermissionDenied);
         var write = new PendingWrite(command);
         Submit(_writes.Writer, write);
         NodeMeter.ProposalsPending.Add(1);

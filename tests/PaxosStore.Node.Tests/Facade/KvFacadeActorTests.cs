@@ -47,6 +47,14 @@ public sealed class KvFacadeActorTests : PatientTestKit
     }
 
     [Fact]
+    public void A_bare_write_among_the_records_of_an_API_never_reaches_the_log()
+    {
+        var put = new PutOp("b/"u8.ToArray(), default) { Space = KeySpace.Znodes };
+        _facade.Tell(new FacadeExecute(1, new SequenceCommand([new WriteCommand(new TxnOp([], [], [put]))])), TestActor);
+        Assert.Equal(new FacadeFailure(1, KvErrorCode.PermissionDenied, KvOutcome.DidNotHappen, 0), ExpectMsg<FacadeFailure>());
+    }
+
+    [Fact]
     public void A_write_without_an_answer_from_the_leader_is_unknown()
     {
         _facade.Tell(new FacadeExecute(1, Put("key", "value")), TestActor);
