@@ -5,7 +5,8 @@ namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
 /// The watches of all connections of this member, by path. The table follows the store's history and hands each event to its watchers. Invariant: the
-/// watchers have all events up to the table's view, and none above it. So a watch armed together with a read of that view misses nothing and fires for nothing old.
+/// watchers have all events up to the table's view, and none above it. So a watch armed together with a read of that view misses nothing and
+/// fires for nothing old.
 /// </summary>
 internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifetime)
 {

@@ -17,7 +17,7 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
     /// <summary>The check whose id it takes counts too.</summary>
     public bool Put(CatalogCheck check) => Owns(check) && ChangeCheck(check.Node, check.Id);
 
-    // What is not there can't be harmed: the command changes nothing, or fails.
+    // A missing record needs no permission: the command changes nothing, or fails.
 
     public bool ChangeService(string node, string id) => edit.Service(node, id) is not { } service || Write(AclResource.Service, service.Name);
 
