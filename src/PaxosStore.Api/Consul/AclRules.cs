@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>
-/// Reads the rules of a policy. HCL and JSON both give paths of names that end in a value, such as <c>key_prefix, "a/", policy, "read"</c>. Whatever is not
-/// understood is an error: a rule that is passed over may be one that denies.
+/// Reads the rules of a policy. HCL and JSON both give paths of names that end in a value, such as <c>key_prefix, "a/", policy, "read"</c>. An unknown rule is
+/// an error, because it may be meant to deny.
 /// </summary>
 internal sealed partial class AclRules
 {

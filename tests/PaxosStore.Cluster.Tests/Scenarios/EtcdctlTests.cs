@@ -31,7 +31,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
                 var (ours, theirs) = (new EtcdctlSession(subject, endpoint, etcd), new EtcdctlSession(reference, endpoint, etcd));
                 foreach (var batch in Batches(steps))
                 {
-                    var results = await Task.WhenAll(batch.Select(async s => (s, await Task.WhenAll(ours.RunAsync(s), theirs.RunAsync(s)))));
+                    var results = await Task.WhenAll(batch.Select(async s => (s, await Task.WhenAll(ours.RunAsync(s), OnceHealthyAsync(theirs, s)))));
                     foreach (var (step, said) in results)
                     {
                         if (said[0] != said[1])
@@ -40,6 +40,16 @@ public partial class EtcdctlTests(ITestOutputHelper output)
                 }
             }
         });
+    }
+
+    /// <summary>etcd refuses a new member until its peers have been connected for five seconds, and a fast machine gets there sooner.</summary>
+    private static async Task<string> OnceHealthyAsync(EtcdctlSession etcd, EtcdctlStep step)
+    {
+        for (var attempt = 1; ; attempt++, await Task.Delay(250))
+        {
+            var said = await etcd.RunAsync(step);
+            if (attempt == 40 || !said.Contains("unhealthy cluster", StringComparison.Ordinal) || step.Arguments is not ["member", "add", ..]) return said;
+        }
     }
 
     /// <summary>Groups consecutive steps that only watch; all other steps run alone.</summary>

@@ -156,7 +156,8 @@ internal sealed class ModelCatalog(ModelKeys keys)
         _ => true,
     };
 
-    private bool NeedsRights(CatalogCheck c) => c.ServiceId.Length == 0 || _tables.Services.ContainsKey(Name(c.Node, c.ServiceId)) || Row(c) is not null;
+    private bool NeedsRights(CatalogCheck c) => c.ServiceId.Length == 0 || Name(c.Id) == Name("serfHealth")
+        || _tables.Services.ContainsKey(Name(c.Node, c.ServiceId)) || Row(c) is not null;
 
     // Operations of transactions.
 
