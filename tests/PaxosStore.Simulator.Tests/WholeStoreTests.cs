@@ -62,6 +62,9 @@ public class WholeStoreTests
     [Fact]
     public void Members_that_were_behind_vouched_for_a_voter_that_had_lost_its_journal() => Passes(1000069289);
 
+    [Fact]
+    public void A_leader_replaced_each_snapshot_before_a_slow_peer_had_fetched_it() => Passes(18195);
+
     // The shrinker.
 
     [Fact]

@@ -31,7 +31,12 @@ internal sealed partial class Simulation
         }
 
         if (ready.Delete > 0) DeleteWrites(node, ready.Delete);
-        if (ready.Serve is var (to, request)) Send(node, Role.Learner, new Outgoing(to, Role.Learner, Piece(node, request)));
+        if (ready.Serve is var (to, request))
+        {
+            node.State.Serving(request);
+            Send(node, Role.Learner, new Outgoing(to, Role.Learner, Piece(node, request)));
+        }
+
         if (ready.Store is { } piece) After(Storing(node, 1), new Event(EventKind.PieceStored, node.Index, 0, 0, node.Incarnation, 0, piece));
         if (ready.Stop != StopReason.None) StopForGood(node, ready.Stop);
         else if (ready.Apply.Count > 0) TakeSnapshotIfDue(node);

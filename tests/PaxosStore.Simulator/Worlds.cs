@@ -23,6 +23,11 @@ internal interface INodeState
     /// <summary>Whether a snapshot is due after so many slots since the last one.</summary>
     bool WantsSnapshot(int slots);
 
+    /// <summary>A peer fetches a snapshot, which may put off the next one.</summary>
+    void Serving(SnapshotRequest request)
+    {
+    }
+
     /// <summary>Begins a snapshot of the current state. The returned function gives its bytes, perhaps much later.</summary>
     Func<byte[]> Save();
 

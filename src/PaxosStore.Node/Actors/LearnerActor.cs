@@ -88,7 +88,12 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private void Carry(Ready ready)
     {
         if (ready.Stop == StopReason.Removed) _parent.Tell(NodeFailures.Removed(_node));
-        if (ready.Serve is var (to, request)) _snapshots.Tell(new ServePiece(to, request));
+        if (ready.Serve is var (to, request))
+        {
+            _trigger.Serving(request);
+            _snapshots.Tell(new ServePiece(to, request));
+        }
+
         if (ready.Store is { } piece) _snapshots.Tell(new ReceivePiece(piece));
 
         // Update the routes before announcing the change.

@@ -15,6 +15,7 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
     private long _slots = (long)(headStart * mostSlots);
     private long _logBytes = (long)(headStart * leastLogBytes);
     private bool _running;
+    private bool _isFetched;
 
     /// <summary>
     /// The head start of a node, different for each voter. All voters apply the same log and would otherwise write their snapshots at the same moment. So they
@@ -28,14 +29,21 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
         _logBytes += valueBytes;
     }
 
+    /// <summary>
+    /// A peer has asked for a piece of a snapshot. Two newer snapshots would replace that one and make the peer begin anew, so the next waits until the log is as
+    /// large as the last. Then a peer that fetches faster than the log grows gets all pieces, and the log still has a bound.
+    /// </summary>
+    public void Serving(SnapshotRequest request) => _isFetched |= request.Index > 0;
+
     public bool Due(long stateBytes)
     {
+        if (_isFetched && _logBytes < bytes) return false;
         var weight = Math.Max(stateBytes, bytes);
         return !_running && (_logBytes >= Math.Max(leastLogBytes, weight / 2) || (_slots >= mostSlots && _logBytes >= weight / 8));
     }
 
     /// <summary>A snapshot of the current state has begun.</summary>
-    public void Begun() => (_running, _slots, _logBytes) = (true, 0, 0);
+    public void Begun() => (_running, _isFetched, _slots, _logBytes) = (true, false, 0, 0);
 
     /// <summary>The snapshot is done. It has failed when <paramref name="size"/> is 0, and becomes due again as the log grows.</summary>
     public void Taken(long size)

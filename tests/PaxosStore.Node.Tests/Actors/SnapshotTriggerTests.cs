@@ -19,6 +19,22 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
+    public void A_snapshot_that_a_peer_fetches_puts_off_the_next_one_but_not_for_ever()
+    {
+        var trigger = new SnapshotTrigger(mostSlots: 1, bytes: 100 * MiB);
+        trigger.Serving(new SnapshotRequest(Slot.Zero, new Slot(7), 1));
+        trigger.Applied(99 * MiB);
+        Assert.False(trigger.Due(0));
+        trigger.Applied(MiB);
+        Assert.True(trigger.Due(0));
+
+        trigger.Begun();
+        trigger.Taken(100 * MiB);
+        trigger.Applied(50 * MiB);
+        Assert.True(trigger.Due(0));
+    }
+
+    [Fact]
     public void A_large_one_waits_for_half_its_weight()
     {
         var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 0);

@@ -62,6 +62,8 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
     public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.Due(Machine.View.HistoryBytes);
 
+    public void Serving(SnapshotRequest request) => _trigger.Serving(request);
+
     public Func<byte[]> Save()
     {
         _trigger.Begun();
