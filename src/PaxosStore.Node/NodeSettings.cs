@@ -85,6 +85,9 @@ public sealed record NodeSettings
     /// <summary>Most bytes of data; above it the store refuses writes that add data. 0 = no bound.</summary>
     public required long QuotaBytes { get; init; }
 
+    /// <summary>The highest feature level that this member understands.</summary>
+    public int MaxFeatureLevel { get; init; } = 1;
+
     /// <summary>Log entries after which the node makes a snapshot, unless the state is much larger than the log.</summary>
     public required int SnapshotCount { get; init; }
 
