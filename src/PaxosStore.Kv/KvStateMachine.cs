@@ -9,6 +9,9 @@ public sealed class KvStateMachine
     /// <summary>Most key leases that end at the start of one batch. The rest end with the next batches.</summary>
     public const int MostLeaseExpiriesPerBatch = 1_000;
 
+    /// <summary>A pin may hold this much compacted history, or as much as the quota if that is more.</summary>
+    private const long MinPinnedBytes = 1L << 30;
+
     private readonly ViewPins _pins = new();
     private KvState _state;
     private MvccStore _store;
@@ -47,9 +50,10 @@ public sealed class KvStateMachine
         _state.Term = Math.Max(_state.Term, batch.Term);
         if (batch.LogTime > _state.LogTime) _state.LogTime = batch.LogTime;
         var firstEvent = _store.History.End;
+        _pins.ReleaseStalled(_store.CompactedBytes, Math.Max(_state.Cluster.Settings.QuotaBytes, MinPinnedBytes));
         _store.BeginBatch(batch.WallClockUnixMs, _pins.Floor());
         _state.CommandInBatch = KvState.NoCommand;
-        ExpireLeases();
+        CompactAndExpire();
         _state.Sessions.Expire(_state.LogTime);
         _state.Auth = _state.Auth.Expire(_state.LogTime);
 
@@ -75,7 +79,8 @@ public sealed class KvStateMachine
 
     /// <summary>
     /// Pins the current state: its whole history stays until the pin is disposed, however many compactions follow. Any thread may call this. Pins are local
-    /// to the node: they only delay the freeing of memory and change no result.
+    /// to the node: they only delay the freeing of memory and change no result. A pin that holds more compacted history than the quota and 1 GiB is released,
+    /// and its reader gets <see cref="KvErrorCode.Compacted"/>.
     /// </summary>
     public KvPin PinView() => _pins.Pin(Watches);
 
@@ -108,11 +113,15 @@ public sealed class KvStateMachine
         return envelopes;
     }
 
-    private void ExpireLeases()
+    private void CompactAndExpire()
     {
         // A suspect state does not change until an operator has looked at it. Leases that are due end once the alarm is disarmed.
         if (_state.Alarms.IsUp(AlarmKind.Corrupt)) return;
+
+        // Compaction comes first, so that every revision of this batch is readable on its view.
+        _state.Quota.CompactUnderPressure();
         for (var i = 0; i < MostLeaseExpiriesPerBatch && _store.Leases.FirstDue(_state.LogTime) is { } due; i++) _state.EndLease(due);
+        _state.Quota.Reevaluate();
     }
 
     private AppliedCommand ApplyOnce(CommandEnvelope envelope, int index)

@@ -16,7 +16,11 @@ public sealed class KvView
         var store = state.Store;
         _reader = store.Reader;
         _members = state.Members;
-        _alarms = state.Alarms;
+        _alarms = state.ActiveAlarms;
+        RaisedAlarms = state.Alarms;
+        Cluster = state.Cluster;
+        UsedBytes = state.Quota.UsedBytes;
+        CompactedBytes = store.CompactedBytes;
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
         Leases = store.Leases.Table;
@@ -56,6 +60,12 @@ public sealed class KvView
     /// <summary>Alarms that are up, by member and kind.</summary>
     public IReadOnlyList<AlarmInfo> Alarms => _alarms;
 
+    /// <summary>The replicated settings: feature level, quota and retention.</summary>
+    public ClusterMetadata Cluster { get; }
+
+    /// <summary>The size in bytes of live keys, leases and readable history. It is equal on all nodes.</summary>
+    public long UsedBytes { get; }
+
     /// <summary>Users and roles, and what callers may do by them.</summary>
     public AuthState Auth { get; }
 
@@ -81,6 +91,12 @@ public sealed class KvView
     /// <summary>The leader's wall clock at the last batch.</summary>
     internal long WallClockUnixMs { get; }
 
+    /// <inheritdoc cref="KvState.Alarms"/>
+    internal ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
+
+    /// <inheritdoc cref="MvccStore.CompactedBytes"/>
+    internal long CompactedBytes { get; }
+
     internal MvccReader Reader => _reader;
 
     internal KeyNode? Root => _reader.Root;
@@ -97,6 +113,9 @@ public sealed class KvView
     /// Revision of the last change of a key in <paramref name="range"/>. Compaction forgets deletions, so it is never below the compact revision; 0 when nothing is known.
     /// </summary>
     public long LastChange(in KeyRange range) => Math.Max(KeyTree.Newest(Root, range.ToInner()), Math.Max(0, CompactRevision));
+
+    /// <summary>Returns whether an alarm of a kind is up for any member.</summary>
+    public bool HasAlarm(AlarmKind kind) => _alarms.IsUp(kind);
 
     /// <summary>The live version of a key with its space, or null.</summary>
     internal KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;

@@ -19,6 +19,7 @@ internal sealed class DataDirectory : IDisposable
     private DataDirectory(string path, FileStream lockFile) => (Path, _lock, _space) = (path, lockFile, new DiskSpace(path, TimeProvider.System));
 
     public string Path { get; }
+ public int FeatureLevel {get;set;}=1; public void RequireFeatureLevel(int l)=>FeatureLevel=l;
 
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 

@@ -8,6 +8,10 @@ internal sealed class NodeProgress(KvView initial)
     private Point _applied = new(initial, TimeSpan.Zero);
     private ulong _leader;
     private long _chosenSlot;
+    private volatile bool _hasCaughtUp;
+
+    /// <summary>Whether the node has completed a linearizable read since it started.</summary>
+    public bool HasCaughtUp => _hasCaughtUp;
 
     public KvView View => Volatile.Read(ref _applied).View;
 
@@ -22,6 +26,8 @@ internal sealed class NodeProgress(KvView initial)
 
     /// <summary>Records that all slots up to this one are chosen.</summary>
     public void Chosen(long slot) => Volatile.Write(ref _chosenSlot, Math.Max(slot, ChosenSlot));
+
+    public void CaughtUp() => _hasCaughtUp = true;
 
     public void Applied(KvView view, TimeSpan now) => Volatile.Write(ref _applied, new Point(view, now));
 

@@ -86,7 +86,10 @@ public sealed record NodeSettings
     public required long QuotaBytes { get; init; }
 
     /// <summary>The highest feature level that this member understands.</summary>
-    public int MaxFeatureLevel { get; init; } = 1;
+    public int MaxFeatureLevel { get; init; } = FeatureLevel.Latest;
+
+    /// <summary>How much history this member asks the cluster to keep.</summary>
+    public Retention Retention { get; init; }
 
     /// <summary>Log entries after which the node makes a snapshot, unless the state is much larger than the log.</summary>
     public required int SnapshotCount { get; init; }
@@ -172,6 +175,7 @@ public sealed record NodeSettings
             ClusterState = values.Get(NodeOptions.State),
             MaxNonVoting = values.Get(NodeOptions.MaxNonVoting),
             QuotaBytes = Quota(values.Get(NodeOptions.Quota)),
+            MaxFeatureLevel = values.Has(NodeOptions.MaxFeatureLevel) ? values.Get(NodeOptions.MaxFeatureLevel) : FeatureLevel.Latest,
             SnapshotCount = values.Get(NodeOptions.SnapshotCount),
             RequestTimeout = values.Get(NodeOptions.RequestTimeout),
             MaxPendingRequests = values.Get(NodeOptions.MaxPendingRequests),

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Wire;
@@ -26,7 +27,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Task _introduction;
+    private readonly Task _serving;
     private ActorSystem _system;
     private volatile bool _ending;
     private Task _rescue = Task.CompletedTask;
@@ -40,7 +41,7 @@ public sealed class PaxosNode : IAsyncDisposable
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
         _system = Run(rescued: null);
-        _introduction = IntroduceAsync();
+        _serving = ServeAsync();
     }
 
     /// <summary>The node's ActorSystem.</summary>
@@ -99,7 +100,7 @@ public sealed class PaxosNode : IAsyncDisposable
         if (Interlocked.Exchange(ref _disposed, 1) != 0) return;
         await HandOverAsync().ConfigureAwait(false);
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await _introduction.ConfigureAwait(false);
+        await _serving.ConfigureAwait(false);
         await _rescue.ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         _directory.Dispose();
@@ -186,41 +187,42 @@ public sealed class PaxosNode : IAsyncDisposable
         _log.AuthSwitchedOff();
     }
 
-    /// <summary>Publishes the node's name and client URLs, then waits until the cluster serves reads. Repeats until both succeed.</summary>
-    private async Task IntroduceAsync()
+    /// <summary>Makes the node ready, then keeps house until it stops.</summary>
+    private async Task ServeAsync()
     {
-        while (!_stopping.IsCancellationRequested)
+        var housekeeper = new Housekeeper(_context, _store, _progress, _directory, _log);
+        try
         {
-            try
-            {
-                // Read the log first, because it may change this node's identity.
-                await _store.ReadAsync(ReadConsistency.Linearizable, _stopping.Token).ConfigureAwait(false);
-                var publish = new PublishMemberCommand(
-                    _context.Self.Value, _settings.Name, [.. _settings.AdvertiseClientUrls.Select(NodeSettings.Text)], _context.Identity.Incarnation)
-                {
-                    Caller = _store.View.Auth.ThisNode,
-                };
-                if (!IsPublished(publish)) await _store.ExecuteAsync(publish, _stopping.Token).ConfigureAwait(false);
-                await SwitchAuthOffAsync().ConfigureAwait(false);
-                await _store.ReadAsync(ReadConsistency.Linearizable, _stopping.Token).ConfigureAwait(false);
-                _ready.TrySetResult();
-                return;
-            }
-            catch (KvException e)
-            {
-                // Without a quorum, the request's own time-out is the wait. Stopped roles need one here: they may start again without a damaged journal.
-                if (e.Code == KvErrorCode.Stopped) await Task.WhenAny(Task.Delay(_settings.ElectionTimeout, _stopping.Token)).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
+            await BecomeReadyAsync(housekeeper);
+            await housekeeper.RunAsync(_stopping.Token);
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The node stops.
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Fail($"the data directory can't be written ({e.Message}): check the disk, then start the node again");
         }
     }
 
-    private bool IsPublished(PublishMemberCommand publish) =>
-        _store.View.Members.TryGetValue(publish.MemberId, out var known)
-        && known.Name == publish.Name && known.Incarnation == publish.Incarnation && known.ClientUrls.SequenceEqual(publish.ClientUrls);
+    private async Task BecomeReadyAsync(Housekeeper housekeeper)
+    {
+        while (!_ready.Task.IsCompleted)
+        {
+            try
+            {
+                await housekeeper.SynchronizeAsync(_stopping.Token);
+                await SwitchAuthOffAsync();
+                _ready.SetResult();
+            }
+            catch (KvException)
+            {
+                // The cluster has no quorum yet. The host reports a long wait.
+                await Task.Delay(_settings.HeartbeatInterval, _stopping.Token);
+            }
+        }
+    }
 
     private void Fail(string reason)
     {

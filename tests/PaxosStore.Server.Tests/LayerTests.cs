@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Api.Common;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Server.Tests;
 
@@ -104,10 +104,10 @@ public sealed class LayerTests
     {
         const string retention = "--auto-compaction-retention";
 
-        Assert.IsType<AutoCompaction.Off>(Load.From().AutoCompaction);
-        Assert.Equal(new AutoCompaction.Periodic(TimeSpan.FromHours(8)), Load.From(retention, "8").AutoCompaction);
-        Assert.Equal(new AutoCompaction.Periodic(TimeSpan.FromMinutes(90)), Load.From(retention, "1h30m").AutoCompaction);
-        Assert.Equal(new AutoCompaction.Revision(8), Load.From(retention, "8", "--auto-compaction-mode", "revision").AutoCompaction);
+        Assert.Equal(default, Load.From().Node.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromHours(8)), Load.From(retention, "8").Node.Retention);
+        Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), Load.From(retention, "1h30m").Node.Retention);
+        Assert.Equal(new Retention(Revisions: 8), Load.From(retention, "8", "--auto-compaction-mode", "revision").Node.Retention);
     }
 
     [Theory]
@@ -115,8 +115,8 @@ public sealed class LayerTests
     [InlineData("--zookeeper")]
     public void An_API_whose_clients_never_compact_switches_compaction_on_unless_the_operator_objects(string api)
     {
-        Assert.Equal(new AutoCompaction.Periodic(TimeSpan.FromMinutes(5)), Load.From(api).AutoCompaction);
-        Assert.IsType<AutoCompaction.Off>(Load.From(api, "--auto-compaction-retention", "0").AutoCompaction);
+        Assert.Equal(new Retention(TimeSpan.FromMinutes(5)), Load.From(api).Node.Retention);
+        Assert.Equal(default, Load.From(api, "--auto-compaction-retention", "0").Node.Retention);
     }
 
     [Fact]
@@ -137,7 +137,7 @@ public sealed class LayerTests
     [InlineData("1h0m0s", 60)]
     [InlineData("\"1\"", 60)]
     public void A_retention_is_read_as_Go_writes_it(string text, int minutes) =>
-        Assert.Equal(new AutoCompaction.Periodic(TimeSpan.FromMinutes(minutes)), Load.From("--auto-compaction-retention", text).AutoCompaction);
+        Assert.Equal(new Retention(TimeSpan.FromMinutes(minutes)), Load.From("--auto-compaction-retention", text).Node.Retention);
 
     [Theory]
     [InlineData(600)]

@@ -12,8 +12,17 @@ public sealed partial class InMemoryKvStore
     public IReadOnlyList<MemberInfo> Members { get; set; } =
         [new MemberInfo(Self, "one", ["http://127.0.0.1:2380"], ["http://127.0.0.1:2379"], false)];
 
-    /// <inheritdoc/>
-    public long QuotaBytes { get; set; }
+    /// <summary>The cluster's quota; 0 for none.</summary>
+    public long QuotaBytes
+    {
+        get => View.Cluster.Settings.QuotaBytes;
+        set
+        {
+            var settings = new MemberSettings(FeatureLevel.Latest, FeatureLevel.Latest, value, default);
+            Apply(new PublishSettingsCommand(Self, settings) { Caller = Caller.Node });
+            Apply(new ConfigureCommand([Self]) { Caller = Caller.Node });
+        }
+    }
 
     /// <summary>Number of defragmentations.</summary>
     public int Defragmentations { get; private set; }

@@ -49,6 +49,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     public StoreStatus Status => new(0xC1, Self, LeaderId, 7, slot, IsReading ? 0 : slot, 4096, StorageBytesInUse, IsNonVoting, LacksVote, Members);
 
     /// <inheritdoc/>
+    public bool HasState => !IsReading;
+
+    /// <inheritdoc/>
     public KvView View => machine.View;
 
     /// <inheritdoc/>

@@ -1,3 +1,5 @@
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
@@ -17,6 +19,9 @@ public sealed class CommonOptions
 
     /// <summary>How long a simple token lasts unused.</summary>
     public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
+
+    /// <summary>The memory in bytes that all connections share until they sign in.</summary>
+    public long MaxUnauthenticatedBytes { get; set; } = 64 << 20;
 }
 
 /// <summary>The services that every API needs.</summary>
@@ -29,7 +34,11 @@ internal static class CommonServices
         services.TryAddSingleton(TimeProvider.System);
         services.AddSharedPorts();
         services.TryAddSingleton<RecentStatus>();
-        services.TryAddSingleton<QuotaGuard>();
+        services.TryAddSingleton<UnauthenticatedBudget>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, UnauthenticatedBudget.RequestFilter>());
+
+        // The budget does not see the bytes that the transport reads ahead.
+        services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenTouches>();
         services.TryAddSingleton<GuardedStore>();

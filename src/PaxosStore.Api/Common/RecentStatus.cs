@@ -4,7 +4,7 @@ namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// This node's status, cheap enough for every request. A fresh status may cost system calls, so this one is up to <see cref="Age"/> old. Its readers need
-/// facts that change slowly: whether the node has a vote, and how full it is.
+/// facts that change slowly: whether the node has a vote and a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)
 {

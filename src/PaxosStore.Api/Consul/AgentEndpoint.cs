@@ -6,7 +6,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary><c>/v1/agent/</c>: the agent itself and the members of the cluster. Needs no quorum.</summary>
-internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulReads reads, StoreInstruments instruments) : IConsulEndpoint
+internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulReads reads) : IConsulEndpoint
 {
     private const int GossipPort = 8301;
     private const int Alive = 1;
@@ -104,7 +104,7 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
         json.WriteString("vsn_max", "3");
         json.WriteString("vsn_min", "2");
         json.WriteEndObject();
-        json.WriteNumber("Status", instruments.Peer(member.Id).IsSilent ? Failed : Alive);
+        json.WriteNumber("Status", member.IsUnreachable ? Failed : Alive);
         json.WriteNumber("ProtocolMin", 1);
         json.WriteNumber("ProtocolMax", 5);
         json.WriteNumber("ProtocolCur", 2);

@@ -104,7 +104,7 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
         using var timer = new PeriodicTimer(Turn, time);
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            if (store.Status.LeaderId == 0) continue;
+            if (!store.HasState || store.Status.LeaderId == 0) continue;
             Refresh();
             _running.RemoveAll(probing => probing.IsCompleted);
 

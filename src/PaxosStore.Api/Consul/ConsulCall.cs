@@ -134,6 +134,8 @@ internal sealed class ConsulCall
         return body.ToArray();
     }
 
+    internal IFeatureCollection Features => _http.Features;
+
     /// <summary>The first JSON value of the body; null when the body is empty.</summary>
     /// <exception cref="ConsulException">It is no JSON.</exception>
     internal async ValueTask<JsonElement?> JsonAsync(int most, string errorPrefix = "Request decode failed: ")

@@ -54,6 +54,13 @@ internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<Cons
     private DnsMessage Answer(DnsMessage query, DnsQuestion question, bool isUdp)
     {
         var answer = query.CreateResponseInstance();
+        if (!store.HasState)
+        {
+            // Resolvers try another server after this code, and do not cache it as a missing name.
+            answer.ReturnCode = ReturnCode.ServerFailure;
+            return answer;
+        }
+
         answer.IsAuthoritiveAnswer = true;
         var answers = new DnsAnswers(new ConsulCatalog(CallerView.Anonymous(store.View), store.Status.Members));
         if (question.Name.IsEqualOrSubDomainOf(Arpa))

@@ -18,7 +18,7 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     private static readonly TimeSpan LongestWait = TimeSpan.FromMinutes(10);
 
     /// <summary>The store as the client of one request uses it.</summary>
-    internal CallerStore For(ConsulCall call) => guarded.For(() => call.Credentials, isLong: false, call.Gone);
+    internal CallerStore For(ConsulCall call) => guarded.For(() => call.Credentials, isLong: false, call.Features, call.Gone);
 
     /// <summary>The part of the catalog that the client may read.</summary>
     /// <exception cref="KvException">The client may not read it.</exception>

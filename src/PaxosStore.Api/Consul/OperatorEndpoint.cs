@@ -5,7 +5,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary><c>/v1/operator/</c> and <c>/v1/coordinate/</c>: the configuration and health of the cluster.</summary>
-internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads, StoreInstruments instruments) : IConsulEndpoint
+internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
     [
@@ -41,15 +41,16 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads, StoreI
         json.WriteEndObject();
     }
 
-    /// <summary>The cluster counts as healthy while it has a quorum and all members answer the pings of this one.</summary>
+    /// <summary>The cluster counts as healthy while it has a quorum and no alarm, and all members are reachable and have disk space.</summary>
     private async Task HealthAsync(ConsulCall call)
     {
         (await reads.LocalCatalogAsync(call)).Demand(AclResource.Operator);
         var hasQuorum = await AnswersAsync(call);
         var status = store.Status;
-        var silent = status.Members.Where(member => instruments.Peer(member.Id).IsSilent).ToList();
-        var isHealthy = hasQuorum && silent.Count == 0;
-        var spare = ((status.Members.Count(member => !member.IsNonVoting) - 1) / 2) - silent.Count(member => !member.IsNonVoting);
+        var acceptsWrites = hasQuorum && store.View.Alarms.Count == 0;
+        var isHealthy = acceptsWrites && status.Members.All(member => member.IsHealthy);
+        var voters = status.Members.Where(member => !member.IsNonVoting).ToList();
+        var spare = ((voters.Count - 1) / 2) - voters.Count(member => !member.IsHealthy);
         await call.JsonAsync(
             json =>
             {
@@ -57,7 +58,7 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads, StoreI
                 json.WriteBoolean("Healthy", isHealthy);
                 json.WriteNumber("FailureTolerance", hasQuorum ? Math.Max(0, spare) : 0);
                 json.WritePropertyName("Servers");
-                json.List(status.Members, member => Write(json, member, status, hasQuorum, isAlive: !silent.Contains(member)));
+                json.List(status.Members, member => Write(json, member, status, acceptsWrites));
                 json.WriteEndObject();
             },
             isHealthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests);
@@ -76,19 +77,19 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads, StoreI
         }
     }
 
-    private static void Write(Utf8JsonWriter json, MemberInfo member, StoreStatus status, bool hasQuorum, bool isAlive)
+    private static void Write(Utf8JsonWriter json, MemberInfo member, StoreStatus status, bool acceptsWrites)
     {
         json.WriteStartObject();
         json.WriteString("ID", ConsulJson.ServerId(member.Id));
         json.WriteString("Name", member.Name);
         json.WriteString("Address", StatusEndpoint.Address(member));
-        json.WriteString("SerfStatus", isAlive ? "alive" : "failed");
+        json.WriteString("SerfStatus", member.IsUnreachable ? "failed" : "alive");
         json.WriteString("Version", ConsulCatalog.Version);
         json.WriteBoolean("Leader", member.Id == status.LeaderId);
         json.WriteString("LastContact", "0s");
         json.WriteNumber("LastTerm", status.Term);
         json.WriteNumber("LastIndex", status.AppliedSlot);
-        json.WriteBoolean("Healthy", hasQuorum && isAlive);
+        json.WriteBoolean("Healthy", acceptsWrites && member.IsHealthy);
         json.WriteBoolean("Voter", !member.IsNonVoting);
         json.WriteString("StableSince", "1970-01-01T00:00:00Z");
         json.WriteEndObject();

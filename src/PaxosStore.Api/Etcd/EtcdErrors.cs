@@ -148,6 +148,8 @@ internal static class EtcdErrors
         KvErrorCode.RequestTooLarge => RequestTooLarge,
         KvErrorCode.ClientSessionExpired => RequestTimedOut,
         KvErrorCode.NoSpace => NoSpace,
+        KvErrorCode.NotReady => NoLeader,
+        KvErrorCode.FeatureLevelTooLow => Error(StatusCode.FailedPrecondition, "not capable"),
         KvErrorCode.MemberNotFound => MemberNotFound,
         KvErrorCode.PeerUrlExists => PeerUrlExists,
         KvErrorCode.TooManyNonVoting => TooManyLearners,

@@ -39,6 +39,7 @@ internal static class EtcdHttp
 
     private static async Task<string?> IllnessAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
     {
+        if (!store.HasState) return Probes.NoState;
         foreach (var alarm in store.View.Alarms)
         {
             var name = alarm.Kind == AlarmKind.NoSpace ? "NOSPACE" : "CORRUPT";
@@ -46,6 +47,7 @@ internal static class EtcdHttp
         }
 
         var serializable = http.Request.Query["serializable"] == "true";
+        if (!serializable && store.Status.DiskProblem is { } problem) return problem;
         if (!serializable && store.Status.LeaderId == 0) return "RAFT NO LEADER";
         var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
         return await Probes.ReadAsync(store, consistency, options.HealthTimeout, http.RequestAborted) is { } reason ? "RANGE ERROR:" + reason : null;

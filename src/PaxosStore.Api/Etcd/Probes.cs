@@ -11,6 +11,8 @@ namespace PaxosStore.Api.Etcd;
 /// </summary>
 internal static class Probes
 {
+    internal const string NoState = "this member has not caught up with its cluster yet";
+
     private static readonly Check[] Live = [new("serializable_read", SerializableReadAsync)];
 
     private static readonly Check[] Ready =
@@ -76,20 +78,24 @@ internal static class Probes
         await PlainText.WriteAsync(http, status, (verbose ? told.ToString() : "") + (sick ? "" : "ok"));
     }
 
+    /// <summary>Passes while the member waits for its state, because a restart would not help it.</summary>
     private static Task<string?> SerializableReadAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, gone);
+        store.HasState ? ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, gone) : Task.FromResult<string?>(null);
 
     private static Task<string?> LinearizableReadAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
         ReadAsync(store, ReadConsistency.Linearizable, options.HealthTimeout, gone);
 
-    private static Task<string?> DataCorruptionAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        Task.FromResult(store.View.Alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
+    private static Task<string?> DataCorruptionAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone)
+    {
+        if (!store.HasState) return Task.FromResult<string?>(NoState);
+        return Task.FromResult(store.View.HasAlarm(AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
+    }
 
     private static Task<string?> NonLearnerAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
         Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
 
     private static Task<string?> VoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        Task.FromResult(store.Status.LacksVote ? "this member's vote does not count until all other members have told it what its journal may have lost" : null);
+        Task.FromResult(store.Status.LacksVote ? "this member's vote does not count until all other members have told it what its journal may have lost" : store.Status.DiskProblem);
 
     private sealed record Check(string Name, Func<IKvStore, EtcdApiOptions, CancellationToken, Task<string?>> RunAsync);
 }

@@ -9,7 +9,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// can't decide ends the connection. So no write overtakes another, and none is applied behind one that was lost.
 /// </summary>
 internal sealed class Connection(
-    IDuplexPipe transport, Client client, CallerStore store, Responder responder, JuteWriter output, ZooKeeperOptions options, CancellationToken end)
+    IDuplexPipe transport, ConnectionAccount account, Client client, CallerStore store, Responder responder, JuteWriter output, ZooKeeperOptions options, CancellationToken end)
 {
     private const int BatchBytes = 512 << 10;
     private const int BatchCalls = 1_000;
@@ -30,6 +30,7 @@ internal sealed class Connection(
             var reading = transport.Input.ReadAsync(end);
             var isLast = TakeCalls(responder.Watcher is { } watcher ? await SendEventsUntilAsync(reading.AsTask(), watcher) : await reading);
             var begun = client.Traffic.Receive(_calls.Count);
+            if (_calls.Count > 0) account.BeginRequest();
             for (var next = 0; next < _calls.Count && !_isOver;)
             {
                 if (store.View.Auth.Enabled || !_isAdmitted) await AdmitAsync();
@@ -39,6 +40,7 @@ internal sealed class Connection(
 
             await FlushAsync();
             client.Traffic.Answer(_calls.Count, begun);
+            if (_calls.Count > 0) account.EndRequest();
             _calls.Clear();
             _isOver |= isLast;
         }
@@ -170,11 +172,8 @@ internal sealed class Connection(
         }
         catch (KvException e) when (e.Code == KvErrorCode.NoSpace)
         {
-            // The connection lives on in a full store, so that its client can read and delete. A delete must not fail for the writes beside it.
-            if (commands.Count == 1) return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
-            var results = new List<KvResult>();
-            foreach (var command in commands) results.AddRange(await ExecuteAsync([command]));
-            return results;
+            // The connection lives on in a full store, so that its client can read and delete. A sequence is never refused as a whole.
+            return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
         }
     }
 

@@ -106,8 +106,9 @@ internal sealed class Handshake(
         clients.Add(client);
         try
         {
-            var caller = guarded.For(() => identity.Credentials, isLong: true, end);
-            await new Connection(connection.Transport, client, caller, responder, output, options, end).RunAsync();
+            var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, end);
+            var account = connection.Features.GetRequiredFeature<ConnectionAccount>();
+            await new Connection(connection.Transport, account, client, caller, responder, output, options, end).RunAsync();
         }
         finally
         {

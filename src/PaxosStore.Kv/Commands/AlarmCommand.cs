@@ -27,8 +27,13 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
             return new AlarmResult([raised]);
         }
 
-        ImmutableArray<AlarmInfo> gone = [.. state.Alarms.Where(a => a.Kind == Kind && (MemberId == 0 || a.MemberId == MemberId))];
+        ImmutableArray<AlarmInfo> gone = [.. state.ActiveAlarms.Where(a => a.Kind == Kind && (MemberId == 0 || a.MemberId == MemberId))];
         state.Alarms = state.Alarms.Except(gone);
+        if (gone.Contains(state.QuotaAlarm))
+        {
+            state.Cluster = state.Cluster with { RequiredFreeBytes = 0 };
+        }
+
         return new AlarmResult(gone);
     }
 }

@@ -47,6 +47,9 @@ internal static class CommandTable
         SessionRenewCommand.Tag => SessionRenewCommand.Read(ref reader),
         SessionDestroyCommand.Tag => SessionDestroyCommand.Read(ref reader),
         FireEventCommand.Tag => FireEventCommand.Read(ref reader),
+        PublishSettingsCommand.Tag => PublishSettingsCommand.Read(ref reader),
+        ConfigureCommand.Tag => ConfigureCommand.Read(ref reader),
+        ForgetMemberCommand.Tag => ForgetMemberCommand.Read(ref reader),
         _ => throw ByteReader.Malformed("command is unknown"),
     };
 

@@ -15,6 +15,12 @@ public abstract record KvCommand
     /// <summary>Whether it puts or deletes bare keys of an API's own space. That API's commands rely on their records, so no client may send it.</summary>
     public virtual bool WritesRawRecords() => false;
 
+    /// <summary>The <see cref="FeatureLevel"/> that the cluster must have reached before the command is proposed.</summary>
+    public virtual int RequiredLevel() => FeatureLevel.Initial;
+
+    /// <summary>Whether the command keeps clients alive, and so may add its bytes to the reserve of a full store.</summary>
+    internal virtual bool UsesReserve => false;
+
     /// <summary>Whether the command may run while <see cref="AlarmKind.Corrupt"/> is up. Only commands that leave keys and leases as they are may.</summary>
     internal virtual bool RunsWhenCorrupt => false;
 
@@ -24,8 +30,18 @@ public abstract record KvCommand
     /// <summary>Whether the caller may run the command. Unless a command overrides this, only <c>root</c> may.</summary>
     internal virtual KvErrorCode Check(in Authorisation caller) => caller.CheckAdmin();
 
-    /// <summary>Why the command may not run: an alarm is up, or the caller lacks the permission. <see cref="KvErrorCode.None"/> if it may.</summary>
-    internal virtual KvErrorCode Refusal(KvState state) => state.Alarms.Check(this) is var alarm && alarm != KvErrorCode.None ? alarm : Check(state.Authorise(Caller));
+    /// <summary>Why the command may not run: an alarm is up, the caller lacks the permission, or the store is full. <see cref="KvErrorCode.None"/> if it may.</summary>
+    internal virtual KvErrorCode Refusal(KvState state)
+    {
+        var refusal = state.Alarms.Check(this);
+        if (refusal == KvErrorCode.None)
+        {
+            refusal = Check(state.Authorise(Caller));
+        }
+
+        // The quota comes last, so that a caller without the permission raises no alarm.
+        return refusal == KvErrorCode.None && !state.Quota.TryAdmit(this) ? KvErrorCode.NoSpace : refusal;
+    }
 
     /// <summary>Changes the state and returns the reply. A refused command has changed nothing.</summary>
     internal abstract KvResult Apply(KvState state);

@@ -7,8 +7,8 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 {
     internal const byte Tag = 3;
 
-    /// <summary>The size that etcd counts for a lease.</summary>
-    public override long AddedBytes() => 64;
+    /// <inheritdoc/>
+    public override long AddedBytes() => Quota.LeaseBytes;
 
     internal static LeaseGrantCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
 

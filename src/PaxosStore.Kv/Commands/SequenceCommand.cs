@@ -16,6 +16,10 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     /// <inheritdoc/>
     public override bool WritesRawRecords() => Commands.Any(command => command.WritesRawRecords());
 
+    /// <inheritdoc/>
+    public override int RequiredLevel() =>
+        Commands.Aggregate(FeatureLevel.Initial, static (level, command) => Math.Max(level, command.RequiredLevel()));
+
     internal static SequenceCommand Read(ref ByteReader reader)
     {
         reader.Enter();

@@ -9,7 +9,14 @@ public interface IKvStore
     /// <summary>This node's identity and its view of the cluster. Local, needs no quorum.</summary>
     StoreStatus Status { get; }
 
+    /// <summary>
+    /// Whether this node has caught up with its cluster since it started; it never becomes false again. Until then reads and writes wait, and
+    /// <see cref="View"/>, <see cref="Watch"/> and backups fail with <see cref="KvErrorCode.NotReady"/>.
+    /// </summary>
+    bool HasState { get; }
+
     /// <summary>The state that this node has applied: what a serializable, possibly stale read sees.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>.</exception>
     KvView View { get; }
 
     /// <summary>
@@ -65,7 +72,7 @@ public enum ReadConsistency
 /// <param name="ChosenSlot">Highest slot that this node knows to be chosen together with all before it.</param>
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
 /// <param name="StorageBytes">Bytes that the node's durable storage occupies.</param>
-/// <param name="StorageBytesInUse">Bytes of it that hold live data.</param>
+/// <param name="StorageBytesInUse">See <see cref="KvView.UsedBytes"/>.</param>
 /// <param name="IsNonVoting">True while the node has no vote.</param>
 /// <param name="LacksVote">
 /// True while the node is a voter whose vote does not count: its journal is new or has lost records, and the other members have not yet told it what it must
@@ -83,7 +90,26 @@ public sealed record StoreStatus(
     long StorageBytesInUse,
     bool IsNonVoting,
     bool LacksVote,
-    IReadOnlyList<MemberInfo> Members);
+    IReadOnlyList<MemberInfo> Members)
+{
+    /// <summary>Describes a full disk that keeps this member from applying writes; null if there is none.</summary>
+    public string? DiskProblem
+    {
+        get
+        {
+            if (Members.Any(member => member.Id == MemberId && member.IsDiskFull))
+            {
+                return "the disk of this member is full";
+            }
+
+            var voters = Members.Where(member => !member.IsNonVoting).ToList();
+            var hasQuorum = voters.Count(member => member.IsHealthy) > voters.Count / 2;
+            return !hasQuorum && voters.Any(member => member.IsDiskFull)
+                ? "too few reachable members have free disk space"
+                : null;
+        }
+    }
+}
 
 /// <summary>One member of the cluster.</summary>
 /// <param name="Id">Its identity.</param>
@@ -91,7 +117,17 @@ public sealed record StoreStatus(
 /// <param name="PeerUrls">The URLs for its peers.</param>
 /// <param name="ClientUrls">The URLs for its clients; empty until it has started once.</param>
 /// <param name="IsNonVoting">True when it has no vote (etcd: learner).</param>
-public sealed record MemberInfo(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsNonVoting);
+public sealed record MemberInfo(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsNonVoting)
+{
+    /// <summary>Whether the member left the last ping of this node unanswered.</summary>
+    public bool IsUnreachable { get; init; }
+
+    /// <summary>Whether the member reports a full disk. It does not vote then.</summary>
+    public bool IsDiskFull { get; init; }
+
+    /// <summary>Whether the member is reachable and can write.</summary>
+    public bool IsHealthy => !IsUnreachable && !IsDiskFull;
+}
 
 /// <summary>What a watcher delivers.</summary>
 /// <param name="Range">Keys watched.</param>

@@ -48,9 +48,6 @@ public interface IStoreAdmin
 
     /// <summary>Opens a backup of this node's current state: a database that etcd's tools and <c>paxosctl snapshot restore</c> read.</summary>
     IStoreBackup OpenBackup();
-
-    /// <summary>Storage quota of this node in bytes; 0 = none.</summary>
-    long QuotaBytes { get; }
 }
 
 /// <summary>A backup that is being read. It pins the history that it covers until it is disposed.</summary>

@@ -21,7 +21,7 @@ public enum KvErrorCode
     RequestTooLarge = 12,
     /// <summary>The client session is unknown or has expired. The node opens a new one; whether an earlier attempt happened is unknown.</summary>
     ClientSessionExpired = 13,
-    /// <summary>An alarm of <see cref="AlarmKind.NoSpace"/> is up: commands that add data are refused until it is disarmed.</summary>
+    /// <summary>The store is full, or an operator has raised <see cref="AlarmKind.NoSpace"/>: it refuses commands that add data.</summary>
     NoSpace = 14,
 
     // The membership of the cluster refused it: it did not happen.
@@ -105,6 +105,10 @@ public enum KvErrorCode
     Stopped = 54,
     /// <summary>An alarm of <see cref="AlarmKind.Corrupt"/> is up: commands that change keys or leases are refused until it is disarmed.</summary>
     Corrupt = 55,
+    /// <summary>The node has not caught up with its cluster since it started. It did not happen.</summary>
+    NotReady = 56,
+    /// <summary>The command needs a higher feature level than the cluster has. It did not happen.</summary>
+    FeatureLevelTooLow = 57,
 }
 
 /// <summary>Whether a failed write happened.</summary>

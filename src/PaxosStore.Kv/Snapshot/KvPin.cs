@@ -39,6 +39,18 @@ internal sealed class ViewPins
         lock (_gate) _pins.Remove(pin);
     }
 
+    /// <summary>Releases the pins that hold too much compacted history, such as that of a stalled backup.</summary>
+    public void ReleaseStalled(long compactedBytes, long maxBytes)
+    {
+        lock (_gate)
+        {
+            while (_pins.Count > 0 && compactedBytes - _pins[0].View.CompactedBytes > maxBytes)
+            {
+                _pins.RemoveAt(0);
+            }
+        }
+    }
+
     /// <summary>The history at and above this revision must stay.</summary>
     public long Floor()
     {

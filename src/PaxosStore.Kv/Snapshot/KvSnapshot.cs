@@ -150,15 +150,24 @@ public static class KvSnapshot
             yield return default;
         }
 
-        foreach (var alarm in view.Alarms)
+        foreach (var alarm in view.RaisedAlarms)
         {
             Begin(writer, SnapshotTag.Alarm);
             alarm.Write(writer);
             yield return default;
         }
 
-        if (view.Auth.IsUntouched) yield break;
-        foreach (var record in AuthRecords(view.Auth, writer)) yield return record;
+        if (!view.Auth.IsUntouched)
+        {
+            foreach (var record in AuthRecords(view.Auth, writer)) yield return record;
+        }
+
+        if (!view.Cluster.IsInitial)
+        {
+            Begin(writer, SnapshotTag.Cluster);
+            view.Cluster.Write(writer);
+            yield return default;
+        }
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> AuthRecords(AuthState auth, ByteWriter writer)

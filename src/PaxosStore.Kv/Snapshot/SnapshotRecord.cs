@@ -47,6 +47,9 @@ internal enum SnapshotTag : byte
     /// <summary>A token, in the order of ids.</summary>
     Token = 14,
 
+    /// <summary>The replicated settings. Absent until a member has published any.</summary>
+    Cluster = 15,
+
     /// <summary>Flag for Base, Put and Delete: the key lies in another space than the users', and its space stands before it.</summary>
     WithSpace = 128,
 }
@@ -67,7 +70,7 @@ internal static class SnapshotRecord
         writer.Unsigned((ulong)view.Leases.Count);
         writer.Unsigned((ulong)view.Sessions.Count);
         writer.Unsigned((ulong)view.Members.Count);
-        writer.Unsigned((ulong)view.Alarms.Count);
+        writer.Unsigned((ulong)view.RaisedAlarms.Count);
     }
 
     public static SnapshotCounters ReadCounters(ref ByteReader reader)
@@ -190,5 +193,8 @@ internal static class SnapshotVersions
         var history = view.History;
         for (var position = history.Seek(view.CompactRevision); position < history.End; position++)
             yield return history[position] ?? throw new KvException(KvErrorCode.Compacted, compactRevision: view.Trim.Through);
+
+        // Seek skips trimmed events, so only the mark shows that some are missing.
+        view.Trim.ThrowIfTrimmed(view.CompactRevision);
     }
 }

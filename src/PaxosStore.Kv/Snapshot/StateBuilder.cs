@@ -63,6 +63,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header)
                 Demand(_auth is not null, "users and roles are not announced");
                 _auth.Take(tag, ref reader);
                 break;
+            case SnapshotTag.Cluster:
+                _state.Cluster = ClusterMetadata.Read(ref reader);
+                break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
         }

@@ -8,7 +8,7 @@ public enum AlarmKind
     /// <summary>No alarm; in a query, all of them.</summary>
     None = 0,
 
-    /// <summary>A member's storage is over its quota: commands that add data are refused.</summary>
+    /// <summary>The store is full and refuses new data. The alarm ends when there is room, unless an operator raised it.</summary>
     NoSpace = 1,
 
     /// <summary>A member's state differs from the others': changes of keys and leases and linearizable reads are refused.</summary>
@@ -46,6 +46,6 @@ internal static class Alarm
     {
         if (alarms.IsEmpty) return KvErrorCode.None;
         if (alarms.IsUp(AlarmKind.Corrupt) && !command.RunsWhenCorrupt) return KvErrorCode.Corrupt;
-        return alarms.IsUp(AlarmKind.NoSpace) && command.AddedBytes() > 0 ? KvErrorCode.NoSpace : KvErrorCode.None;
+        return alarms.IsUp(AlarmKind.NoSpace) && command.AddedBytes() > 0 && !command.UsesReserve ? KvErrorCode.NoSpace : KvErrorCode.None;
     }
 }

@@ -14,8 +14,17 @@ internal sealed class KvState
 
     public ImmutableSortedDictionary<ulong, MemberAttributes> Members { get; set; } = ImmutableSortedDictionary<ulong, MemberAttributes>.Empty;
 
-    /// <summary>Alarms that are up, by member and kind.</summary>
+    /// <summary>The alarms that commands have raised, by member and kind.</summary>
     public ImmutableSortedSet<AlarmInfo> Alarms { get; set; } = Alarm.NoneUp;
+
+    /// <summary>The raised alarms, and <see cref="QuotaAlarm"/> while the store is full.</summary>
+    public ImmutableSortedSet<AlarmInfo> ActiveAlarms => Cluster.IsFull ? Alarms.Add(QuotaAlarm) : Alarms;
+
+    public AlarmInfo QuotaAlarm => new(Cluster.Settings.QuotaMember, AlarmKind.NoSpace);
+
+    public ClusterMetadata Cluster { get; set; } = ClusterMetadata.Initial;
+
+    public Quota Quota => new(this);
 
     /// <summary>Users, roles and tokens.</summary>
     public AuthState Auth { get; set; } = AuthState.Initial;
@@ -39,6 +48,7 @@ internal sealed class KvState
     {
         var refusal = command.Refusal(this);
         var result = refusal == KvErrorCode.None ? command.Apply(this) : new RefusedResult(refusal);
+        Quota.Reevaluate();
         return result with { Revision = Store.Revision, Term = Term };
     }
 
@@ -82,6 +92,6 @@ internal sealed class KvState
     {
         if (options.RevisionJump > 0) Store.CompactAll(options.RevisionJump);
         Store.Leases.Restart(LogTime);
-        return new KvState { Store = Store, Auth = Auth.With(AuthTokens.None), Term = Term, Slot = options.Slot ?? Slot, LogTime = LogTime };
+        return new KvState { Store = Store, Cluster = Cluster.ForNewCluster(), Auth = Auth.With(AuthTokens.None), Term = Term, Slot = options.Slot ?? Slot, LogTime = LogTime };
     }
 }

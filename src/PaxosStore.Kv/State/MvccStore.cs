@@ -32,6 +32,12 @@ internal sealed class MvccStore
     /// <summary>Rough size in bytes of all versions held in memory.</summary>
     public long HistoryBytes { get; private set; }
 
+    /// <summary>The size of the old versions that are still readable. Unlike <see cref="HistoryBytes"/>, it is equal on all nodes.</summary>
+    public long SupersededBytes { get; private set; }
+
+    /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
+    public long CompactedBytes { get; private set; }
+
     /// <summary>Sum of the hashes of all live versions.</summary>
     public UInt128 Sum { get; private set; }
 
@@ -134,8 +140,26 @@ internal sealed class MvccStore
     {
         if (revision <= CompactRevision) return KvErrorCode.Compacted;
         if (revision > Revision) return KvErrorCode.FutureRevision;
+        var freed = Superseded(through: revision).Sum(change => change.Bytes);
+        SupersededBytes -= freed;
+        CompactedBytes += freed;
         CompactRevision = revision;
         return KvErrorCode.None;
+    }
+
+    /// <summary>Compacts the fewest revisions that bring <see cref="SupersededBytes"/> down to a size.</summary>
+    public void CompactToSize(long maxBytes)
+    {
+        var remaining = SupersededBytes;
+        foreach (var (revision, bytes) in Superseded(through: Revision))
+        {
+            remaining -= bytes;
+            if (remaining <= maxBytes)
+            {
+                Compact(revision);
+                return;
+            }
+        }
     }
 
     /// <summary>Adds a version that was live at the compact revision. These come before all events, one per key.</summary>
@@ -157,6 +181,7 @@ internal sealed class MvccStore
     public void FinishRestore(long revision, long compactRevision, long wallClockUnixMs)
     {
         (Revision, CompactRevision, WallClockUnixMs) = (revision, compactRevision, wallClockUnixMs);
+        SupersededBytes = Superseded(through: Revision).Sum(change => change.Bytes);
 
         // The history below never existed here, which is as good as trimmed.
         if (compactRevision > 0) Trim.Through = compactRevision;
@@ -197,12 +222,32 @@ internal sealed class MvccStore
     {
         Revision += revisionJump;
         CompactRevision = Revision;
+        SupersededBytes = 0;
+    }
+
+    /// <summary>The bytes that compacting a version's revision frees: the version that it replaced, and itself if it is a tombstone.</summary>
+    private static long SupersededBy(KeyVersion version) => (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
+
+    private IEnumerable<(long Revision, long Bytes)> Superseded(long through)
+    {
+        var history = History.View;
+        for (var position = history.Seek(CompactRevision + 1); position < history.End; position++)
+        {
+            var version = history[position]!;
+            if (version.ModRevision > through)
+            {
+                yield break;
+            }
+
+            yield return (version.ModRevision, SupersededBy(version));
+        }
     }
 
     /// <summary>Replaces the previous live version by a finished one in all sums.</summary>
     private void Count(KeyVersion version, KeyVersion? previous)
     {
         HistoryBytes += version.HeldBytes;
+        SupersededBytes += SupersededBy(version);
         if (previous is not null)
         {
             DataBytes -= previous.LiveBytes;

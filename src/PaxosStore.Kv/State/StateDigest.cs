@@ -33,9 +33,13 @@ internal static class StateDigest
             writer.Fixed64(member.Incarnation);
         }
 
-        writer.Unsigned((uint)view.Alarms.Count);
-        foreach (var alarm in view.Alarms) alarm.Write(writer);
+        writer.Unsigned((uint)view.RaisedAlarms.Count);
+        foreach (var alarm in view.RaisedAlarms) alarm.Write(writer);
         AppendAuth(view.Auth, writer, hash);
+        if (!view.Cluster.IsInitial)
+        {
+            view.Cluster.Write(writer.Signed(view.UsedBytes));
+        }
 
         Flush(writer, hash, 0);
         return hash.GetHashAndReset();

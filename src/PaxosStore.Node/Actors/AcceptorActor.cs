@@ -45,7 +45,6 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private Replica? _replica;
     private JournalBatch? _unwritten;
     private bool _writing;
-    private bool _full;
     private bool _begun;
 
     public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log) =>
@@ -137,11 +136,14 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     private void Write()
     {
-        if (_unwritten is not { } batch) return;
-        var wasFull = _full;
-        _full = !_hasRoom(LeastRoom);
-        if (_full != wasFull) _log.DiskRoom(_full);
-        if (_full) return;
+        var isFull = !_hasRoom(LeastRoom);
+        if (isFull != _node.Health.IsDiskFull(_node.Self))
+        {
+            _node.Health.SetDiskFull(_node.Self, isFull);
+            _log.DiskRoom(isFull);
+        }
+
+        if (isFull || _unwritten is not { } batch) return;
         (_unwritten, _writing) = (null, true);
         var begun = _node.Elapsed;
         PersistAsync(batch, _ =>

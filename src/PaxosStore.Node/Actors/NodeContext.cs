@@ -45,6 +45,8 @@ internal sealed class NodeContext
 
     public NodeSettings Settings { get; }
 
+    public MemberHealth Health { get; } = new();
+
     public NodeIdentity Identity => Volatile.Read(ref _identity);
 
     public NodeId Self => Identity.Self;

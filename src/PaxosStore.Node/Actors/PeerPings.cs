@@ -1,5 +1,6 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
@@ -41,12 +42,14 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
             if (_unanswered.TryGetValue(peer.Id, out var ping))
             {
                 if (now - ping.Sent < Patience) continue;
+                node.Health.SetUnreachable(peer.Id, true);
                 NodeMeter.PeerSilences.Add(1, NodeMeter.Of(peer.Id.Value));
             }
 
             if (!Uri.TryCreate(peer.Address, UriKind.Absolute, out var url)) continue;
             _unanswered[peer.Id] = new Ping(++_last, now);
             node.RootAt(url).Tell(new Identify(_last), Self);
+            node.Send(new Outgoing(peer.Id, Role.Client, new DiskStatus(node.Health.IsDiskFull(node.Self))));
         }
     }
 
@@ -55,6 +58,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
         foreach (var (peer, ping) in _unanswered)
         {
             if (ping.Number != number) continue;
+            node.Health.SetUnreachable(peer, false);
             NodeMeter.PeerRoundTrip.Record((node.Elapsed - ping.Sent).TotalSeconds, NodeMeter.Of(peer.Value));
             _unanswered.Remove(peer);
             return;

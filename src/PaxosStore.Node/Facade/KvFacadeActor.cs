@@ -22,7 +22,7 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
     public KvFacadeActor(NodeContext node, PaxosKvStore store)
     {
         (_node, _store) = (node, store);
-        _requests = new RequestTracker(store.View, node.Settings.RequestTimeout, node.Settings.ElectionTimeout, NodeIdentity.Draw);
+        _requests = new RequestTracker(store.AppliedView, node.Settings.RequestTimeout, node.Settings.ElectionTimeout, NodeIdentity.Draw);
         _changes = new ChangeTracker(node.Settings.RequestTimeout, node.Settings.ElectionTimeout / 4, (long)(NodeIdentity.Draw() >> 2));
     }
 
@@ -46,6 +46,7 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
             case StateInstalled m: _requests.Installed(m.View, now); break;
             case ConfigurationDecided m: _changes.Decided(m); break;
             case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Accepts(m): _changes.Step(rejected); break;
+            case PeerMessage { Message: DiskStatus disk } m when _node.Accepts(m): _node.Health.SetDiskFull(m.From, disk.IsFull); break;
             case PeerMessage m when _node.Accepts(m): _requests.Step(m.Message, now); break;
             case LeaderChange m:
                 _requests.LeaderChanged(m.Leader, now);
@@ -94,7 +95,8 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
         var name = WatchName(subscriber, request.Id);
         if (!Context.Child(name).IsNobody()) return;
         var full = Context.GetChildren().Count() >= MostWatches;
-        if (full) subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.Overloaded));
+        if (!_store.HasState) subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.NoLeader));
+        else if (full) subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.Overloaded));
         else Context.ActorOf(Props.Create(() => new FacadeWatchActor(_store, request, subscriber)), name);
     }
 

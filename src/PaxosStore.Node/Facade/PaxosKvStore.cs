@@ -38,10 +38,21 @@ internal sealed class PaxosKvStore : IKvStore
 
     public ChannelReader<PendingChange> Changes => _changes.Reader;
 
-    public KvView View => _progress.View;
+    /// <summary>
+    /// The first linearizable read opens the store. A replayed journal is not enough: it does not tell whether its last entries were chosen, and one of them may
+    /// have enabled authentication.
+    /// </summary>
+    public bool HasState => _progress.HasCaughtUp;
+
+    public KvView View => HasState ? AppliedView : throw new KvException(KvErrorCode.NotReady);
+
+    /// <summary>The applied state, even if it is incomplete. It must not reach a client.</summary>
+    public KvView AppliedView => _progress.View;
+
+    private KvStateMachine State => HasState ? _state : throw new KvException(KvErrorCode.NotReady);
 
     /// <summary>Pins the current state.</summary>
-    public KvPin Pin() => _state.PinView();
+    public KvPin Pin() => State.PinView();
 
     public TimeSpan LogTimeEstimate => _progress.EstimatedLogTime(_node.Elapsed);
 
@@ -49,12 +60,12 @@ internal sealed class PaxosKvStore : IKvStore
     {
         get
         {
-            var view = View;
+            var view = AppliedView;
             var configuration = _node.Newest;
             var isVoter = configuration.IsVoter(_node.Self);
             return new StoreStatus(
                 _node.ClusterId, _node.Self.Value, _progress.Leader, view.Term, _progress.ChosenSlot, view.AppliedSlot,
-                _storageBytes(), view.HistoryBytes, !isVoter, isVoter && !_node.TakesPart, [.. configuration.Members.Select(m => Member(m, view))]);
+                _storageBytes(), view.UsedBytes, !isVoter, isVoter && !_node.TakesPart, [.. configuration.Members.Select(m => Member(m, view))]);
         }
     }
 
@@ -71,6 +82,7 @@ internal sealed class PaxosKvStore : IKvStore
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {
         if (command.WritesRawRecords()) throw new KvException(KvErrorCode.PermissionDenied);
+        if (command.RequiredLevel() > AppliedView.Cluster.Settings.FeatureLevel) throw new KvException(KvErrorCode.FeatureLevelTooLow);
         var write = new PendingWrite(command);
         Submit(_writes.Writer, write);
         NodeMeter.ProposalsPending.Add(1);
@@ -89,20 +101,23 @@ internal sealed class PaxosKvStore : IKvStore
             NodeMeter.ProposalsPending.Add(-1);
         }
 
-        return result.OrThrow(View);
+        return result.OrThrow(AppliedView);
     }
 
     public async ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        if (consistency == ReadConsistency.Serializable) return View;
+        if (consistency == ReadConsistency.Serializable && HasState) return View;
         var read = new PendingRead();
         Submit(_reads.Writer, read);
-        return await read.AnswerAsync(cancellationToken).ConfigureAwait(false);
+        var view = await read.AnswerAsync(cancellationToken).ConfigureAwait(false);
+        _progress.CaughtUp();
+        return view;
     }
 
     public async ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken)
     {
-        if (View.Revision >= revision) return View;
+        var view = await ReadAsync(ReadConsistency.Serializable, cancellationToken).ConfigureAwait(false);
+        if (view.Revision >= revision) return view;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(_node.Settings.RequestTimeout);
         try
@@ -115,7 +130,7 @@ internal sealed class PaxosKvStore : IKvStore
         }
     }
 
-    public IKvWatcher Watch(WatchSpec spec) => _state.Watches.Open(spec);
+    public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
 
     private void Submit<T>(ChannelWriter<T> channel, T item)
     {
@@ -132,9 +147,13 @@ internal sealed class PaxosKvStore : IKvStore
         return await change.AnswerAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private static MemberInfo Member(Member member, KvView view)
+    private MemberInfo Member(Member member, KvView view)
     {
         var published = view.Members.GetValueOrDefault(member.Id.Value);
-        return new MemberInfo(member.Id.Value, published?.Name ?? "", [member.Address], published?.ClientUrls ?? [], member.Kind != MemberKind.Voter);
+        return new MemberInfo(member.Id.Value, published?.Name ?? "", [member.Address], published?.ClientUrls ?? [], member.Kind != MemberKind.Voter)
+        {
+            IsUnreachable = _node.Health.IsUnreachable(member.Id),
+            IsDiskFull = _node.Health.IsDiskFull(member.Id),
+        };
     }
 }

@@ -10,8 +10,6 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan SnapshotPatience = TimeSpan.FromSeconds(3);
 
-    public long QuotaBytes => node.Settings.QuotaBytes;
-
     public async ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken)
     {
         var address = Address(peerUrl);

@@ -71,6 +71,10 @@ public static class NodeOptions
     internal static readonly ConfigOption<int> MaxNonVoting = Number<int>(Cluster, "max-learners", "N",
         "Most members without a vote at a time. Each uses the leader's network while it catches up.");
 
+    internal static readonly ConfigOption<int> MaxFeatureLevel = Number<int>(Cluster, "max-feature-level", "N",
+        "Highest feature level that this member offers. Set it to the cluster's current level during an upgrade, so that " +
+        "you can still go back to the old version.", most: FeatureLevel.Latest) with { DerivedDefault = "the latest" };
+
     internal static readonly ConfigOption<string> PeerCertFile = Path(Tls, "peer-cert-file", "FILE",
         "Certificate for connections between peers, in both directions, followed by its intermediates (PEM). The node uses replaced files from the " +
         "next connection on, without a restart.");
@@ -102,8 +106,8 @@ public static class NodeOptions
         "Validity of certificates that the node makes, for peers and for clients.", most: 100);
 
     internal static readonly ConfigOption<long> Quota = Number<long>(Storage, "quota-backend-bytes", "BYTES",
-        "Bytes of data above which the node refuses writes that add data and raises the alarm NOSPACE; 0 is 2 GiB, negative is no limit. The node " +
-        "holds all data in memory too: keep the quota well below the machine's memory.", least: long.MinValue) with { Expected = "a whole number of bytes such as 4294967296" };
+        "Bytes of data above which the store refuses new data (alarm NOSPACE); 0 is 2 GiB, negative is no limit. The smallest quota of the " +
+        "members applies. The node holds all data in memory too: keep the quota well below the machine's memory.", least: long.MinValue) with { Expected = "a whole number of bytes such as 4294967296" };
 
     internal static readonly ConfigOption<int> SnapshotCount = Number<int>(Storage, "snapshot-count", "N",
         "Log entries after which the node makes a snapshot, unless the data is much larger than the log. Smaller: shorter restarts. Larger: members " +

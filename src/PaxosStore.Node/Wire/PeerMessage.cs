@@ -17,6 +17,9 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
 /// <param name="Checksum">See <see cref="KvView.Checksum"/>.</param>
 internal sealed record StateChecksum(Slot Slot, UInt128 Checksum) : Message;
 
+/// <summary>Tells a peer whether the sender's disk is full. Members send it with each ping.</summary>
+internal sealed record DiskStatus(bool IsFull) : Message;
+
 /// <summary>Asks a member for the identity of a node that joins a running cluster.</summary>
 /// <param name="Token">The cluster token of the joining node.</param>
 /// <param name="PeerUrl">Its peer URL, by which the members know it.</param>

@@ -63,6 +63,7 @@ internal static class WireCodec
             case TakeOver b: wire.TakeOver = new WireTakeOver { Ballot = ToWire(b.Ballot) }; break;
             case Reconfigure b: wire.Reconfigure = new WireReconfigure { Number = b.Number, Next = ToWire(b.Next) }; break;
             case ReconfigureRejected b: wire.ReconfigureRejected = new WireRequestRejected { Number = b.Number, Reason = (int)b.Reason }; break;
+            case DiskStatus b: wire.DiskFull = b.IsFull; break;
             case StateChecksum b:
                 wire.StateChecksum = new WireStateChecksum { Slot = b.Slot.Number, High = (ulong)(b.Checksum >> 64), Low = (ulong)b.Checksum };
                 break;
@@ -110,6 +111,7 @@ internal static class WireCodec
         WirePeerMessage.BodyOneofCase.TakeOver => new TakeOver(FromWire(w.TakeOver.Ballot)),
         WirePeerMessage.BodyOneofCase.Reconfigure => new Reconfigure(w.Reconfigure.Number, FromWire(w.Reconfigure.Next)),
         WirePeerMessage.BodyOneofCase.ReconfigureRejected => new ReconfigureRejected(w.ReconfigureRejected.Number, (Rejection)w.ReconfigureRejected.Reason),
+        WirePeerMessage.BodyOneofCase.DiskFull => new DiskStatus(w.DiskFull),
         WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
             new Slot(w.StateChecksum.Slot), new UInt128(w.StateChecksum.High, w.StateChecksum.Low)),
         _ => throw new InvalidDataException("a peer message without a body this version knows: is a newer node talking to an older one?"),

@@ -40,6 +40,7 @@ internal static class ServerApp
         builder.Services.Configure<CommonOptions>(common =>
         {
             common.LeaderLossGrace = options.Node.ElectionTimeout * ElectionsWithoutLeader;
+            common.MaxUnauthenticatedBytes = options.Get(OptionTable.MaxUnauthenticatedBytes);
             common.BcryptCost = options.Get(OptionTable.BcryptCost);
             common.AuthToken = options.Get(OptionTable.AuthToken);
             common.AuthTokenTtl = TimeSpan.FromSeconds(options.Get(OptionTable.AuthTokenTtl));
@@ -50,7 +51,6 @@ internal static class ServerApp
             api.MaxRequestBytes = options.Get(OptionTable.MaxRequestBytes);
             api.WatchProgressInterval = options.Get(OptionTable.WatchProgressInterval);
         });
-        options.AutoCompaction.AddTo(builder.Services);
         AddConsul(builder.Services, options);
         AddZooKeeper(builder.Services, options);
         return builder.Build();

@@ -76,12 +76,16 @@ internal static class OptionTable
     internal static readonly ConfigOption<int> BcryptCost = Number<int>(Users, "bcrypt-cost", "N",
         "Cost of a password's hash, as a power of two. Each step doubles the time to sign in, and the time to try out stolen hashes.", least: 4, most: 31) with { Default = "10" };
 
+    internal static readonly ConfigOption<long> MaxUnauthenticatedBytes = Number<long>(Users, "max-unauthenticated-bytes", "BYTES",
+        "Memory that all connections share until they sign in, while authentication is enabled. A connection counts 16 KiB " +
+        "plus its unanswered requests. Above the limit the node closes the largest ones.", least: 1 << 20) with { Default = "67108864" };
+
     internal static readonly ConfigOption<string> AutoCompactionMode = Choice(History, "auto-compaction-mode", "MODE",
         "Unit of auto-compaction-retention: 'periodic' for time, 'revision' for revisions.",
         ("periodic", "periodic"), ("revision", "revision")) with { Default = "periodic" };
 
     internal static readonly ConfigOption<string> AutoCompactionRetention = Path(History, "auto-compaction-retention", "LENGTH",
-        "How much history of the keys to keep; the leader compacts what is older. 0 keeps all history until a client compacts. Periodic: hours, or a " +
+        "How much history of the keys to keep; the store compacts what is older, and more when it nears its quota. 0 keeps all history until a client compacts. Periodic: hours, or a " +
         "duration such as 30m. Revision: a number of revisions. Leave it at 0 for Kubernetes, which compacts itself. With the Consul or the " +
         "ZooKeeper API on, the default is 5m, because their clients never compact.")
         with { Default = "0", Expected = "a number such as 8, or a duration such as 30m" };

@@ -1,4 +1,5 @@
 using PaxosStore.Api.Common;
+using PaxosStore.Kv;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
@@ -14,9 +15,6 @@ internal sealed record ServerOptions
 
     /// <summary>All given values, for the parts that read their options themselves.</summary>
     internal required OptionValues Values { get; init; }
-
-    /// <summary>How much history automatic compaction keeps.</summary>
-    internal required AutoCompaction AutoCompaction { get; init; }
 
     /// <summary>TLS on the client ports.</summary>
     internal required ClientTlsOptions ClientTls { get; init; }
@@ -44,9 +42,8 @@ internal sealed record ServerOptions
         notices.AddRange(EtcdFlags.Notices(values, node.DataDirectory));
         var options = new ServerOptions
         {
-            Node = node,
+            Node = node with { Retention = Compaction(values.Get(OptionTable.AutoCompactionMode), values.Get(OptionTable.AutoCompactionRetention)) },
             Values = values,
-            AutoCompaction = Compaction(values.Get(OptionTable.AutoCompactionMode), values.Get(OptionTable.AutoCompactionRetention)),
             ClientTls = ClientTlsOptions.Read(values),
             Notices = notices,
         };
@@ -55,7 +52,7 @@ internal sealed record ServerOptions
 
         // Only etcd's clients compact. The writes of the others would fill the store with history.
         notices.Add($"the store keeps 5 minutes of history, because clients of Consul and ZooKeeper never compact; {OptionTable.AutoCompactionRetention.Flag} changes that");
-        return options with { AutoCompaction = new AutoCompaction.Periodic(TimeSpan.FromMinutes(5)) };
+        return options with { Node = node with { Retention = new Retention(TimeSpan.FromMinutes(5)) } };
     }
 
     private Uri[] ApiUrls(ConfigOption<Uri[]> urls, ConfigOption<bool> on, int usualPort) =>
@@ -63,7 +60,7 @@ internal sealed record ServerOptions
         : Get(on) ? [.. Node.ListenClientUrls.Select(url => new UriBuilder(url) { Port = usualPort }.Uri).DistinctBy(url => url.Host)]
         : [];
 
-    private static AutoCompaction Compaction(string mode, string retention)
+    private static Retention Compaction(string mode, string retention)
     {
         try
         {

@@ -1,25 +1,26 @@
 using PaxosStore.Api.Common;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Tests.Common;
 
 /// <summary>The settings of etcd's two options for automatic compaction.</summary>
 public sealed class AutoCompactionTests
 {
-    public static TheoryData<string, string, AutoCompaction> Settings => new()
+    public static TheoryData<string, string, Retention> Settings => new()
     {
-        { "periodic", "0", new AutoCompaction.Off() },
-        { "revision", "0", new AutoCompaction.Off() },
-        { "periodic", "0h", new AutoCompaction.Off() },
-        { "periodic", "8", new AutoCompaction.Periodic(TimeSpan.FromHours(8)) },
-        { "periodic", "30m", new AutoCompaction.Periodic(TimeSpan.FromMinutes(30)) },
-        { "periodic", "1h30m5.5s", new AutoCompaction.Periodic(TimeSpan.FromSeconds(5405.5)) },
-        { "periodic", "1500ms", new AutoCompaction.Periodic(TimeSpan.FromSeconds(1.5)) },
-        { "revision", "1000", new AutoCompaction.Revision(1000) },
+        { "periodic", "0", default },
+        { "revision", "0", default },
+        { "periodic", "0h", default },
+        { "periodic", "8", new Retention(TimeSpan.FromHours(8)) },
+        { "periodic", "30m", new Retention(TimeSpan.FromMinutes(30)) },
+        { "periodic", "1h30m5.5s", new Retention(TimeSpan.FromSeconds(5405.5)) },
+        { "periodic", "1500ms", new Retention(TimeSpan.FromSeconds(1.5)) },
+        { "revision", "1000", new Retention(Revisions: 1000) },
     };
 
     [Theory]
     [MemberData(nameof(Settings))]
-    public void Both_options_are_read_as_etcd_reads_them(string mode, string retention, AutoCompaction expected) =>
+    public void Both_options_are_read_as_etcd_reads_them(string mode, string retention, Retention expected) =>
         Assert.Equal(expected, AutoCompaction.Parse(mode, retention));
 
     [Theory]
@@ -34,12 +35,4 @@ public sealed class AutoCompactionTests
     [InlineData("revision", "-5")]
     public void What_can_not_be_read_is_refused(string mode, string retention) =>
         Assert.Throws<FormatException>(() => AutoCompaction.Parse(mode, retention));
-
-    [Fact]
-    public void Each_setting_has_its_rule()
-    {
-        Assert.Null(new AutoCompaction.Off().Rule());
-        Assert.Equal(41, new AutoCompaction.Revision(10).Rule()!.Target(TimeSpan.Zero, 51));
-        Assert.Equal(TimeSpan.FromSeconds(60), new AutoCompaction.Periodic(TimeSpan.FromMinutes(10)).Rule()!.Interval);
-    }
 }

@@ -66,7 +66,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     public async Task A_long_call_outlasts_the_password_it_was_opened_with_but_not_its_users_rights()
     {
         var shown = new Credentials(Login: new Login("ann", "secret"));
-        var connection = Guarded.For(() => shown, isLong: true, default);
+        var connection = Guarded.For(() => shown, isLong: true, connection: null, default);
         await connection.AdmitAsync(AccessRule.ByContent);
         await AsNodeAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
 
@@ -90,7 +90,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         Assert.Equal(KvErrorCode.None, await CodeAsync(() => Short(new Credentials(CertifiedUser: "root")).AdmitAsync(rule)));
     }
 
-    private CallerStore Short(Credentials shown) => Guarded.For(() => shown, isLong: false, default);
+    private CallerStore Short(Credentials shown) => Guarded.For(() => shown, isLong: false, connection: null, default);
 
     private Task<string> HashAsync(string password) => _services.GetRequiredService<Passwords>().HashAsync(password, default);
 

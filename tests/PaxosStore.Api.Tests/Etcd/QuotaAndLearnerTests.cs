@@ -14,21 +14,22 @@ public sealed class QuotaAndLearnerTests
     private const string NotForLearner = "etcdserver: rpc not supported for learner";
 
     [Fact]
-    public async Task A_member_over_its_quota_raises_the_alarm_that_stays_when_there_is_room_again()
+    public async Task A_full_store_raises_an_alarm_that_ends_when_there_is_room_again()
     {
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 10_000;
-        await api.Client.PutAsync("k");
-        api.Store.StorageBytesInUse = 9_900;
-        await WaitAsync(() => Refused(api));
+        await api.Client.PutAsync("k", new string('v', 9_700));
+        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
-        Assert.Single(api.Log.Lines, line => line.Contains("no room under the quota (10000 bytes)", StringComparison.Ordinal));
 
-        // Deletes make room, but only an operator ends the alarm.
-        await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
-        api.Store.StorageBytesInUse = 100;
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
+        // Neither a disarmed alarm nor a delete makes room: the history still holds the value.
         await api.Client.Maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace });
+        Assert.Empty(api.Store.View.Alarms);
+        var deleted = await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
+        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
+
+        await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision });
+        Assert.Empty(api.Store.View.Alarms);
         await api.Client.PutAsync("k");
     }
 
@@ -63,20 +64,9 @@ public sealed class QuotaAndLearnerTests
     public async Task A_lease_counts_against_the_quota()
     {
         await using var api = await ApiHost.StartAsync();
-        api.Store.QuotaBytes = 1024 + 63;
+        api.Store.QuotaBytes = 64;
+        await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 }));
-        Assert.Single(api.Store.View.Alarms);
-    }
-
-    [Fact]
-    public async Task An_alarm_that_can_not_be_raised_refuses_all_the_same()
-    {
-        await using var api = await ApiHost.StartAsync();
-        api.Store.QuotaBytes = 1;
-        api.Store.Fault = new KvException(KvErrorCode.NoLeader);
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
-        api.Store.Fault = null;
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
         Assert.Single(api.Store.View.Alarms);
     }
 
@@ -103,25 +93,5 @@ public sealed class QuotaAndLearnerTests
         await ErrorAsync(code, NotForLearner, () => watch.ResponseStream.MoveNext(default));
         using var keepAlive = client.Lease.LeaseKeepAlive();
         await ErrorAsync(code, NotForLearner, () => keepAlive.ResponseStream.MoveNext(default));
-    }
-
-    private static async Task<bool> Refused(ApiHost api)
-    {
-        try
-        {
-            await api.Client.PutAsync("k");
-            return false;
-        }
-        catch (RpcException e) when (e.Status.Detail == NoSpace)
-        {
-            return true;
-        }
-    }
-
-    // The API reads the node's storage ten times a second.
-    private static async Task WaitAsync(Func<Task<bool>> condition)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5));
-        while (!await condition()) await Task.Delay(20, limit.Token);
     }
 }

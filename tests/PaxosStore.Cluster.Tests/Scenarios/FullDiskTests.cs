@@ -45,10 +45,35 @@ public class FullDiskTests(ITestOutputHelper output)
         await SmallDisk.FillAsync(cluster.Nodes[leader]);
         await load.WaitAcknowledgedAsync(1_000, Limit);
         await AssertReadsAsync(cluster.Clients[leader]);
+        await AssertProbesAsync(cluster, leader);
         SmallDisk.Free(cluster.Nodes[leader]);
         var watch = Stopwatch.StartNew();
         await CaughtUpAsync(cluster, leader);
         Figures.Tell(output, $"disk of the leader full, then freed: it has caught up after {watch.Elapsed.TotalSeconds:F1} s");
+    }
+
+    /// <summary>The full member reports its disk. A healthy one does so once it lacks a quorum for writes.</summary>
+    private static async Task AssertProbesAsync(TestCluster cluster, int full)
+    {
+        await WaitForDiskProblemAsync(cluster.Nodes[full], "/readyz/vote");
+        var status = await cluster.Clients[full].Maintenance.StatusAsync(new StatusRequest());
+        Assert.Contains("the disk of this member is full", status.Errors);
+
+        var paused = cluster.Nodes[(full + 1) % 3];
+        paused.Pause();
+        await WaitForDiskProblemAsync(cluster.Nodes[(full + 2) % 3], "/health");
+        paused.Resume();
+    }
+
+    private static async Task WaitForDiskProblemAsync(NodeProcess node, string probe)
+    {
+        using var http = new HttpClient();
+        await Poll.UntilAsync($"{probe} of {node} reports a full disk", async () =>
+        {
+            using var reply = await http.GetAsync(node.ClientUrl + probe);
+            var text = await reply.Content.ReadAsStringAsync();
+            return !reply.IsSuccessStatusCode && text.Contains("disk", StringComparison.Ordinal);
+        });
     }
 
     private async Task AllFullAsync(TestCluster cluster, HistoryRecorder recorder, LoadGenerator load)

@@ -22,6 +22,7 @@ public sealed class KvFacadeActorTests : PatientTestKit
         _progress = new NodeProgress(_state.View);
         _proposer = CreateTestProbe();
         _node.Register(Role.Proposer, _proposer);
+        _progress.CaughtUp();
         var (node, store) = (_node, new PaxosKvStore(_node, _state, _progress, () => 0));
         _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
         store.Attach(_facade);

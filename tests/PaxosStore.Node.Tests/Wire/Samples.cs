@@ -91,6 +91,7 @@ internal static class Samples
         ("TakeOver", new TakeOver(Ballot)),
         ("Reconfigure", new Reconfigure(6, Configuration)),
         ("ReconfigureRejected", new ReconfigureRejected(6, Rejection.NotCaughtUp)),
+        ("DiskStatus", new DiskStatus(IsFull: true)),
         ("StateChecksum", new StateChecksum(new Slot(256), new UInt128(0x1122334455667788, 0x99AABBCCDDEEFF00))),
     ];
 

@@ -28,7 +28,7 @@ internal enum AccessRule
 /// The store for one client. Each step is judged by what the client's user may do at that moment. A short call shows its credentials at every step. A long
 /// call (a stream, a connection, a wait for a lock) may outlast its token, so it signs in once.
 /// </summary>
-internal sealed class CallerStore(IKvStore store, QuotaGuard quota, GuardedStore guarded, Func<Credentials> show, bool isLong, CancellationToken gone)
+internal sealed class CallerStore(IKvStore store, GuardedStore guarded, Func<Credentials> show, bool isLong, ConnectionAccount? connection, CancellationToken gone)
 {
     // The user of a long call, as of its sign-in; null until then.
     private Caller? _user;
@@ -47,20 +47,20 @@ internal sealed class CallerStore(IKvStore store, QuotaGuard quota, GuardedStore
     /// <exception cref="KvException">The caller may not send the request.</exception>
     internal async ValueTask AdmitAsync(AccessRule rule)
     {
+        // A member that has just started holds the request until it has its state.
+        await store.ReadAsync(ReadConsistency.Serializable, gone);
         if (isLong) await TrySignInAsync();
         if (rule is AccessRule.ByContent or AccessRule.Everybody || (rule == AccessRule.RootHere && !store.View.Auth.Enabled)) return;
         var (view, caller) = await ReadAsync(rule == AccessRule.User ? ReadConsistency.Serializable : ReadConsistency.Linearizable, gone);
         GuardedStore.Demand(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
     }
 
-    /// <summary>Executes a command on behalf of the caller, unless the quota leaves no room for what it adds.</summary>
+    /// <summary>Executes a command on behalf of the caller.</summary>
     /// <exception cref="KvException">As for <see cref="IKvStore.ExecuteAsync"/>, or the credentials are invalid.</exception>
     internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation)
     {
-        // A caller without the permission must not raise the quota alarm. The state machine refuses its command.
-        if (quota.Bounds(command) && await LikelyMayAsync(command, cancellation)) await quota.AdmitAsync(command, cancellation);
         var renews = isLong && command is LeaseKeepAliveCommand;
-        var view = store.View;
+        var view = await store.ReadAsync(ReadConsistency.Serializable, cancellation);
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsUnchecked ? view.Auth.ThisNode : (await IdentifyAsync(view, isFresh: false, cancellation)).Caller;
@@ -114,14 +114,6 @@ internal sealed class CallerStore(IKvStore store, QuotaGuard quota, GuardedStore
         return auth.Newest(user) is { } now ? auth.Check(now, Access.Read, range) : KvErrorCode.PermissionDenied;
     }
 
-    /// <summary>Whether the caller has the permission in this member's state. The state machine decides for good.</summary>
-    private async ValueTask<bool> LikelyMayAsync(KvCommand command, CancellationToken cancellation)
-    {
-        if (!store.View.Auth.Enabled) return true;
-        var (view, caller) = await IdentifyAsync(store.View, isFresh: false, cancellation);
-        return view.Check(caller, command) == KvErrorCode.None;
-    }
-
     private async ValueTask TrySignInAsync()
     {
         try
@@ -144,7 +136,9 @@ internal sealed class CallerStore(IKvStore store, QuotaGuard quota, GuardedStore
         }
 
         var seen = await guarded.IdentifyAsync(view, show(), isFresh, cancellation);
-        if (isLong && seen.Caller is { } found && seen.View.Auth.CheckUser(found) == KvErrorCode.None) (_user, _tokenId) = (found, seen.TokenId);
+        if (seen.Caller is not { } found || seen.View.Auth.CheckUser(found) != KvErrorCode.None) return seen;
+        if (found.User != AclToken.Anonymous.User) connection?.Release();
+        if (isLong) (_user, _tokenId) = (found, seen.TokenId);
         return seen;
     }
 

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 
@@ -29,7 +30,7 @@ internal readonly record struct GivenToken(string Token, long Revision, ulong Te
 /// state, so every member accepts them. A token that this member does not know yet is looked up again in a fresh view.
 /// </summary>
 internal sealed class GuardedStore(
-    IKvStore store, QuotaGuard quota, Passwords passwords, TokenTouches touches, IOptions<CommonOptions> options, TimeProvider time)
+    IKvStore store, Passwords passwords, TokenTouches touches, IOptions<CommonOptions> options, TimeProvider time)
 {
     /// <summary>How often a request is tried while users or roles keep changing.</summary>
     internal const int MostAttempts = 4;
@@ -43,8 +44,10 @@ internal sealed class GuardedStore(
     /// <summary>Returns the store for one client.</summary>
     /// <param name="show">Returns what the client shows. Called only while callers are checked.</param>
     /// <param name="isLong">Whether the call may outlast its token; see <see cref="CallerStore"/>.</param>
+    /// <param name="connection">The features of the client's connection or request.</param>
     /// <param name="gone">Fires when the client is gone.</param>
-    internal CallerStore For(Func<Credentials> show, bool isLong, CancellationToken gone) => new(store, quota, this, show, isLong, gone);
+    internal CallerStore For(Func<Credentials> show, bool isLong, IFeatureCollection? connection, CancellationToken gone) =>
+        new(store, this, show, isLong, connection?.Get<ConnectionAccount>(), gone);
 
     /// <summary>
     /// Issues a token for a password. The state machine accepts a simple token only if users and roles have not changed since the password was checked.

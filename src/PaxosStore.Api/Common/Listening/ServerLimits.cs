@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace PaxosStore.Api.Common;
 
@@ -16,5 +17,9 @@ public static class ServerLimits
         kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(10);
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.MinRequestBodyDataRate = null;
+
+        // The budget needs the store, which must not be created while the web server is configured.
+        kestrel.ConfigureEndpointDefaults(port => port.Use(next => connection =>
+            port.ApplicationServices.GetRequiredService<UnauthenticatedBudget>().ServeAsync(connection, next)));
     }
 }

@@ -68,9 +68,6 @@ internal sealed class StoreInstruments : IDisposable
         /// <summary>Whether the member answered the last ping.</summary>
         internal bool Answers => _answers;
 
-        /// <summary>Whether the member left the last ping unanswered. One that was never pinged is not silent.</summary>
-        internal bool IsSilent => !_answers && Silences > 0;
-
         internal void Answered(double seconds)
         {
             RoundTrips.Add(seconds);

@@ -13,7 +13,8 @@ internal static class CallClient
     /// <exception cref="KvException">The client may not make the call.</exception>
     internal static ValueTask AdmitAsync(this GuardedStore guarded, ServerCallContext context, bool isLong)
     {
-        var caller = guarded.For(() => Shown(context), isLong, context.CancellationToken);
+        var http = context is GatewayCall gateway ? gateway.Http : context.GetHttpContext();
+        var caller = guarded.For(() => Shown(context), isLong, http.Features, context.CancellationToken);
         context.UserState[typeof(CallerStore)] = caller;
         return caller.AdmitAsync(AccessRules.Of(context.Method));
     }

@@ -13,8 +13,9 @@ internal sealed class GatewayCall : ServerCallContext
     private const string MetadataPrefix = "Grpc-Metadata-";
 
     private readonly string _method;
-    private readonly HttpContext _http;
     private readonly CancellationToken _cancellation;
+
+    internal HttpContext Http { get; }
 
     /// <param name="method">Full name with its leading slash.</param>
     /// <param name="http">The request.</param>
@@ -22,7 +23,7 @@ internal sealed class GatewayCall : ServerCallContext
     /// <param name="cancellation">Fires when the client is gone.</param>
     internal GatewayCall(string method, HttpContext http, string authorization, CancellationToken cancellation)
     {
-        (_method, _http, _cancellation) = (method, http, cancellation);
+        (_method, Http, _cancellation) = (method, http, cancellation);
         RequestHeadersCore = [];
         if (authorization.Length > 0) RequestHeadersCore.Add("authorization", authorization);
         foreach (var (name, values) in http.Request.Headers)
@@ -36,13 +37,13 @@ internal sealed class GatewayCall : ServerCallContext
 
     protected override string MethodCore => _method;
 
-    protected override string HostCore => _http.Request.Host.Value ?? "";
+    protected override string HostCore => Http.Request.Host.Value ?? "";
 
-    protected override string PeerCore => _http.Connection.RemoteIpAddress switch
+    protected override string PeerCore => Http.Connection.RemoteIpAddress switch
     {
         null => "unknown",
-        { AddressFamily: AddressFamily.InterNetworkV6 } v6 => $"ipv6:[{v6}]:{_http.Connection.RemotePort}",
-        var v4 => $"ipv4:{v4}:{_http.Connection.RemotePort}",
+        { AddressFamily: AddressFamily.InterNetworkV6 } v6 => $"ipv6:[{v6}]:{Http.Connection.RemotePort}",
+        var v4 => $"ipv4:{v4}:{Http.Connection.RemotePort}",
     };
 
     protected override DateTime DeadlineCore => DateTime.MaxValue;

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Etcd.Metrics;
 /// <c>/metrics</c>, with the names that etcd's dashboards and alerts use, and <c>/debug/vars</c>. Both leave out what has no meaning in this store.
 /// </summary>
 internal sealed class MetricsPage(
-    IKvStore store, IStoreAdmin admin, CallCounters<StatusCode> calls, StoreInstruments instruments, IOptions<EtcdApiOptions> options,
+    IKvStore store, CallCounters<StatusCode> calls, StoreInstruments instruments, IOptions<EtcdApiOptions> options,
     IEnumerable<IApiMetrics> otherApis)
 {
     internal async Task MetricsAsync(HttpContext http)
@@ -21,11 +21,10 @@ internal sealed class MetricsPage(
         WriteStore(text);
 
         // A member that has not loaded its state yet has no values. Prometheus would take zeros for reset counters, and count everything again afterwards.
-        if (store.Status.AppliedSlot > 0) WriteState(text);
+        if (store.HasState) WriteState(text);
         WriteDisk(text);
         WriteNetwork(text);
         WriteCalls(text);
-        foreach (var api in otherApis) api.Write(text);
         ProcessFigures.Write(text);
         http.Response.ContentType = MetricsText.ContentType;
         await http.Response.WriteAsync(text.ToString());
@@ -57,8 +56,6 @@ internal sealed class MetricsPage(
         text.Counter("etcd_server_leader_changes_seen_total", "Changes of the leader that this member has seen.", instruments.LeaderChanges.Value);
         text.Gauge("etcd_server_proposals_pending", "Writes that wait on this member.", instruments.ProposalsPending.Value);
         text.Counter("etcd_server_proposals_failed_total", "Writes that could not be decided.", instruments.ProposalsFailed.Value);
-        var quota = admin.QuotaBytes == 0 ? double.PositiveInfinity : admin.QuotaBytes;
-        text.Gauge("etcd_server_quota_backend_bytes", "Most bytes of data before writes are refused; +Inf is no bound.", quota);
     }
 
     private void WriteState(MetricsText text)
@@ -74,11 +71,18 @@ internal sealed class MetricsPage(
         text.Gauge("etcd_debugging_mvcc_keys_total", "Keys.", view.Range(new RangeOp(all) { CountOnly = true }).Count);
         text.Gauge("etcd_debugging_mvcc_current_revision", "Revision of the store.", view.Revision);
         text.Gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", view.CompactRevision);
+
+        var settings = view.Cluster.Settings;
+        var quota = settings.QuotaBytes == 0 ? double.PositiveInfinity : settings.QuotaBytes;
+        text.Gauge("etcd_server_quota_backend_bytes", "The cluster's quota in bytes; +Inf for none.", quota);
+        text.Gauge("paxosstore_feature_level", "The cluster's feature level.", settings.FeatureLevel);
+        foreach (var api in otherApis) api.Write(text);
     }
 
     private void WriteDisk(MetricsText text)
     {
         text.Gauge("paxosstore_storage_size_bytes", "Bytes that journal and snapshots take on disk.", store.Status.StorageBytes);
+        text.Gauge("paxosstore_disk_full", "Whether a full disk keeps this member from applying writes.", store.Status.DiskProblem is null ? 0 : 1);
 
         // etcd writes to a log and later to a database. This store writes only to its journal.
         foreach (var name in (string[])["etcd_disk_wal_fsync_duration_seconds", "etcd_disk_backend_commit_duration_seconds"])

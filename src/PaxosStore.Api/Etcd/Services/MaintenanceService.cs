@@ -31,7 +31,7 @@ internal sealed class MaintenanceService(
             // Tools compare DbSize with the quota, and defragment when DbSizeInUse is much smaller. Here that is never necessary, so the two are equal.
             DbSize = size,
             DbSizeInUse = size,
-            DbSizeQuota = admin.QuotaBytes == 0 ? -1 : admin.QuotaBytes,
+            DbSizeQuota = view.Cluster.Settings.QuotaBytes is > 0 and var quota ? quota : -1,
             Leader = status.LeaderId,
             RaftIndex = (ulong)status.ChosenSlot,
             RaftTerm = status.Term,
@@ -40,6 +40,7 @@ internal sealed class MaintenanceService(
             StorageVersion = StorageVersion,
         };
         if (status.LeaderId == 0) reply.Errors.Add(EtcdErrors.StatusNoLeader);
+        if (status.DiskProblem is { } problem) reply.Errors.Add(problem);
         reply.Errors.AddRange(view.Alarms.Select(Text));
         return Task.FromResult(reply);
     }

@@ -50,9 +50,19 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         return http.Response.WriteAsync(JsonSerializer.Serialize(fields, Indented));
     }
 
-    private Report Run(Command command) => command.IsPrivate && store.View.Auth.Enabled
-        ? Report.Failure($"{command.Word} is not executed because the store checks its callers, and this command carries no credentials.")
-        : command.Run();
+    private Report Run(Command command)
+    {
+        try
+        {
+            return command.IsPrivate && store.View.Auth.Enabled
+                ? Report.Failure($"{command.Word} is not executed because the store checks its callers, and this command carries no credentials.")
+                : command.Run();
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.NotReady)
+        {
+            return Report.Failure("This ZooKeeper instance is not currently serving requests");
+        }
+    }
 
     /// <param name="IsPrivate">The command shows paths or changes something.</param>
     private sealed record Command(string Word, string Name, Func<Report> Run, bool IsPrivate = false);

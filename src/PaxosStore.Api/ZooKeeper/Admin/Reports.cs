@@ -17,7 +17,7 @@ internal sealed class Reports(IKvStore store, Clients clients, WatchTable watche
 
     private string Mode => store.Status switch
     {
-        { LeaderId: 0 } => Looking,
+        var status when status.LeaderId == 0 || !store.HasState => Looking,
         { IsNonVoting: true } => "observer",
         { Members.Count: 1 } => "standalone",
         var status => status.LeaderId == status.MemberId ? "leader" : "follower",
@@ -49,7 +49,16 @@ internal sealed class Reports(IKvStore store, Clients clients, WatchTable watche
         },
         (name, value) => $"{JsonNamingPolicy.CamelCase.ConvertName(string.Concat(name.Split('_').Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase)))}={value}");
 
-    public Report IsReadOnly() => new(Mode == Looking ? "null" : "rw", new() { ["read_only"] = false });
+    public Report IsReadOnly()
+    {
+        if (Mode == Looking)
+        {
+            return new Report("null", new() { ["read_only"] = false });
+        }
+
+        var isReadOnly = store.View.Alarms.Count > 0 || store.Status.DiskProblem is not null;
+        return new Report(isReadOnly ? "ro" : "rw", new() { ["read_only"] = isReadOnly });
+    }
 
     /// <summary>Journal and snapshots share one directory, for which ZooKeeper shows the same size twice.</summary>
     public Report Directories() =>

@@ -42,6 +42,9 @@ public sealed record CatalogRegisterCommand(
 {
     internal const byte Tag = 23;
 
+    /// <summary>The first session of a client brings its node along.</summary>
+    internal override bool UsesReserve => KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty;
+
     internal static CatalogRegisterCommand Read(ref ByteReader reader) => new(
         CatalogNode.Read(ref reader), reader.Flag(), reader.Flag() ? CatalogService.Read(ref reader) : null, reader.List(CatalogCheck.Read), reader.Flag(), reader.Flag());
 
@@ -121,6 +124,9 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
 {
     internal const byte Tag = 25;
 
+    /// <summary>Returns 0: a result renews its check, so the quota never refuses it in advance.</summary>
+    public override long AddedBytes() => 0;
+
     internal static CheckStatusCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Signed());
 
@@ -132,7 +138,16 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
     {
         if (edit.Check(Node, CheckId) is not { } check) return new RefusedResult(KvErrorCode.CheckNotFound);
         if (Definition != 0 && edit.Keys.Revisions(CatalogKeys.Of(CatalogKeys.Checks, Node, CheckId)).Mod != Definition) return new DoneResult();
-        edit.Put(check with { Status = Status, Output = Output });
+
+        var quota = edit.State.Quota;
+        if (Status != check.Status && !quota.AllowsRewrite)
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
+        // Once the reserve is used up, the check keeps its old output, so that a renewal writes nothing.
+        var output = quota.FitsReserve(RecordBytes + Output.Length) ? Output : check.Output;
+        edit.Put(check with { Status = Status, Output = output });
         return new DoneResult();
     }
 }

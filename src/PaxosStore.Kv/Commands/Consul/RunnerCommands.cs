@@ -45,6 +45,9 @@ public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, Ch
 {
     internal const byte Tag = 31;
 
+    /// <inheritdoc/>
+    public override long AddedBytes() => Result.AddedBytes();
+
     internal static ProbeCommand Read(ref ByteReader reader) => new(
         new CatalogRunner(reader.Fixed64(), reader.Signed()), reader.Enum<ProbeVerdict>(),
         reader.Skip(CheckStatusCommand.Tag) ? CheckStatusCommand.Read(ref reader) : throw ByteReader.Malformed("probe has no result"));

@@ -6,6 +6,8 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 {
     internal const byte Tag = 26;
 
+    internal override bool UsesReserve => true;
+
     internal static SessionCreateCommand Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));

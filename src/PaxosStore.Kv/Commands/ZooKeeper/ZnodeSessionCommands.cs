@@ -11,6 +11,13 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 {
     internal const byte Tag = 41;
 
+    private const int SessionBytes = 256;
+
+    internal override bool UsesReserve => true;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Id == 0 ? SessionBytes : 0;
+
     internal static ZnodeConnectCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Bytes(), reader.Int());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs);
@@ -19,6 +26,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     {
         var store = state.Store;
         if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.Span.SequenceEqual(Secret.Span) != true) return new RefusedResult(KvErrorCode.SessionNotFound);
+        if (!state.Quota.AllowsRewrite) return new RefusedResult(KvErrorCode.NoSpace);
         var id = Id != 0 ? Id : state.DrawLeaseId();
         ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();

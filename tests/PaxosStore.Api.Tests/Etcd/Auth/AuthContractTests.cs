@@ -209,7 +209,8 @@ public sealed class AuthContractTests : IAsyncLifetime
     [Fact]
     public async Task A_caller_without_permission_raises_no_alarm()
     {
-        world.Api.Store.QuotaBytes = world.Api.Store.StorageBytesInUse;
+        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await world.AsAsync("writer"));
+        world.Api.Store.QuotaBytes = world.Api.Store.View.UsedBytes;
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: user name is empty", world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }));
         await ErrorAsync(StatusCode.PermissionDenied, Denied, world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("x") }, await world.AsAsync("writer")));
         Assert.Empty(world.Api.Store.View.Alarms);

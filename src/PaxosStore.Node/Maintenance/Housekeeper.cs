@@ -1,0 +1,170 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Actors;
+
+namespace PaxosStore.Node.Maintenance;
+
+/// <summary>
+/// Proposes the commands that a member sends on its own: it publishes the member, keeps the cluster's settings current
+/// and compacts history.
+/// </summary>
+/// <remarks>
+/// The feature level rises in two phases. A member first stores the level that all members support in its data
+/// directory, and the cluster then moves to the level that all members have stored. So an older program either starts
+/// and holds the level down, or refuses the directory.
+/// </remarks>
+internal sealed partial class Housekeeper(
+    NodeContext node, IKvStore store, NodeProgress progress, DataDirectory directory, ILogger log)
+{
+    private readonly CompactionSchedule _compaction = new();
+    private ClusterSettings _loggedSettings;
+    private bool _loggedFull;
+
+    private ImmutableArray<ulong> MemberIds => [.. node.Newest.Members.Select(member => member.Id.Value)];
+
+    private bool IsLeader => progress.Leader == node.Self.Value;
+
+    /// <summary>Proposes commands until the state holds this member's settings and they are in effect.</summary>
+    /// <exception cref="KvException">The cluster did not decide a command.</exception>
+    public async Task SynchronizeAsync(CancellationToken cancellation)
+    {
+        while (true)
+        {
+            var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+            directory.RequireFeatureLevel(OwnSettings(view).StoredLevel);
+            if (NextCommand(view) is not { } command)
+            {
+                return;
+            }
+
+            await store.ExecuteAsync(command with { Caller = Caller.Node }, cancellation);
+        }
+    }
+
+    /// <summary>Runs until the node stops.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(node.Settings.HeartbeatInterval);
+        while (await timer.WaitForNextTickAsync(stopping))
+        {
+            var view = progress.View;
+            LogChanges(view);
+            try
+            {
+                if (NextCommand(view) is not null)
+                {
+                    await SynchronizeAsync(stopping);
+                }
+
+                await CompactAsync(view, stopping);
+            }
+            catch (KvException e)
+            {
+                LogRetry(log, e.Code);
+            }
+        }
+    }
+
+    private MemberSettings OwnSettings(KvView view)
+    {
+        var settings = node.Settings;
+        var common = Math.Min(view.Cluster.SupportedLevel(MemberIds), settings.MaxFeatureLevel);
+        var stored = Math.Max(common, directory.FeatureLevel);
+        return new MemberSettings(settings.MaxFeatureLevel, stored, settings.QuotaBytes, settings.Retention);
+    }
+
+    private KvCommand? NextCommand(KvView view)
+    {
+        var self = node.Self.Value;
+        var members = MemberIds;
+        if (!members.Contains(self))
+        {
+            return null;
+        }
+
+        ImmutableArray<string> urls = [.. node.Settings.AdvertiseClientUrls.Select(NodeSettings.Text)];
+        var isPublished = view.Members.TryGetValue(self, out var known)
+            && known.Name == node.Settings.Name
+            && known.Incarnation == node.Identity.Incarnation
+            && known.ClientUrls.SequenceEqual(urls);
+        if (!isPublished)
+        {
+            return new PublishMemberCommand(self, node.Settings.Name, urls, node.Identity.Incarnation);
+        }
+
+        var settings = OwnSettings(view);
+        if (view.Cluster.Published.GetValueOrDefault(self) != settings)
+        {
+            return new PublishSettingsCommand(self, settings);
+        }
+
+        if (view.Cluster.Combine(members) != view.Cluster.Settings)
+        {
+            return new ConfigureCommand(members);
+        }
+
+        if (IsLeader && view.Cluster.Settings.FeatureLevel >= FeatureLevel.ForgetMembers)
+        {
+            var removed = view.Members.Keys.Concat(view.Cluster.Published.Keys).Except(members);
+            return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();
+        }
+
+        return null;
+    }
+
+    private async Task CompactAsync(KvView view, CancellationToken cancellation)
+    {
+        // Every member keeps the schedule, so that a new leader continues where the last one stopped.
+        var target = _compaction.Target(view.Cluster.Settings.Retention, node.Elapsed, view.Revision);
+        if (IsLeader && target > Math.Max(0, view.CompactRevision) && !view.HasAlarm(AlarmKind.Corrupt))
+        {
+            await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Node }, cancellation);
+        }
+    }
+
+    private void LogChanges(KvView view)
+    {
+        var settings = view.Cluster.Settings with { QuotaMember = 0 };
+        if (settings != _loggedSettings)
+        {
+            _loggedSettings = settings;
+            LogSettings(log, settings.FeatureLevel, settings.QuotaBytes, settings.Retention);
+            if (settings.QuotaBytes != node.Settings.QuotaBytes || settings.Retention != node.Settings.Retention)
+            {
+                LogSettingsDiffer(log, node.Settings.QuotaBytes, node.Settings.Retention);
+            }
+        }
+
+        var isFull = view.HasAlarm(AlarmKind.NoSpace);
+        if (isFull && !_loggedFull)
+        {
+            LogFull(log, view.UsedBytes, settings.QuotaBytes);
+        }
+        else if (_loggedFull && !isFull)
+        {
+            LogNoLongerFull(log);
+        }
+
+        _loggedFull = isFull;
+    }
+
+    [LoggerMessage(110, LogLevel.Information,
+        "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention}")]
+    private static partial void LogSettings(ILogger log, int level, long quotaBytes, Retention retention);
+
+    [LoggerMessage(111, LogLevel.Warning,
+        "this member's quota={QuotaBytes} retention={Retention} differ from the cluster's, which uses the smallest "
+        + "quota and the longest automatic retention of its members: give all members the same options")]
+    private static partial void LogSettingsDiffer(ILogger log, long quotaBytes, Retention retention);
+
+    [LoggerMessage(112, LogLevel.Warning,
+        "alarm NOSPACE: the store refuses new data used={UsedBytes} quota={QuotaBytes}; delete data and compact, "
+        + "or raise --quota-backend-bytes on all members")]
+    private static partial void LogFull(ILogger log, long usedBytes, long quotaBytes);
+
+    [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
+    private static partial void LogNoLongerFull(ILogger log);
+
+    [LoggerMessage(114, LogLevel.Debug, "a housekeeping command failed ({Code}); the member retries it")]
+    private static partial void LogRetry(ILogger log, KvErrorCode code);
+}

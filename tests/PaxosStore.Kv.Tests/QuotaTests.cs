@@ -1,0 +1,149 @@
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>The state machine enforces the replicated quota, and a full store recovers by itself.</summary>
+public sealed class QuotaTests
+{
+    private const long QuotaBytes = 1 << 20;
+
+    private static readonly Retention Automatic = new(TimeSpan.FromMinutes(5));
+    private static readonly string Large = new('v', 50_000);
+
+    private readonly Machine _machine = new();
+
+    [Fact]
+    public void History_never_fills_a_store_that_compacts_automatically()
+    {
+        Configure(Automatic);
+        for (var i = 0; i < 2_000; i++)
+        {
+            _machine.Put("key", Large);
+            Assert.InRange(_machine.View.UsedBytes, 0, QuotaBytes);
+        }
+
+        Assert.InRange(_machine.View.Revision - _machine.View.CompactRevision, 10, 20);
+        Assert.InRange(_machine.View.HistoryBytes, 0, QuotaBytes);
+    }
+
+    [Fact]
+    public void Without_a_retention_history_stays_until_a_client_compacts()
+    {
+        Configure(retention: default);
+        Fill(_ => "key");
+        Assert.Equal(-1, _machine.View.CompactRevision);
+        Assert.Equal([new AlarmInfo(1, AlarmKind.NoSpace)], _machine.View.Alarms);
+        Assert.False(TryPut("small", ""));
+
+        _machine.Run(new CompactCommand(_machine.View.Revision));
+        Assert.Empty(_machine.View.Alarms);
+        Assert.True(TryPut("key", Large));
+    }
+
+    [Fact]
+    public void The_alarm_ends_after_a_delete_and_after_a_higher_quota()
+    {
+        Configure(Automatic);
+        Fill(i => $"a{i}");
+        _machine.Delete("a0");
+        Assert.Empty(_machine.View.Alarms);
+
+        Fill(i => $"b{i}");
+        Configure(Automatic, long.MaxValue);
+        Assert.Empty(_machine.View.Alarms);
+    }
+
+    [Fact]
+    public void An_oversized_request_does_not_block_ordinary_ones()
+    {
+        Configure(retention: default);
+        Assert.False(TryPut("huge", new string('v', 2 << 20)));
+        Assert.True(TryPut("key", Large));
+    }
+
+    [Fact]
+    public void New_sessions_use_a_bounded_reserve_and_old_ones_resume_beyond_it()
+    {
+        Configure(Automatic);
+        Fill(i => $"a{i}");
+        var connect = new ZnodeConnectCommand(0, new byte[32], 10_000);
+        var first = Assert.IsType<ZnodeConnectResult>(_machine.Run(connect));
+
+        var sessions = Enumerable.Range(0, 100_000).TakeWhile(_ => _machine.Run(connect) is not RefusedResult).Count();
+        Assert.InRange(sessions, 1_000, 10_000);
+        Assert.IsType<DoneResult>(_machine.Run(new ZnodeRenewCommand(first.Session, 10_000)));
+        Assert.IsType<ZnodeConnectResult>(_machine.Run(connect with { Id = first.Session.Id }));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1_000)]
+    public void A_member_that_loads_snapshots_decides_like_one_that_pins_its_history(long revisions)
+    {
+        Configure(new Retention(Revisions: revisions), quotaBytes: 20_000);
+        using var pin = _machine.State.PinView();
+        var random = new Random(1);
+        for (var i = 0; i < 1_000; i++)
+        {
+            var restored = _machine.On(Bytes.Restore(Bytes.Snapshot(_machine.View)));
+            var key = Bytes.Of($"{random.Next(40)}");
+            KvCommand command = random.Next(30) switch
+            {
+                0 => new CompactCommand(_machine.View.Revision - random.Next(10)),
+                < 6 => new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(key))),
+                _ => new WriteCommand(new PutOp(key, new byte[random.Next(1_500)])),
+            };
+            Assert.Equal(Bytes.Hex(_machine.Run(command)), Bytes.Hex(restored.Run(command)));
+            Assert.Equal(Bytes.Digest(_machine.View), Bytes.Digest(restored.View));
+        }
+    }
+
+    [Fact]
+    public void A_stalled_backup_fails_instead_of_holding_unbounded_history()
+    {
+        Configure(Automatic, quotaBytes: 32 << 20);
+        var put = new WriteCommand(new PutOp(Bytes.Of("key"), new byte[4 << 20]));
+        _machine.Run(put);
+        using var backup = new KvBackup(_machine.State.PinView());
+        for (var i = 0; i < 280; i++)
+        {
+            _machine.Run(put);
+        }
+
+        Assert.InRange(_machine.View.HistoryBytes, 0, 40 << 20);
+        Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => backup.Pieces().Count()).Code);
+    }
+
+    [Fact]
+    public void The_cluster_takes_the_smallest_quota_the_longest_retention_and_the_lowest_stored_level()
+    {
+        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(2, 2, 0, default)));
+        _machine.Run(new PublishSettingsCommand(2, new MemberSettings(2, 2, 900, Automatic)));
+        _machine.Run(new PublishSettingsCommand(3, new MemberSettings(2, 1, 500, new Retention(Revisions: 7))));
+        Assert.Equal(new ClusterSettings(1, 500, 3, Automatic with { Revisions = 7 }), Settings(1, 2, 3));
+
+        // Member 4 has published nothing. It holds the level down, but never lowers it.
+        Assert.Equal(1, Settings(1, 2, 4).FeatureLevel);
+        Assert.Equal(new ClusterSettings(2, 900, 2, Automatic), Settings(1, 2));
+        Assert.Equal(2, Settings(1, 2, 4).FeatureLevel);
+    }
+
+    private ClusterSettings Settings(params ulong[] members)
+    {
+        _machine.Run(new ConfigureCommand([.. members]));
+        return _machine.View.Cluster.Settings;
+    }
+
+    private void Configure(Retention retention, long quotaBytes = QuotaBytes)
+    {
+        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, retention)));
+        _machine.Run(new ConfigureCommand([1]));
+    }
+
+    private bool TryPut(string key, string value) =>
+        _machine.Run(new WriteCommand(new PutOp(Bytes.Of(key), Bytes.Of(value)))) is not RefusedResult;
+
+    private void Fill(Func<int, string> key)
+    {
+        Assert.Contains(Enumerable.Range(0, 100), i => !TryPut(key(i), Large));
+        Assert.True(_machine.View.HasAlarm(AlarmKind.NoSpace));
+    }
+}
