@@ -43,9 +43,20 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
         }
 
         var client = reads.For(call);
-        var result = errors.Count > 0 ? new CatalogTxnResult([], []) : (CatalogTxnResult)await client.ExecuteAsync(new CatalogTxnCommand([.. ops]), call.Gone);
-        errors.AddRange(result.Failures.Select(failure => (failure.Op, Text(ops[(int)failure.Op], failure))));
         var isReadOnly = !body.EnumerateArray().Any(Writes);
+        var command = new CatalogTxnCommand([.. ops]);
+        var result = new CatalogTxnResult([], []);
+        if (errors.Count == 0 && isReadOnly)
+        {
+            var seen = await client.ReadAsync(ReadConsistency.Linearizable, call.Gone);
+            result = command.Evaluate(seen.View, seen.Caller);
+        }
+        else if (errors.Count == 0)
+        {
+            result = (CatalogTxnResult)await client.ExecuteAsync(command, call.Gone);
+        }
+
+        errors.AddRange(result.Failures.Select(failure => (failure.Op, Text(ops[(int)failure.Op], failure))));
         await call.JsonAsync(
             json => Write(json, result.Entries, errors, isReadOnly, new CatalogView(client.View)),
             errors.Count == 0 ? StatusCodes.Status200OK : StatusCodes.Status409Conflict);

@@ -145,6 +145,7 @@ internal static class EtcdErrors
         KvErrorCode.FutureRevision => FutureRevision,
         KvErrorCode.LeaseNotFound => LeaseNotFound,
         KvErrorCode.LeaseExists => LeaseExists,
+        KvErrorCode.TooCostly => Error(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
         KvErrorCode.RequestTooLarge => RequestTooLarge,
         KvErrorCode.ClientSessionExpired => RequestTimedOut,
         KvErrorCode.NoSpace => NoSpace,

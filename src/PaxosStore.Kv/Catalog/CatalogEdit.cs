@@ -6,17 +6,38 @@ namespace PaxosStore.Kv;
 /// Changes of nodes, services, checks, sessions and locked keys that one command makes, with all that follows from them: a check that turns critical ends the sessions
 /// bound to it, a session that ends releases its locks. Everything is written at one revision, or not at all.
 /// </summary>
-internal sealed class CatalogEdit(KvState state)
+internal sealed class CatalogEdit
 {
     private const int MostEvents = 256;
 
     // Deadlines to be set, by lease; null ends the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
-    private readonly SortedSet<byte[]> _marks = new(ByteOrder.Instance);
+    private readonly SortedDictionary<byte[], CatalogTopic> _marks = new(ByteOrder.Instance);
+    private readonly SortedSet<byte[]> _markedNodes = new(ByteOrder.Instance);
 
-    public Edit Keys { get; } = new(state.Store);
+    // A cascade asks for the same large record once for each item.
+    private readonly SortedDictionary<byte[], (ReadOnlyMemory<byte> Bytes, object? Record)> _decoded =
+        new(ByteOrder.Instance);
 
-    public KvState State => state;
+    private readonly KvState? _state;
+    private readonly WorkBudget _budget;
+
+    public CatalogEdit(KvState state)
+        : this(state.Store.Reader, state.Budget) => _state = state;
+
+    /// <summary>Creates an edit that only reads.</summary>
+    public CatalogEdit(MvccReader reader, WorkBudget budget)
+    {
+        _budget = budget;
+        Keys = new Edit(reader, budget);
+    }
+
+    public Edit Keys { get; }
+
+    public KvState State => _state ?? throw new InvalidOperationException("A write must go through the log.");
+
+    /// <summary>Whether the command must be refused before its next operation. A reader delays no other request.</summary>
+    public bool IsTooCostly => _state is not null && _budget.IsExhausted;
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 
@@ -29,14 +50,20 @@ internal sealed class CatalogEdit(KvState state)
     /// <summary>Writes everything that was prepared.</summary>
     public void Commit()
     {
-        foreach (var mark in _marks) Keys.Put(mark, new KeyContent(Number(Keys.Revision)));
-        foreach (var (id, deadline) in _leases)
+        foreach (var (key, topic) in _marks)
         {
-            if (deadline is { } until) state.Store.Leases.Set(id, until, state.LogTime, LeaseEnding.Catalog);
-            else state.Store.Leases.Remove(id);
+            var isGone = topic.Subject is { } subject && Keys.IsEmptyUnder(subject);
+            if (isGone) Keys.Delete(key);
+            else Keys.Put(key, new KeyContent(Number(Keys.Revision)));
         }
 
-        Keys.Commit();
+        foreach (var (id, deadline) in _leases)
+        {
+            if (deadline is { } until) State.Store.Leases.Set(id, until, State.LogTime, LeaseEnding.Catalog);
+            else State.Store.Leases.Remove(id);
+        }
+
+        Keys.Commit(State.Store);
     }
 
     // Nodes and services.
@@ -109,7 +136,7 @@ internal sealed class CatalogEdit(KvState state)
         else if (lease == 0 || !staysCritical || LimitOf(before!) != limit)
         {
             if (lease == 0) lease = NewLease();
-            _leases[lease] = state.LogTime + limit;
+            _leases[lease] = State.LogTime + limit;
         }
 
         if (!Write(key, check.Write, lease)) return;
@@ -151,7 +178,7 @@ internal sealed class CatalogEdit(KvState state)
     {
         var key = CatalogKeys.Runner(member);
         var lease = Keys.Find(key)?.Lease ?? NewLease();
-        _leases[lease] = state.LogTime + lifetime;
+        _leases[lease] = State.LogTime + lifetime;
         Keys.Put(key, new KeyContent(default, lease));
     }
 
@@ -180,10 +207,10 @@ internal sealed class CatalogEdit(KvState state)
     /// <summary>Ends a session; for its lock delay nobody gets the locks that it held.</summary>
     public void End(CatalogSession session)
     {
-        var held = Keys.Changed.Concat(state.Store.Leases.Table.GetValueOrDefault(session.Id)?.Keys ?? [])
+        var held = Keys.AttachedTo(session.Id).Concat(State.Store.Leases.Table.GetValueOrDefault(session.Id)?.Keys ?? [])
             .Where(key => key[0] == (byte)KeySpace.User && Keys.Find(key)?.Lease == session.Id).ToArray();
         var delay = held.Length > 0 && session.LockDelay > TimeSpan.Zero ? NewLease() : 0;
-        if (delay != 0) _leases[delay] = state.LogTime + session.LockDelay;
+        if (delay != 0) _leases[delay] = State.LogTime + session.LockDelay;
         foreach (var key in held)
         {
             if (session.DeletesKeys) Keys.Delete(key);
@@ -222,8 +249,8 @@ internal sealed class CatalogEdit(KvState state)
             if (Keys.Find(key) is not { } content || content.Lease != lease.Id) continue;
             switch (key[1])
             {
-                case CatalogKeys.Sessions when key[0] == (byte)KeySpace.Catalog: End(Read(content, CatalogSession.Read)); return;
-                case CatalogKeys.Checks when key[0] == (byte)KeySpace.Catalog: Lapse(Read(content, CatalogCheck.Read)); break;
+                case CatalogKeys.Sessions when key[0] == (byte)KeySpace.Catalog: End(Read(key, content, CatalogSession.Read)); return;
+                case CatalogKeys.Checks when key[0] == (byte)KeySpace.Catalog: Lapse(Read(key, content, CatalogCheck.Read)); break;
                 case CatalogKeys.Delays or CatalogKeys.Runners when key[0] == (byte)KeySpace.Catalog: Keys.Delete(key); break;
             }
         }
@@ -246,14 +273,14 @@ internal sealed class CatalogEdit(KvState state)
     {
         for (var attempt = _leases.Count; ; attempt++)
         {
-            var id = state.DrawLeaseId(attempt);
+            var id = State.DrawLeaseId(attempt);
             if (!_leases.ContainsKey(id)) return id;
         }
     }
 
     // Parts.
 
-    private TimeSpan DeadlineOf(CatalogSession session) => session.Lifetime > TimeSpan.Zero ? state.LogTime + session.Lifetime : TimeSpan.MaxValue;
+    private TimeSpan DeadlineOf(CatalogSession session) => session.Lifetime > TimeSpan.Zero ? State.LogTime + session.Lifetime : TimeSpan.MaxValue;
 
     private void EndSessions(byte[] bindings)
     {
@@ -281,7 +308,11 @@ internal sealed class CatalogEdit(KvState state)
     {
         Mark(CatalogTopic.Checks);
         if (check.ServiceId.Length > 0) Mark(CatalogTopic.Health(check.ServiceName));
-        else foreach (var service in ServicesOf(check.Node)) Mark(CatalogTopic.Health(service.Name));
+        else if (_markedNodes.Add(CatalogKeys.Of(CatalogKeys.Nodes, check.Node)))
+        {
+            // Once for a node is enough: a service that comes later marks itself.
+            foreach (var service in ServicesOf(check.Node)) Mark(CatalogTopic.Health(service.Name));
+        }
     }
 
     /// <summary>With a node comes and goes the check that has no record.</summary>
@@ -302,7 +333,7 @@ internal sealed class CatalogEdit(KvState state)
         Mark(CatalogTopic.Health(service.Name));
     }
 
-    public void Mark(CatalogTopic changed) => _marks.Add(changed.Key);
+    public void Mark(CatalogTopic changed) => _marks[changed.Key] = changed;
 
     /// <summary>Two names are the same exactly when their keys are. Any other rule would leave keys behind that find no record.</summary>
     public static bool IsSame(string name, string other) => CatalogKeys.Of(0, name).AsSpan().SequenceEqual(CatalogKeys.Of(0, other));
@@ -319,6 +350,7 @@ internal sealed class CatalogEdit(KvState state)
     {
         var writer = new ByteWriter(256);
         write(writer);
+        _budget.ChargeBytes(writer.Written.Length);
         var content = new KeyContent(writer.Written.ToArray(), lease);
         if (Keys.Find(key) == content) return false;
         Keys.Put(key, content);
@@ -326,13 +358,17 @@ internal sealed class CatalogEdit(KvState state)
     }
 
     public T? Find<T>(byte[] key, ByteReader.Item<T> read)
-        where T : class => Keys.Find(key) is { } content ? Read(content, read) : null;
+        where T : class => Keys.Find(key) is { } content ? Read(key, content, read) : null;
 
-    public IEnumerable<T> All<T>(byte[] prefix, ByteReader.Item<T> read) => Keys.KeysUnder(prefix).Select(key => Read(Keys.Find(key)!.Value, read));
+    public IEnumerable<T> All<T>(byte[] prefix, ByteReader.Item<T> read) => Keys.KeysUnder(prefix).Select(key => Read(key, Keys.Find(key)!.Value, read));
 
-    private static T Read<T>(KeyContent content, ByteReader.Item<T> read)
+    private T Read<T>(byte[] key, KeyContent content, ByteReader.Item<T> read)
     {
+        if (_decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value)) return (T)known.Record!;
+        _budget.ChargeBytes(content.Value.Length);
         var reader = new ByteReader(content.Value);
-        return read(ref reader);
+        var record = read(ref reader);
+        _decoded[key] = (content.Value, record);
+        return record;
     }
 }

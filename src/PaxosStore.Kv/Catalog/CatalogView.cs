@@ -109,8 +109,14 @@ public sealed class CatalogView(KvView view)
     /// <summary>All user keys that begin with <paramref name="prefix"/>.</summary>
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) => view.Under(KeyRange.Inner(KeySpace.User, prefix.Span)).Select(Entry);
 
-    /// <summary>Revision of the last change of what a query is about; 0 when there was none yet.</summary>
-    public long LastChange(CatalogTopic topic) => view.Find(topic.Key) is { } mark ? mark.ModRevision : 0;
+    /// <summary>Revision of the last change of what a query is about. It never falls.</summary>
+    public long LastChange(CatalogTopic topic)
+    {
+        if (view.Find(topic.Key) is { } mark) return mark.ModRevision;
+
+        // The mark of a name goes with its last record. Its tombstone, and later the compact revision, stand in for it.
+        return topic.Subject is null ? 0 : view.LastChange(topic.Range);
+    }
 
     private long LastChange(byte table) => view.LastChange(KeyRange.Prefix(new[] { table }) with { Space = KeySpace.Catalog });
 
@@ -164,12 +170,18 @@ public readonly struct CatalogTopic
 
     internal byte[] Key { get; }
 
+    /// <summary>The prefix of the records that keep the topic's key alive; null if the key stays.</summary>
+    internal byte[]? Subject { get; private init; }
+
     /// <summary>One node and the services on it.</summary>
-    public static CatalogTopic Node(string name) => new("node", name);
+    public static CatalogTopic Node(string name) =>
+        new("node", name) { Subject = CatalogKeys.Of(CatalogKeys.Nodes, name) };
 
     /// <summary>Instances of a service, and their nodes.</summary>
-    public static CatalogTopic Instances(string service) => new("service", service);
+    public static CatalogTopic Instances(string service) =>
+        new("service", service) { Subject = CatalogKeys.Of(CatalogKeys.Instances, service) };
 
     /// <summary>The same, and their checks.</summary>
-    public static CatalogTopic Health(string service) => new("health", service);
+    public static CatalogTopic Health(string service) =>
+        new("health", service) { Subject = CatalogKeys.Of(CatalogKeys.Instances, service) };
 }

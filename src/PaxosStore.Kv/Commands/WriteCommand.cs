@@ -23,8 +23,9 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        var transaction = new Transaction(state.Store);
+        var transaction = new Transaction(state.Store, state.Budget);
         var refusal = Op.Refusal(transaction);
+        if (transaction.IsTooCostly) return new RefusedResult(KvErrorCode.TooCostly);
         if (refusal != KvErrorCode.None) return new RefusedResult(refusal);
         state.Store.Begin();
         var result = Op.Run(transaction);

@@ -23,6 +23,8 @@ public enum KvErrorCode
     ClientSessionExpired = 13,
     /// <summary>The store is full, or an operator has raised <see cref="AlarmKind.NoSpace"/>: it refuses commands that add data.</summary>
     NoSpace = 14,
+    /// <summary>The operations of the request together exceed the work budget. Split the request.</summary>
+    TooCostly = 15,
 
     // The membership of the cluster refused it: it did not happen.
     /// <summary>No member has that id.</summary>

@@ -24,6 +24,9 @@ internal sealed class KvState
 
     public ClusterMetadata Cluster { get; set; } = ClusterMetadata.Initial;
 
+    /// <summary>The work of the command being applied. Ending a lease never checks it.</summary>
+    public WorkBudget Budget { get; } = new();
+
     public Quota Quota => new(this);
 
     /// <summary>Users, roles and tokens.</summary>
@@ -46,6 +49,7 @@ internal sealed class KvState
     /// <summary>Runs a command, or refuses it.</summary>
     public KvResult Run(KvCommand command)
     {
+        Budget.Reset();
         var refusal = command.Refusal(this);
         var result = refusal == KvErrorCode.None ? command.Apply(this) : new RefusedResult(refusal);
         Quota.Reevaluate();
@@ -56,7 +60,7 @@ internal sealed class KvState
     /// <param name="attempt">Different for each that the same command asks for.</param>
     public long DrawLeaseId(int attempt = 0)
     {
-        for (var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ((ulong)attempt << 50); ; seed += 0x9E3779B97F4A7C15)
+        for (var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50); ; seed += 0x9E3779B97F4A7C15)
         {
             var mixed = (seed ^ (seed >> 30)) * 0xBF58476D1CE4E5B9;
             mixed = (mixed ^ (mixed >> 27)) * 0x94D049BB133111EB;

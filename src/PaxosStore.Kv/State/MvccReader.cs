@@ -84,9 +84,24 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Live versions whose keys, with their space, begin with <paramref name="prefix"/>.</summary>
     public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), Newest);
 
-    /// <summary>Shows a visitor the same versions one by one; false when it ended the walk.</summary>
-    public bool WalkUnder<TVisitor>(byte[] prefix, ref TVisitor visitor)
-        where TVisitor : struct, IKeyVisitor => KeyTree.Walk(Root, new KeyRange(prefix, KeyRange.After(prefix)), Newest, ref visitor);
+    /// <summary>Counts the same versions in logarithmic time.</summary>
+    public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), Newest);
+
+    /// <summary>The number of live keys that a range at a readable revision may visit.</summary>
+    public long CostOf(RangeOp op)
+    {
+        if (op.Revision > 0)
+        {
+            // Counting at an old revision may visit every key, also the newer ones.
+            var range = op.Range.ToInner();
+            return Math.Max(KeyTree.Count(Root, range, op.Revision), KeyTree.Count(Root, range, Newest));
+        }
+
+        if (op.CountOnly) return 1;
+        var count = KeyTree.Count(Root, op.Range.ToInner(), Newest);
+        var stopsEarly = op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
+        return stopsEarly ? Math.Min(count, op.Limit) : count;
+    }
 
     private readonly struct LiveCollector() : IKeyVisitor
     {

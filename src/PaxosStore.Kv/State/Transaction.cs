@@ -7,11 +7,16 @@ namespace PaxosStore.Kv;
 internal sealed class Transaction
 {
     private readonly MvccStore? _store;
+    private readonly WorkBudget? _budget;
     private Dictionary<TxnOp, bool>? _outcomes;
 
     /// <summary>Creates a transaction that may write.</summary>
-    public Transaction(MvccStore store)
-        : this(store.Reader) => _store = store;
+    public Transaction(MvccStore store, WorkBudget budget)
+        : this(store.Reader)
+    {
+        _store = store;
+        _budget = budget;
+    }
 
     /// <summary>Creates a transaction that only reads.</summary>
     public Transaction(in MvccReader reader) => Before = reader;
@@ -28,12 +33,27 @@ internal sealed class Transaction
     /// <summary>Whether the request has comparisons; else it is a single operation.</summary>
     public bool HasBranches => _outcomes is not null;
 
+    /// <summary>Whether a scan found the budget exhausted. The request must then be refused.</summary>
+    public bool IsTooCostly { get; private set; }
+
+    /// <summary>Charges a scan before it runs; false if earlier scans have exhausted the budget.</summary>
+    public bool TryCharge(RangeOp scan)
+    {
+        if (_budget is null || scan.Range.IsSingle) return true;
+        IsTooCostly = _budget.IsExhausted;
+        if (!IsTooCostly) _budget.Charge(Before.CostOf(scan));
+        return !IsTooCostly;
+    }
+
+    private bool TryCharge(Comparison comparison) =>
+        comparison.Range.IsSingle || TryCharge(new RangeOp(comparison.Range));
+
     /// <summary>Whether the comparisons of <paramref name="txn"/> hold. Evaluated when first asked, which is before anything is written.</summary>
     public bool Holds(TxnOp txn)
     {
         _outcomes ??= new Dictionary<TxnOp, bool>(ReferenceEqualityComparer.Instance);
         if (_outcomes.TryGetValue(txn, out var holds)) return holds;
-        holds = txn.Compare.All(Before.Holds);
+        holds = txn.Compare.All(comparison => TryCharge(comparison) && Before.Holds(comparison));
         _outcomes.Add(txn, holds);
         return holds;
     }

@@ -6,8 +6,8 @@ namespace PaxosStore.Kv;
 /// </summary>
 internal sealed class ZnodeEdit(KvState state)
 {
-    private const long MostAclBytes = 64 << 20;
-    private const int MostRecounts = 8;
+    // Counting a quota's subtree has a flat price: the ninth count exhausts the budget.
+    private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
 
     /// <summary>How long a container, or a TTL node whose time is up, stays after its last child. Recipes reuse their parents in that time.</summary>
     private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
@@ -17,11 +17,9 @@ internal sealed class ZnodeEdit(KvState state)
     private readonly List<Action> _steps = [];
     private SortedSet<string>? _usages;
     private int _leasesDrawn;
-    private long _aclBytes;
-    private int _recounts;
 
     /// <summary>Whether a multi must stop, or it would stall every member. An operation of a few bytes may check and copy a long ACL, or count a subtree.</summary>
-    public bool IsTooCostly => _aclBytes > MostAclBytes || _recounts > MostRecounts;
+    public bool IsTooCostly => state.Budget.IsExhausted;
 
     /// <summary>The revision at which the changes will be written.</summary>
     public long Zxid => _store.Revision + 1;
@@ -46,7 +44,7 @@ internal sealed class ZnodeEdit(KvState state)
     public Znode? Find(string path)
     {
         if (!_seen.TryGetValue(path, out var node)) _seen[path] = node = Stored.Find(path);
-        if (node is not null) _aclBytes += ZnodeAcl.Size(node.Acl, []);
+        if (node is not null) state.Budget.ChargeBytes(ZnodeAcl.Size(node.Acl, []));
         return node;
     }
 
@@ -58,7 +56,7 @@ internal sealed class ZnodeEdit(KvState state)
         CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
         if (ZnodeQuota.CountedBy(path) is not { } counted) return node;
-        _recounts++;
+        state.Budget.Charge(RecountUnits);
         SetUsage(path, ZnodeQuota.Usage(Stored, _seen, counted));
         return node;
     }

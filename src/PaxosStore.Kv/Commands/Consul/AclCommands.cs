@@ -25,7 +25,7 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
     internal const byte Tag = 35;
 
     /// <inheritdoc/>
-    public override long AddedBytes() => base.AddedBytes() + (2 * Policy.Source.Length) + Policy.Description.Length;
+    public override long AddedBytes() => base.AddedBytes() + Policy.Source.Length;
 
     internal static AclPolicyCommand Read(ref ByteReader reader) => new(AclPolicy.Read(ref reader), reader.Flag());
 

@@ -9,7 +9,21 @@ public abstract record CatalogCommand : KvCommand
     internal const int RecordBytes = 256;
 
     /// <inheritdoc/>
-    public override long AddedBytes() => RecordBytes;
+    public override long AddedBytes() => RecordBytes + CommandCodec.Encode(Write).Length;
+
+    /// <summary>Estimates a record with its index entries and change marks, whose keys repeat its names.</summary>
+    internal static long SizeOf(CatalogItem item)
+    {
+        var keyBytes = item switch
+        {
+            CatalogService service => 3 * KeySize(service.Node, service.Id, service.Name),
+            CatalogCheck check => 2 * KeySize(check.Node, check.Id, check.ServiceId),
+            _ => 3 * KeySize(item.NodeName, ((CatalogNode)item).Address),
+        };
+        return keyBytes + CommandCodec.Encode(item.WriteAny).Length;
+
+        static long KeySize(params ReadOnlySpan<string> names) => RecordBytes + CatalogKeys.Of(0, names).Length;
+    }
 
     internal sealed override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
@@ -42,6 +56,9 @@ public sealed record CatalogRegisterCommand(
 {
     internal const byte Tag = 23;
 
+    /// <inheritdoc/>
+    public override long AddedBytes() => SizeOf(Node) + (Service is null ? 0 : SizeOf(Service)) + Checks.Sum(SizeOf);
+
     /// <summary>The first session of a client brings its node along.</summary>
     internal override bool UsesReserve => KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty;
 
@@ -69,12 +86,16 @@ public sealed record CatalogRegisterCommand(
         if (Service is not null) edit.Put(Service);
         if (Service is not null && ReplacesChecks)
         {
-            foreach (var other in edit.ChecksOf(Service.Node, Service.Id).Where(known => !Checks.Any(check => CatalogEdit.IsSame(check.Id, known.Id))).ToArray())
-                edit.RemoveCheck(other.Node, other.Id);
+            var kept = new SortedSet<byte[]>(Checks.Select(check => CatalogKeys.Of(0, check.Id)), ByteOrder.Instance);
+            foreach (var other in edit.ChecksOf(Service.Node, Service.Id).ToArray())
+            {
+                if (!kept.Contains(CatalogKeys.Of(0, other.Id))) edit.RemoveCheck(other.Node, other.Id);
+            }
         }
 
         foreach (var check in Checks)
         {
+            if (edit.IsTooCostly) return new RefusedResult(KvErrorCode.TooCostly);
             var service = check.ServiceId.Length == 0 ? null : edit.Service(check.Node, check.ServiceId);
             if (check.ServiceId.Length > 0 && service is null) return new RefusedResult(KvErrorCode.ServiceNotFound);
             var known = KeepsStatus ? edit.Check(check.Node, check.Id) : null;

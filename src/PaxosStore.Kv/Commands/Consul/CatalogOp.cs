@@ -12,7 +12,7 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
 
     private bool Deletes => Verb is ConsulVerb.Delete or ConsulVerb.DeleteCas;
 
-    internal override long AddedBytes() => Puts ? CatalogCommand.RecordBytes : 0;
+    internal override long AddedBytes() => Puts ? CatalogCommand.SizeOf(Item) : 0;
 
     internal static CatalogOp Read(ref ByteReader reader) => new(reader.Enum<ConsulVerb>(), reader.Signed(), CatalogItem.ReadAny(ref reader));
 

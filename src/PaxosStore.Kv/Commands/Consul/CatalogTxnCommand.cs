@@ -19,19 +19,41 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 
     internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
 
-    internal static CatalogTxnResult Run(KvState state, Caller? by, IReadOnlyList<ConsulOp> ops)
+    /// <summary>Evaluates a transaction that only reads on a view, without the log.</summary>
+    /// <exception cref="InvalidOperationException">An operation writes.</exception>
+    /// <exception cref="KvException">The caller is unknown.</exception>
+    public CatalogTxnResult Evaluate(KvView view, Caller? caller)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        if (Ops.Any(op => op.Verb is < ConsulVerb.Get or > ConsulVerb.CheckNotExists))
+        {
+            throw new InvalidOperationException("A write must go through the log.");
+        }
+
+        KvResult.Of(view.Check(caller, this)).OrThrow(view);
+        var edit = new CatalogEdit(view.Reader, new WorkBudget());
+        return (CatalogTxnResult)Prepare(edit, new Authorisation(view.Auth, view.Leases, caller), Ops);
+    }
+
+    internal static KvResult Run(KvState state, Caller? by, IReadOnlyList<ConsulOp> ops)
     {
         var edit = new CatalogEdit(state);
-        var caller = state.Authorise(by);
+        var result = Prepare(edit, state.Authorise(by), ops);
+        if (result is CatalogTxnResult { Failures.IsEmpty: true }) edit.Commit();
+        return result;
+    }
+
+    private static KvResult Prepare(CatalogEdit edit, in Authorisation caller, IReadOnlyList<ConsulOp> ops)
+    {
         var entries = ImmutableArray.CreateBuilder<TxnEntry>();
         var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
         for (var i = 0; i < ops.Count; i++)
         {
+            if (edit.IsTooCostly) return new RefusedResult(KvErrorCode.TooCostly);
             if (ops[i].Run(edit, caller, entries) is { } failure) failures.Add(failure with { Op = i });
         }
 
         if (failures.Count > 0) return new CatalogTxnResult([], failures.ToImmutable());
-        edit.Commit();
         return new CatalogTxnResult(entries.ToImmutable(), []);
     }
 }

@@ -23,7 +23,8 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
     internal override KvResult Apply(KvState state)
     {
         var result = CatalogTxnCommand.Run(state, Caller, Ops);
-        return new ConsulTxnResult([.. result.Entries.Cast<ConsulEntry>()], result.Failures);
+        if (result is not CatalogTxnResult txn) return result;
+        return new ConsulTxnResult([.. txn.Entries.Cast<ConsulEntry>()], txn.Failures);
     }
 }
 

@@ -6,9 +6,6 @@ public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
 {
     internal const byte Tag = 29;
 
-    /// <inheritdoc/>
-    public override long AddedBytes() => base.AddedBytes() + Event.Payload.Length;
-
     internal static FireEventCommand Read(ref ByteReader reader) => new(CatalogEvent.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Event.Write(writer.Byte(Tag));

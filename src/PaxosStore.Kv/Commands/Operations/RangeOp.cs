@@ -63,7 +63,11 @@ public sealed record RangeOp(KeyRange Range) : KvOp
 
     internal override KvErrorCode Check(in Authorisation caller) => caller.Check(Access.Read, Range);
 
-    internal override KvErrorCode Refusal(Transaction transaction) => transaction.Before.Check(Revision);
+    internal override KvErrorCode Refusal(Transaction transaction)
+    {
+        var error = transaction.Before.Check(Revision);
+        return error == KvErrorCode.None && !transaction.TryCharge(this) ? KvErrorCode.TooCostly : error;
+    }
 
     internal override KvOpResult Run(Transaction transaction) => transaction.Now.Range(this);
 }

@@ -1,0 +1,103 @@
+using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>What commands cost to apply and to store.</summary>
+public partial class ApplyCostTests
+{
+    private static readonly CatalogNode Node = new("n", "", "10.0.0.1", Texts.Empty, Texts.Empty, true);
+    private static readonly CatalogDeregisterCommand Deregister = new("n", "", "");
+    private readonly Machine _machine = new();
+
+    private CatalogView Catalog => new(_machine.View);
+
+    [Fact]
+    public void A_node_with_16400_locking_sessions_is_deregistered_at_one_revision()
+    {
+        AddLocks(_machine, 16_400);
+        var revision = _machine.View.Revision;
+
+        Assert.Equal(revision + 1, Assert.IsType<DoneResult>(_machine.Run(Deregister)).Revision);
+        Assert.Empty(Catalog.Sessions);
+        Assert.Equal(16_400, _machine.View.Leases.Count);
+    }
+
+    [Fact]
+    public void Transactions_that_repeat_a_large_scan_are_refused_without_effect()
+    {
+        AddKeys(_machine, 30_000);
+        var revision = _machine.View.Revision;
+        var put = new PutOp(Bytes.Of("x"), default);
+        var comparison = new Comparison(Bytes.Everything, CompareTarget.Version, CompareResult.Equal, 1, default);
+        var ranges = new TxnOp([], [.. Enumerable.Repeat(new RangeOp(Bytes.Everything), 8)], []);
+        var tree = new ConsulKvOp(ConsulVerb.GetTree, Bytes.Of("k"));
+        KvCommand[] commands =
+        [
+            new WriteCommand(new TxnOp([.. Enumerable.Repeat(comparison, 64)], [put], [put])),
+            new WriteCommand(new TxnOp([], [put, .. Enumerable.Repeat(ranges, 8)], [])),
+            new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("x")), .. Enumerable.Repeat(tree, 64)]),
+        ];
+
+        foreach (var command in commands)
+        {
+            Assert.Equal("TooCostly", Assert.IsType<RefusedResult>(_machine.Run(command)).Code.ToString());
+            Assert.Equal(revision, _machine.View.Revision);
+        }
+
+        Assert.Equal(revision + 1, _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("x")), tree])).Revision);
+    }
+
+    [Fact]
+    public void Services_that_came_and_went_leave_nothing_and_their_index_does_not_fall()
+    {
+        AddServices(_machine, 1);
+        _machine.Run(Deregister);
+        var bytes = _machine.View.DataBytes;
+        AddServices(_machine, 500);
+        var removed = _machine.Run(Deregister).Revision;
+        Assert.Equal(removed, Catalog.LastChange(CatalogTopic.Health("s7")));
+        Assert.Equal(bytes, _machine.View.DataBytes);
+        Assert.Null(_machine.View.Find(CatalogTopic.Node("n").Key));
+
+        _machine.Run(new CompactCommand(_machine.Put("a", "b").Revision));
+        var restored = new CatalogView(Bytes.Restore(Bytes.Snapshot(_machine.View)).View);
+        Assert.InRange(restored.LastChange(CatalogTopic.Health("s7")), removed, _machine.View.Revision);
+    }
+
+    [Fact]
+    public void A_registration_declares_its_real_size()
+    {
+        var command = Registration(new string('s', 50_000));
+        _machine.Run(command);
+
+        Assert.InRange(command.AddedBytes(), _machine.View.DataBytes, 2 * _machine.View.DataBytes);
+    }
+
+    private static CatalogCheck Check(string id, string service) =>
+        new("n", id, "", service, service, CheckStatus.Passing, "", "", "ttl", "", TimeSpan.Zero, TimeSpan.Zero);
+
+    private static CatalogRegisterCommand Registration(string name)
+    {
+        var service = new CatalogService("n", name, name, [], "", 80, Texts.Empty, Texts.Empty, 1, 1, false);
+        return new(Node, true, service, [Check(name, name)], false, false);
+    }
+
+    private static void AddServices(Machine machine, int count) =>
+        machine.RunAll([.. Enumerable.Range(0, count).Select(i => Registration($"s{i}"))]);
+
+    private static void AddKeys(Machine machine, int count, long lease = 0)
+    {
+        var puts = Enumerable.Range(0, count).Select(i => new PutOp(Bytes.Of($"k{i}"), default) { Lease = lease });
+        machine.Run(new WriteCommand(new TxnOp([], [.. puts], [])));
+    }
+
+    private static void AddLocks(Machine machine, int count)
+    {
+        AddServices(machine, 1);
+        var session = new CatalogSession(0, "", "n", TimeSpan.FromSeconds(15), false, "", TimeSpan.Zero, [], ["s0"]);
+        var locks = machine.RunAll([.. Enumerable.Repeat(new SessionCreateCommand(session), count)])
+            .Select(applied => ((SessionResult)applied.Result).Session.Id)
+            .Select(id => new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of($"k{id}"), Session: id)]));
+        machine.RunAll([.. locks]);
+    }
+}
