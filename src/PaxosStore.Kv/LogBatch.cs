@@ -9,7 +9,25 @@ namespace PaxosStore.Kv;
 /// <param name="WallClockUnixMs">The leader's wall clock, only shown to people. A step back counts as standing still.</param>
 /// <param name="Commands">The commands, encoded by <see cref="CommandCodec.Encode(ulong, long, long, KvCommand)"/>; none in a no-op.</param>
 public readonly record struct LogBatch(
-    long Slot, ulong Term, TimeSpan LogTime, long WallClockUnixMs, IReadOnlyList<ReadOnlyMemory<byte>> Commands);
+    long Slot, ulong Term, TimeSpan LogTime, long WallClockUnixMs, IReadOnlyList<ReadOnlyMemory<byte>> Commands)
+{
+    /// <summary>Counts the commands by kind, for operators. Shows no keys or values.</summary>
+    public string Describe() => Commands.Count == 0
+        ? "no command"
+        : string.Join(", ", Commands.CountBy(KindOf).Select(kind => $"{kind.Value} {kind.Key}"));
+
+    private static string KindOf(ReadOnlyMemory<byte> command)
+    {
+        try
+        {
+            return CommandCodec.Decode(command).Command.GetType().Name;
+        }
+        catch (FormatException)
+        {
+            return "undecodable";
+        }
+    }
+}
 
 /// <summary>The result of one command of a batch.</summary>
 /// <param name="ClientId">Client session it came from.</param>

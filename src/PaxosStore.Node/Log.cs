@@ -44,6 +44,9 @@ internal static partial class Log
     [LoggerMessage(13, LogLevel.Information, "caught up from a snapshot slot={Slot} bytes={Bytes}")]
     public static partial void SnapshotInstalled(this ILogger log, long slot, long bytes);
 
+    [LoggerMessage(90, LogLevel.Warning, "applying slot {Slot} ({Commands}) has taken {Milliseconds} ms")]
+    public static partial void SlowApply(this ILogger log, long slot, string commands, long milliseconds);
+
     [LoggerMessage(14, LogLevel.Warning, "a snapshot from a peer is unusable: {Reason}")]
     public static partial void SnapshotUseless(this ILogger log, string reason);
 

@@ -13,6 +13,8 @@ internal sealed class NodeProgress(KvView initial)
     /// <summary>Whether the node has completed a linearizable read since it started.</summary>
     public bool HasCaughtUp => _hasCaughtUp;
 
+    public Actors.ApplyWatchdog Watchdog { get; } = new();
+
     public KvView View => Volatile.Read(ref _applied).View;
 
     public ulong Leader

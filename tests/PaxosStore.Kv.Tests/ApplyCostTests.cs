@@ -40,7 +40,7 @@ public partial class ApplyCostTests
 
         foreach (var command in commands)
         {
-            Assert.Equal("TooCostly", Assert.IsType<RefusedResult>(_machine.Run(command)).Code.ToString());
+            Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(_machine.Run(command)).Code);
             Assert.Equal(revision, _machine.View.Revision);
         }
 
@@ -71,6 +71,22 @@ public partial class ApplyCostTests
         _machine.Run(command);
 
         Assert.InRange(command.AddedBytes(), _machine.View.DataBytes, 2 * _machine.View.DataBytes);
+    }
+
+    [Fact]
+    public void Trees_are_scanned_only_for_a_caller_who_may_read_some_of_them()
+    {
+        AddKeys(_machine, 30_000);
+        AddTokens(_machine, 1);
+        var tree = new ConsulKvOp(ConsulVerb.GetTree, Bytes.Of("k"));
+        var trees = new CatalogTxnCommand([.. Enumerable.Repeat(tree, 64)]) { Caller = User() };
+        Assert.Empty(Assert.IsType<CatalogTxnResult>(_machine.Run(trees)).Entries);
+
+        var permission = new Permission(Access: Access.Read, Range: KeyRange.SingleKey(Bytes.Of("k7")));
+        _machine.Run(new RoleGrantCommand("r", permission) { Caller = Caller.Node });
+        Assert.Single(new CatalogTxnCommand([tree]).Evaluate(_machine.View, User()).Entries);
+
+        Caller User() => new(Token(0).Token.User, _machine.View.Auth.Revision);
     }
 
     private static CatalogCheck Check(string id, string service) =>

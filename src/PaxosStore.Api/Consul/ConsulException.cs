@@ -19,6 +19,7 @@ internal sealed class ConsulException(int status, string text) : Exception(text)
         KvErrorCode.AuthNotEnabled => new ConsulException(401, "ACL support disabled"),
         KvErrorCode.AuthFailed => new ConsulException(403, "ACL not found"),
         KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged => Fault("No cluster leader"),
+        KvErrorCode.TooCostly => new(413, "Request reads too many records: split it"),
         KvErrorCode.NoSpace => Fault("The store is full: delete data or raise --quota-backend-bytes"),
         KvErrorCode.Overloaded => Fault("The store is overloaded: try again"),
         KvErrorCode.Stopped => Fault("The server stops"),

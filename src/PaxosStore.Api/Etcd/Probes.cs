@@ -13,7 +13,7 @@ internal static class Probes
 {
     internal const string NoState = "this member has not caught up with its cluster yet";
 
-    private static readonly Check[] Live = [new("serializable_read", SerializableReadAsync)];
+    private static readonly Check[] Live = [new("serializable_read", SerializableReadAsync), new("apply", ApplyAsync)];
 
     private static readonly Check[] Ready =
     [
@@ -90,6 +90,9 @@ internal static class Probes
         if (!store.HasState) return Task.FromResult<string?>(NoState);
         return Task.FromResult(store.View.HasAlarm(AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
     }
+
+    private static Task<string?> ApplyAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
+        Task.FromResult(store.Status.StuckSlot is { } slot ? $"applying slot {slot} is stuck; see the log" : null);
 
     private static Task<string?> NonLearnerAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
         Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);

@@ -92,9 +92,15 @@ public sealed class AuthState
     {
         var error = CheckUser(caller);
         if (error != KvErrorCode.None || IsRoot(caller)) return error;
-        var grants = _grants.GetOrAdd(caller!.Value.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this);
-        return grants.Allow(access, range) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
+        return GrantsOf(caller!.Value).Allow(access, range) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
     }
+
+    /// <summary>Whether the caller may read any key of a range. Valid only after <see cref="CheckUser"/>.</summary>
+    internal bool MayReadAny(Caller? caller, in KeyRange range) =>
+        IsRoot(caller) || GrantsOf(caller!.Value).Read.Overlaps(range);
+
+    private Grants GrantsOf(Caller caller) =>
+        _grants.GetOrAdd(caller.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this);
 
     /// <summary>Whether the caller may see a user. Every user may see itself.</summary>
     public KvErrorCode CheckUserGet(Caller? caller, string user) =>

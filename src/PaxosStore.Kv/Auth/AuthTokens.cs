@@ -41,12 +41,12 @@ internal sealed class AuthTokens
         return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - StateHash.Of(id, token));
     }
 
-    public AuthTokens RemoveOf(string user)
+    public AuthTokens RemoveOf(params HashSet<string> users)
     {
         var rest = this;
         foreach (var (id, token) in _byId)
         {
-            if (token.User == user) rest = rest.Remove(id);
+            if (users.Contains(token.User)) rest = rest.Remove(id);
         }
 
         return rest;

@@ -17,6 +17,9 @@ internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary
     /// <summary>Whether the caller has <paramref name="access"/> to all of <paramref name="range"/>.</summary>
     public KvErrorCode Check(Access access, in KeyRange range) => auth.Check(caller, access, range);
 
+    /// <inheritdoc cref="AuthState.MayReadAny"/>
+    public bool MayReadAny(in KeyRange range) => auth.MayReadAny(caller, range);
+
     /// <summary>Whether the caller has <paramref name="access"/> to all keys of a client's lease. Any known caller has it to one that does not exist.</summary>
     public KvErrorCode CheckLease(long id, Access access)
     {

@@ -55,6 +55,15 @@ internal sealed class RangeSet
         return found.End is null || (asked.End is not null && asked.End.AsSpan().SequenceCompareTo(found.End) <= 0);
     }
 
+    /// <summary>Whether the set contains any key of a range that is not empty.</summary>
+    public bool Overlaps(in KeyRange range)
+    {
+        if (_intervals.IsEmpty) return false;
+        var asked = Interval.Of(range);
+        var last = asked.End is null ? _intervals[^1] : Last(asked.End, orAt: false);
+        return last is { } found && (found.End is null || found.End.AsSpan().SequenceCompareTo(asked.Start) > 0);
+    }
+
     /// <summary>The last interval that begins before <paramref name="key"/>, or also at it with <paramref name="orAt"/>.</summary>
     private Interval? Last(byte[] key, bool orAt)
     {

@@ -15,7 +15,7 @@ internal sealed class AclEdit
     {
         (_edit, _users, _roles, _signedIn) = (edit, edit.State.Auth.Users, edit.State.Auth.Roles, edit.State.Auth.Tokens);
         var now = edit.State.Store.WallClockUnixMs;
-        foreach (var token in Tokens.Where(token => token.HasExpired(now)).ToArray()) Remove(token);
+        Remove([.. Tokens.Where(token => token.HasExpired(now))]);
         if (Policy(AclPolicy.Management.Id) is not null) return;
         SetPolicy(AclPolicy.Management.Id, AclPolicy.Management);
         Put(AclToken.Anonymous with { CreatedUnixMs = now }, []);
@@ -60,14 +60,24 @@ internal sealed class AclEdit
         WriteRole(token, Defaults);
     }
 
-    public void Remove(AclToken token)
+    /// <summary>Removes tokens with their users and roles, in one pass over the other users.</summary>
+    public void Remove(params AclToken[] tokens)
     {
-        _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor));
-        _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor));
-        var name = token.User;
-        (_users, _roles, _signedIn) = (_users.Remove(name), _roles.Remove(name), _signedIn.RemoveOf(name));
-        foreach (var user in _users.Values.Where(user => user.Roles.Contains(name)))
-            _users = _users.SetItem(user.Name, user with { Roles = user.Roles.Remove(name) });
+        if (tokens.Length == 0) return;
+        foreach (var token in tokens)
+        {
+            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor));
+            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor));
+            _users = _users.Remove(token.User);
+            _roles = _roles.Remove(token.User);
+        }
+
+        var names = tokens.Select(token => token.User).ToHashSet(StringComparer.Ordinal);
+        _signedIn = _signedIn.RemoveOf(names);
+        foreach (var user in _users.Values.Where(user => names.Overlaps(user.Roles)))
+        {
+            _users = _users.SetItem(user.Name, user with { Roles = user.Roles.Except(user.Roles.Where(names.Contains)) });
+        }
     }
 
     /// <summary>Writes users and roles. The <see cref="CatalogEdit"/> writes the records.</summary>

@@ -9,6 +9,7 @@ namespace PaxosStore.Kv;
 internal sealed class CatalogEdit
 {
     private const int MostEvents = 256;
+    private const int MinCachedBytes = 256;
 
     // Deadlines to be set, by lease; null ends the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
@@ -364,11 +365,12 @@ internal sealed class CatalogEdit
 
     private T Read<T>(byte[] key, KeyContent content, ByteReader.Item<T> read)
     {
-        if (_decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value)) return (T)known.Record!;
+        var isLarge = content.Value.Length >= MinCachedBytes;
+        if (isLarge && _decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value)) return (T)known.Record!;
         _budget.ChargeBytes(content.Value.Length);
         var reader = new ByteReader(content.Value);
         var record = read(ref reader);
-        _decoded[key] = (content.Value, record);
+        if (isLarge) _decoded[key] = (content.Value, record);
         return record;
     }
 }

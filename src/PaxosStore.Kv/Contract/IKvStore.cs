@@ -92,6 +92,9 @@ public sealed record StoreStatus(
     bool LacksVote,
     IReadOnlyList<MemberInfo> Members)
 {
+    /// <summary>The slot that this member has been applying for a minute or more; null if there is none.</summary>
+    public long? StuckSlot { get; init; }
+
     /// <summary>Describes a full disk that keeps this member from applying writes; null if there is none.</summary>
     public string? DiskProblem
     {

@@ -20,6 +20,7 @@ internal sealed record ConfigurationDecided(Configuration Configuration, bool Vo
 internal sealed class LearnerActor : UntypedActor, IWithTimers
 {
     private const int SlicesPerTick = 8;
+    private static readonly TimeSpan WatchdogInterval = TimeSpan.FromSeconds(10);
 
     private readonly NodeContext _node;
     private readonly KvStateMachine _state;
@@ -31,6 +32,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private readonly Replica _replica;
     private readonly ChecksumLedger _checksums = new();
     private readonly SnapshotTrigger _trigger;
+    private readonly ICancelable _watchdogTimer;
 
     /// <summary>
     /// The first slot applied here. Its checksum is compared at once, because the nodes of a new cluster may have started from different backups.
@@ -46,6 +48,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         var headStart = SnapshotTrigger.HeadStart(Learner.Governing[^1].Configuration, node.Self);
         _trigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
         _first = Learner.Delivered.Next;
+
+        // The scheduler's thread runs this check, because a stuck learner handles no message.
+        _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
+            WatchdogInterval, WatchdogInterval, () => progress.Watchdog.LogIfSlow(node.Elapsed, log));
         Follow();
         foreach (var ready in replica.BeginLearner(node.Now)) Carry(ready);
     }
@@ -55,6 +61,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     public ITimerScheduler Timers { get; set; } = null!;
 
     protected override void PreStart() => Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval / 2);
+
+    protected override void PostStop() => _watchdogTimer.Cancel();
 
     protected override void OnReceive(object message)
     {
@@ -109,7 +117,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private void Apply(ChosenValue chosen)
     {
         var (slot, value, next) = chosen;
-        var commands = _state.Apply(new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands));
+        var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+        _progress.Watchdog.Begin(batch, _node.Elapsed);
+        var commands = ApplyFailedException.Guard(_state, batch);
+        _progress.Watchdog.End(_node.Elapsed, _log);
         var view = _state.View;
         _progress.Applied(view, _node.Elapsed);
         _trigger.Applied(value.Size);

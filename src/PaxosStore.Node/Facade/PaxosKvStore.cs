@@ -65,7 +65,10 @@ internal sealed class PaxosKvStore : IKvStore
             var isVoter = configuration.IsVoter(_node.Self);
             return new StoreStatus(
                 _node.ClusterId, _node.Self.Value, _progress.Leader, view.Term, _progress.ChosenSlot, view.AppliedSlot,
-                _storageBytes(), view.UsedBytes, !isVoter, isVoter && !_node.TakesPart, [.. configuration.Members.Select(m => Member(m, view))]);
+                _storageBytes(), view.UsedBytes, !isVoter, isVoter && !_node.TakesPart, [.. configuration.Members.Select(m => Member(m, view))])
+            {
+                StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
+            };
         }
     }
 

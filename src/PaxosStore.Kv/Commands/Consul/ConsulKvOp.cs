@@ -72,6 +72,7 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
         var key = KeyRange.Inner(KeySpace.User, Key.Span);
         if (Verb == ConsulVerb.GetTree)
         {
+            if (!caller.MayReadAny(Range)) return null;
             foreach (var found in edit.Keys.KeysUnder(key))
             {
                 if (caller.Check(Access.Read, KeyRange.SingleKey(found.AsMemory(1))) == KvErrorCode.None) entries.Add(Entry(edit, found, withValue: true));

@@ -26,7 +26,7 @@ public sealed class PageTests : IAsyncLifetime
     [Theory]
     [InlineData("/livez", "ok\n")]
     [InlineData("/readyz", "ok\n")]
-    [InlineData("/livez?verbose", "[+]serializable_read ok\nok\n")]
+    [InlineData("/livez?verbose", "[+]serializable_read ok\n[+]apply ok\nok\n")]
     [InlineData("/readyz?verbose&exclude=non_learner&exclude=linearizable_read", "[+]data_corruption ok\n[+]serializable_read ok\n[+]vote ok\nok\n")]
     [InlineData("/readyz/linearizable_read?verbose=1", "[+]linearizable_read ok\nok\n")]
     public async Task Probes_are_answered(string path, string text) =>

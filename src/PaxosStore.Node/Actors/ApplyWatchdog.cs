@@ -1,0 +1,55 @@
+using Microsoft.Extensions.Logging;
+
+namespace PaxosStore.Node.Actors;
+
+/// <summary>Tracks the batch that the learner is applying, so that other threads can name it if it hangs.</summary>
+internal sealed class ApplyWatchdog
+{
+    private static readonly TimeSpan SlowAfter = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StuckAfter = TimeSpan.FromMinutes(1);
+
+    private volatile Running? _running;
+
+    public void Begin(in LogBatch batch, TimeSpan now) => _running = new Running(batch, now);
+
+    public void End(TimeSpan now, ILogger log)
+    {
+        LogIfSlow(now, log);
+        _running = null;
+    }
+
+    public void LogIfSlow(TimeSpan now, ILogger log)
+    {
+        if (_running is { } running && now - running.Since >= SlowAfter)
+        {
+            log.SlowApply(running.Batch.Slot, running.Batch.Describe(), (long)(now - running.Since).TotalMilliseconds);
+        }
+    }
+
+    /// <summary>Returns the slot that has been applying for too long; null if there is none.</summary>
+    public long? FindStuckSlot(TimeSpan now) =>
+        _running is { } running && now - running.Since >= StuckAfter ? running.Batch.Slot : null;
+
+    private sealed record Running(LogBatch Batch, TimeSpan Since);
+}
+
+/// <summary>A log entry can't be decoded, or applying it threw. The message names the slot and the next step.</summary>
+internal sealed class ApplyFailedException(LogBatch batch, Exception cause) : Exception(
+    $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} If a newer version wrote it, run that "
+    + $"version. Otherwise save the state before it with 'paxosctl log export FILE --data-dir DIR --slot {batch.Slot - 1}' "
+    + "and give FILE to 'paxosctl snapshot restore'",
+    cause)
+{
+    /// <summary>Applies a batch and wraps any failure. The state must not be used after one.</summary>
+    public static IReadOnlyList<AppliedCommand> Guard(KvStateMachine state, in LogBatch batch)
+    {
+        try
+        {
+            return state.Apply(batch);
+        }
+        catch (Exception e) when (e is not OutOfMemoryException)
+        {
+            throw new ApplyFailedException(batch, e);
+        }
+    }
+}

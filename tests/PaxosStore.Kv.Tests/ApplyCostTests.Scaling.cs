@@ -1,0 +1,148 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.Kv.Tests;
+
+public partial class ApplyCostTests
+{
+    /// <summary>Each scenario fills a store with n records and returns a command that touches them.</summary>
+    private static readonly Dictionary<string, Func<Machine, int, KvCommand>> Scenarios = new()
+    {
+        ["delete range"] = After(AddLease, new WriteCommand(new DeleteRangeOp(Bytes.Everything))),
+        ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
+        ["compact"] = After(AddLease, new CompactCommand(2)),
+        ["lease expiry"] = Expiry(AddLease),
+        ["keep alive"] = After(AddLease, n => new LeaseKeepAliveCommand(Many(n, _ => 1L))),
+        ["sequence"] = (_, n) => new SequenceCommand(Many<KvCommand>(n, i => Registration($"s{i}"))),
+        ["delete tree"] = After(AddLease, new ConsulTxnCommand([new(ConsulVerb.DeleteTree, Bytes.Of("k"))])),
+        ["node with services"] = After(AddServices, Deregister),
+        ["node with locks"] = After(AddLocks, Deregister),
+        ["node in a txn"] = After(AddServices, new CatalogTxnCommand([new CatalogOp(ConsulVerb.Delete, 0, Node)])),
+        ["node checks"] = After(AddServices, n => Registration("s0") with { Checks = Many(n, i => Check($"c{i}", "")) }),
+        ["replace checks"] = After((machine, n) => machine.Run(ManyChecks(n, "a")), n => ManyChecks(n, "b")),
+        ["critical check"] = After(AddLocks, new CheckStatusCommand("n", "s0", CheckStatus.Critical, "", 0)),
+        ["check expiry"] = Expiry((machine, n) =>
+        {
+            AddLocks(machine, n);
+            machine.Run(Registration("s0") with { Checks = [Check("s0", "s0") with { Ttl = TimeSpan.FromSeconds(5) }] });
+        }),
+        ["create session"] = After(AddServices, BoundSession),
+        ["destroy session"] = (machine, n) =>
+        {
+            AddServices(machine, n);
+            return new SessionDestroyCommand(((SessionResult)machine.Run(BoundSession(n))).Session.Id);
+        },
+        ["multi"] = Ephemerals,
+        ["close"] = (machine, n) =>
+        {
+            var multi = Ephemerals(machine, n);
+            Assert.Equal(ZnodeError.None, ((ZnodeWriteResult)machine.Run(multi)).Error);
+            return new ZnodeCloseCommand(multi.Session);
+        },
+        ["policy"] = After(AddTokens, new AclPolicyCommand(new AclPolicy("p", "p", "", "", []), IsNew: true)),
+        ["token"] = After(AddTokens, Token(-1)),
+        ["delete token"] = After(AddTokens, new AclDeleteCommand(IsToken: true, "t0")),
+        ["expired tokens"] = After(
+            (machine, n) =>
+            {
+                AddTokens(machine, n);
+                for (var millisecond = 0; millisecond < 100; millisecond++) machine.Apply();
+            },
+            Token(-1)),
+        ["delete role"] = After(AddTokens, new RoleDeleteCommand("r")),
+        ["delete user"] = After(AddTokens, new UserDeleteCommand(Token(0).Token.User)),
+        ["touch tokens"] = After(AddTokens, n => new TouchTokensCommand(Many(n, i => $"t{i}"))),
+    };
+
+    /// <summary>Commands that write a fixed number of records. A probe does the work of its check status.</summary>
+    private static readonly Type[] Unmeasured =
+    [
+        typeof(AlarmCommand), typeof(AuthSwitchCommand), typeof(AuthenticateCommand), typeof(ConfigureCommand),
+        typeof(FireEventCommand), typeof(ForgetMemberCommand), typeof(OpenClientSessionCommand), typeof(ProbeCommand),
+        typeof(PublishMemberCommand), typeof(PublishSettingsCommand), typeof(RoleAddCommand), typeof(RoleGrantCommand),
+        typeof(RoleRevokeCommand), typeof(RunnerAliveCommand), typeof(SessionRenewCommand), typeof(UserAddCommand),
+        typeof(UserPasswordCommand), typeof(UserRoleCommand), typeof(ZnodeConnectCommand), typeof(ZnodeRenewCommand),
+    ];
+
+    public static TheoryData<string> ScenarioNames => [.. Scenarios.Keys];
+
+    [Fact]
+    public void Every_command_declares_how_it_scales()
+    {
+        var commands = typeof(KvCommand).Assembly.GetTypes().Where(t => t.IsSubclassOf(typeof(KvCommand)) && !t.IsAbstract);
+        var measured = Scenarios.Values.Select(scenario => scenario(new Machine(), 2).GetType());
+
+        Assert.Empty(commands.Except(measured).Except(Unmeasured));
+    }
+
+    [Theory]
+    [MemberData(nameof(ScenarioNames))]
+    public void Ten_times_the_records_cost_at_most_fifteen_times_the_work(string scenario)
+    {
+        // The first run pays for static initialization. Each ACL command reads all tokens, so their setup is slow.
+        Measure(scenario, 2);
+        var probe = Scenarios[scenario](new Machine(), 2);
+        var n = probe is AclCommand or AuthCommand ? 100 : 400;
+        var small = Measure(scenario, n);
+        var large = Measure(scenario, 10 * n);
+
+        Assert.InRange(large.Allocated, 1, 15 * small.Allocated);
+        Assert.InRange(large.Comparisons, 0, 15 * small.Comparisons);
+    }
+
+    private static (long Allocated, long Comparisons) Measure(string scenario, int n)
+    {
+        var machine = new Machine();
+        var command = Scenarios[scenario](machine, n) with { Caller = Caller.Node };
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        var comparisons = ByteOrder.Comparisons;
+        Assert.IsNotType<RefusedResult>(machine.Run(command));
+        return (GC.GetAllocatedBytesForCurrentThread() - allocated, ByteOrder.Comparisons - comparisons);
+    }
+
+    private static Func<Machine, int, KvCommand> After(Action<Machine, int> fill, KvCommand command) =>
+        After(fill, _ => command);
+
+    private static Func<Machine, int, KvCommand> After(Action<Machine, int> fill, Func<int, KvCommand> command) =>
+        (machine, n) =>
+        {
+            fill(machine, n);
+            return command(n);
+        };
+
+    private static Func<Machine, int, KvCommand> Expiry(Action<Machine, int> fill) => (machine, n) =>
+    {
+        fill(machine, n);
+        machine.Time += TimeSpan.FromMinutes(1);
+        return new LeaseGrantCommand(2, 5);
+    };
+
+    private static ImmutableArray<T> Many<T>(int n, Func<int, T> item) => [.. Enumerable.Range(0, n).Select(item)];
+
+    private static CatalogRegisterCommand ManyChecks(int n, string prefix) =>
+        Registration("s") with { Checks = Many(n, i => Check($"{prefix}{i}", "s")), ReplacesChecks = true };
+
+    private static SessionCreateCommand BoundSession(int n) =>
+        new(new CatalogSession(0, "", "n", default, false, "", default, [], Many(n, i => $"s{i}")));
+
+    private static AclTokenCommand Token(int i) =>
+        new(AclTokenMode.Create, ["r"], new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050)) { Caller = Caller.Node };
+
+    private static ZnodeWriteCommand Ephemerals(Machine machine, int n)
+    {
+        var session = ((ZnodeConnectResult)machine.Run(new ZnodeConnectCommand(0, new byte[16], 5_000))).Session;
+        return new(session, [], Many<ZnodeOp>(n, i => new ZnodeCreate($"/e{i}", null, ZnodeAcl.Open, CreateMode.Ephemeral)));
+    }
+
+    private static void AddLease(Machine machine, int n)
+    {
+        machine.Run(new LeaseGrantCommand(1, 5));
+        AddKeys(machine, n, lease: 1);
+    }
+
+    private static void AddTokens(Machine machine, int n)
+    {
+        machine.RunAll([new RoleAddCommand("r"), new UserAddCommand("root", null), new UserRoleCommand("root", "root", true)]);
+        machine.Run(new AuthSwitchCommand(true));
+        Assert.All(machine.RunAll(Many(n, Token)), applied => Assert.IsType<DoneResult>(applied.Result));
+    }
+}

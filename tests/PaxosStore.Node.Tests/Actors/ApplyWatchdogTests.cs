@@ -1,0 +1,30 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Node.Actors;
+
+namespace PaxosStore.Node.Tests.Actors;
+
+public class ApplyWatchdogTests
+{
+    private static readonly LogBatch Batch =
+        new(1, 1, default, 0, [CommandCodec.Encode(1, 1, 0, new CompactCommand(1)), new byte[] { 255 }]);
+
+    [Fact]
+    public void A_batch_is_stuck_from_one_minute_until_it_ends()
+    {
+        var watchdog = new ApplyWatchdog();
+        watchdog.Begin(Batch, TimeSpan.FromSeconds(10));
+        Assert.Null(watchdog.FindStuckSlot(TimeSpan.FromSeconds(69)));
+        Assert.Equal(1, watchdog.FindStuckSlot(TimeSpan.FromSeconds(70)));
+
+        watchdog.End(TimeSpan.FromSeconds(71), NullLogger.Instance);
+        Assert.Null(watchdog.FindStuckSlot(TimeSpan.FromSeconds(72)));
+    }
+
+    [Fact]
+    public void An_unknown_command_names_its_slot_and_the_next_step()
+    {
+        var failure = Assert.Throws<ApplyFailedException>(() => ApplyFailedException.Guard(new KvStateMachine(), Batch));
+
+        Assert.Matches(@"^slot 1 \(1 CompactCommand, 1 undecodable\).*log export .* --slot 0", failure.Message);
+    }
+}
