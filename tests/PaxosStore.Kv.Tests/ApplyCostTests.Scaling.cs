@@ -79,9 +79,10 @@ public partial class ApplyCostTests
     public void Ten_times_the_records_cost_at_most_fifteen_times_the_work(string scenario)
     {
         // The first run pays for static initialization. Each ACL command reads all tokens, so their setup is slow.
+        // With 100 records, the logarithm of sorting all their keys would exceed the factor by itself.
         Measure(scenario, 2);
         var probe = Scenarios[scenario](new Machine(), 2);
-        var n = probe is AclCommand or AuthCommand ? 100 : 400;
+        var n = probe is AclCommand or AuthCommand && scenario != "expired tokens" ? 100 : 400;
         var small = Measure(scenario, n);
         var large = Measure(scenario, 10 * n);
 
