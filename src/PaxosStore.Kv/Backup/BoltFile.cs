@@ -37,6 +37,11 @@ internal sealed class BoltFile
     public IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Entries(string bucket)
     {
         if (!_buckets.TryGetValue(bucket, out var reference)) yield break;
+        if (reference.Length < Bolt.BucketBytes)
+        {
+            throw new FormatException($"the bucket '{bucket}' is damaged: its header is incomplete");
+        }
+
         var root = BinaryPrimitives.ReadInt64LittleEndian(reference);
         var entries = root == 0 ? Leaf(reference.AsMemory(Bolt.BucketBytes), "a small bucket") : Walk(root);
         foreach (var (key, value, _) in entries) yield return (key, value);

@@ -187,7 +187,22 @@ public sealed class KvBackupReader
         }
 
         permissions.Sort((x, y) => AuthState.Compare(x.Range, y.Range));
-        return new AuthRole(name, [.. permissions]);
+
+        // etcd can hold several permissions for one range, and allows what any of them allows.
+        var merged = ImmutableArray.CreateBuilder<Permission>();
+        foreach (var permission in permissions.Where(p => p.Access != Access.None))
+        {
+            if (merged.Count > 0 && AuthState.Compare(merged[^1].Range, permission.Range) == 0)
+            {
+                merged[^1] = permission with { Access = merged[^1].Access | permission.Access };
+            }
+            else
+            {
+                merged.Add(permission);
+            }
+        }
+
+        return new AuthRole(name, merged.ToImmutable());
     }
 
     private static Permission ReadPermission(ReadOnlyMemory<byte> value)
@@ -199,7 +214,7 @@ public sealed class KvBackupReader
         {
             switch (field)
             {
-                case 1: access = number switch { 0 => Access.Read, 1 => Access.Write, _ => Access.ReadWrite }; break;
+                case 1: access = number switch { 0 => Access.Read, 1 => Access.Write, 2 => Access.ReadWrite, _ => Access.None }; break;
                 case 2: key = bytes.ToArray(); break;
                 case 3: end = bytes.ToArray(); break;
                 case 4: space = ByteReader.Space((int)number); break;

@@ -14,7 +14,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header)
     private long _versions;
     private long _revision;
     private long _number;
-    private long _lease = long.MinValue;
+    private long? _lease;
     private AuthBuilder? _auth;
 
     /// <summary>Takes the next record.</summary>
@@ -103,7 +103,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header)
 
     private void Take(KeyLease lease)
     {
-        Demand(lease.Id > _lease, "leases are not in order");
+        Demand(_lease is null || lease.Id > _lease, "leases are not in order");
         Demand(lease.Deadline >= TimeSpan.Zero, "a deadline lies before the beginning of time");
         _lease = lease.Id;
         _state.Store.Leases.Restore(lease);
