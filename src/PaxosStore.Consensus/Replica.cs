@@ -17,9 +17,9 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
     /// <summary>
-    /// When <see cref="Journal"/> is empty: number of the last write of an older journal that this one replaces; 0 = none. The numbering continues after it.
+    /// A round that the state has seen, perhaps in the cluster that it was restored from. The node leads only in later rounds.
     /// </summary>
-    public long Superseded { get; init; }
+    public long UsedRound { get; init; }
 
     /// <summary>The newest whole snapshot on this node's disk; null when there is none.</summary>
     public LogBase? Snapshot { get; init; }
@@ -74,7 +74,6 @@ public sealed class Replica
         (_journal, _cut) = (new JournalQueue(rules), new JournalCut(rules));
         foreach (var write in start.Journal) _cut.Written(write.Number, write.Records);
         var (isNew, snapshot) = (start.Journal.Count == 0, start.Snapshot);
-        if (isNew) _cut.Written(start.Superseded, []);
         var log = isNew && snapshot is not null ? snapshot : start.Log;
         JournalRecord[] records = [.. start.Journal.SelectMany(w => w.Records)];
         var joinedAt = records.OfType<BaseRecord>().LastOrDefault() is { } last ? last.JoinedAt : start.JoinedAt;
@@ -97,7 +96,8 @@ public sealed class Replica
             _self, hasState ? snapshot! : LacksState ? new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations) : log,
             options, joinedAt ?? 0, rules);
         _recovered = [.. Acceptor.RecoveredLog(Learner.Delivered)];
-        Proposer = new Proposer(_self, Acceptor.Configurations, options, Acceptor.Promised, start.Seed, rules);
+        var used = start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;
+        Proposer = new Proposer(_self, Acceptor.Configurations, options, used, start.Seed, rules);
     }
 
     /// <summary>The role that leads or tries to.</summary>

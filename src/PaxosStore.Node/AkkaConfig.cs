@@ -8,6 +8,7 @@ using Akka.Persistence.Sql;
 using Akka.Persistence.Sql.Config;
 using LinqToDB;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Journal;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
@@ -22,12 +23,28 @@ internal static class AkkaConfig
     /// <param name="log">Receives what the transport logs.</param>
     /// <param name="tls">TLS between peers; null = none.</param>
     /// <param name="throttler">Adds Akka's adapter with which tests cut and slow down links.</param>
-    public static ActorSystem Start(NodeSettings settings, ILogger log, PeerTls? tls = null, bool throttler = false)
+    /// <param name="directory">Holds the journal of files.</param>
+    public static ActorSystem Start(
+        NodeSettings settings, ILogger log, PeerTls? tls = null, bool throttler = false, DataDirectory? directory = null)
     {
         var config = For(settings, tls is not null, throttler);
         var setup = ActorSystemSetup.Create(PeerLinkLog.Hide(new LogFilterBuilder()).Build(), new PeerTransportSetup(tls, log));
         if (settings.Sql is { } sql) (config, setup) = WithDatabase(config, setup, sql);
+        if (directory is not null) setup = setup.And(new FileJournalSetup(directory));
+        return Start(config, setup);
+    }
 
+    /// <summary>Starts an ActorSystem that reaches the node's database and opens no port.</summary>
+    public static ActorSystem StartLocal(NodeSettings settings, SqlStorage sql)
+    {
+        var local = ConfigurationFactory.ParseString("akka.actor.provider = local")
+            .WithFallback(For(settings, tls: false, throttler: false));
+        var (config, setup) = WithDatabase(local, ActorSystemSetup.Empty, sql);
+        return Start(config, setup);
+    }
+
+    private static ActorSystemImpl Start(Config config, ActorSystemSetup setup)
+    {
         // ActorSystem.Create would first look for an App.config, and load .NET's old configuration system and XML for that.
         var system = new ActorSystemImpl(AkkaNames.SystemName, config, setup, null);
         system.Start();
@@ -108,7 +125,6 @@ internal static class AkkaConfig
                   plugin = "akka.persistence.journal.{{(settings.Sql is null ? "files" : "sql")}}"
                   files {
                     class = "PaxosStore.Node.Journal.FileJournal, PaxosStore.Node"
-                    directory = "{{DataDirectory.JournalIn(settings.DataDirectory).Replace("\\", "\\\\", StringComparison.Ordinal)}}"
                     file-size = 8MiB
                     plugin-dispatcher = "akka.journal-thread"
                     replay-dispatcher = "akka.actor.default-dispatcher"

@@ -1,6 +1,4 @@
 using System.IO.Enumeration;
-using PaxosStore.Consensus;
-using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Storage;
@@ -10,16 +8,49 @@ namespace PaxosStore.Node;
 /// <summary>The node's directory with its snapshots and, unless a database keeps it, its journal. One process at a time holds it.</summary>
 internal sealed class DataDirectory : IDisposable
 {
+    /// <summary>The file that says whose directory this is.</summary>
+    public const string IdentityName = "identity";
+
+    /// <summary>The copy of a backup that <c>paxosctl snapshot restore</c> leaves.</summary>
+    public const string BackupName = "restore.snapshot";
+
+    /// <summary>The request of <c>paxosctl snapshot restore</c>, written after the backup.</summary>
+    public const string RestoreName = "restore.json";
+
+    /// <summary>The request of <c>paxosctl recover</c>.</summary>
+    public const string RecoverName = "recover.json";
+
+    /// <summary>The request of <c>paxosctl auth-off</c>.</summary>
+    public const string AuthOffName = "auth-off.json";
+
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
+    private const string LockName = "LOCK";
+    private const string Damaged = ".damaged-";
+    private const string Replaced = ".replaced-";
 
-    private readonly FileStream _lock;
     private readonly DiskSpace _space;
+    private readonly Lock _gate = new();
+    private FileStream? _lock;
+    private volatile DirectoryIdentity? _identity;
 
-    private DataDirectory(string path, FileStream lockFile) => (Path, _lock, _space) = (path, lockFile, new DiskSpace(path, TimeProvider.System));
+    private DataDirectory(string path)
+    {
+        Path = path;
+        _space = new DiskSpace(path, TimeProvider.System);
+    }
+
+    /// <summary>The content of the identity file, once the start has read or written it.</summary>
+    public DirectoryIdentity Identity =>
+        _identity ?? throw new InvalidOperationException("The directory has no identity yet.");
+
+    /// <summary>The feature level that a program needs to read the directory.</summary>
+    public int FeatureLevel => _identity?.FeatureLevel ?? 1;
+
+    /// <summary>Whether the directory holds something that <see cref="SetAside"/> moved.</summary>
+    public bool HasSetAside => HasMatch($"*{Damaged}*") || HasMatch($"*{Replaced}*");
 
     public string Path { get; }
- public int FeatureLevel {get;set;}=1; public void RequireFeatureLevel(int l)=>FeatureLevel=l;
 
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
@@ -29,70 +60,110 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The directory of the journal's files within a node's directory.</summary>
     public static string JournalIn(string path) => System.IO.Path.Combine(path, Journal);
 
-    /// <exception cref="NodeStartupException">The directory is not writable, is in use by another process, or has an old format.</exception>
+    /// <summary>Opens a directory for reading, and locks it if a node has used it. Creates nothing.</summary>
+    /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
     public static DataDirectory Open(string path)
     {
-        var lockFile = Lock(path);
-        if (!File.Exists(System.IO.Path.Combine(path, "journal.db"))) return new DataDirectory(path, lockFile);
-        lockFile.Dispose();
-        throw new NodeStartupException(
-            $"{path} was written by an older version, with its journal in SQLite: start that version on it, save a backup (etcdctl snapshot save), and restore that into an empty directory "
-            + "(paxosctl snapshot restore)");
+        var directory = new DataDirectory(path);
+        if (directory.Has(LockName)) directory._lock = TakeLock(path, FileMode.Open);
+        return directory;
     }
+
+    /// <summary>Creates and locks the directory for writing. Fails if another process did so since it was opened.</summary>
+    /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
+    public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
+
+    /// <summary>The path of an entry of the directory.</summary>
+    public string PathOf(string name) => System.IO.Path.Combine(Path, name);
+
+    /// <summary>Whether the directory has an entry.</summary>
+    public bool Has(string name) => System.IO.Path.Exists(PathOf(name));
 
     /// <summary>Whether the disk has room for that many bytes.</summary>
     public bool HasRoom(long bytes) => _space.HasRoom(bytes);
 
-    /// <summary>Moves a damaged journal away. Returns its new path and what can still be read of it.</summary>
-    /// <exception cref="NodeStartupException">The journal can't be moved, or its owner's identity is lost too.</exception>
-    public (string Aside, RescuedJournal Rescued) SetJournalAside(string reason)
+    /// <summary>Reads the identity file. Returns null if it is missing or damaged.</summary>
+    /// <exception cref="FormatException">The checksum is right, but the content is not understood.</exception>
+    public DirectoryIdentity? ReadIdentity()
     {
-        var journal = JournalIn(Path);
-        var rescued = Rescue(journal) ?? throw new NodeStartupException(
-            $"the journal in {Path} is damaged ({reason}) and does not even say whose it is. Look at the disk; then remove this member (etcdctl member "
-            + "remove), add it anew (etcdctl member add) and start it on an empty directory with --initial-cluster-state existing");
-        try
+        _identity = Has(IdentityName) ? IdentityFile.Decode(File.ReadAllText(PathOf(IdentityName))) : null;
+        return _identity;
+    }
+
+    /// <summary>Replaces the identity file durably, unless it holds this identity already.</summary>
+    public void WriteIdentity(DirectoryIdentity identity)
+    {
+        lock (_gate)
         {
-            var number = 1;
-            while (Directory.Exists($"{journal}.damaged-{number}")) number++;
-            Directory.Move(journal, $"{journal}.damaged-{number}");
+            if (identity == _identity) return;
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(identity));
+            _identity = identity;
+        }
+    }
+
+    /// <summary>Raises <see cref="FeatureLevel"/> durably. Any thread may call this; the level never falls.</summary>
+    public void RequireFeatureLevel(int level)
+    {
+        if (level <= FeatureLevel) return;
+        lock (_gate) WriteIdentity(Identity with { FeatureLevel = Math.Max(level, FeatureLevel) });
+    }
+
+    /// <summary>Records durably what the journal must hold at the next start.</summary>
+    public void UpdateExtent(Func<JournalExtent, JournalExtent> update)
+    {
+        lock (_gate) WriteIdentity(Identity with { Extent = update(Identity.Extent) });
+    }
+
+    /// <summary>Records durably that the journal reaches a write.</summary>
+    public void RequireWrite(long number) =>
+        UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
+
+    /// <summary>Moves a journal or a snapshot to a name that the node never deletes, and returns the new path.</summary>
+    public string SetAside(string path, bool isDamaged)
+    {
+        var prefix = System.IO.Path.GetFileName(path) + (isDamaged ? Damaged : Replaced);
+        var number = 1;
+        while (Has($"{prefix}{number}")) number++;
+        var target = PathOf($"{prefix}{number}");
+        if (Directory.Exists(path)) Directory.Move(path, target);
+        else File.Move(path, target);
+        Durable.FlushDirectory(Path);
+        return target;
+    }
+
+    /// <summary>Deletes fulfilled requests of <c>paxosctl</c> durably, so that none acts twice.</summary>
+    public void DeleteRequests(params string[] names)
+    {
+        foreach (var name in names.Where(Has))
+        {
+            File.Delete(PathOf(name));
             Durable.FlushDirectory(Path);
-            return ($"{journal}.damaged-{number}", rescued);
-        }
-        catch (IOException e)
-        {
-            throw new NodeStartupException($"the damaged journal in {Path} can't be moved away: {e.Message}");
         }
     }
 
-    public void Dispose() => _lock.Dispose();
-
-    private static RescuedJournal? Rescue(string journal)
+    public void Dispose()
     {
-        IdentityRecord? identity = null;
-        BaseRecord? last = null;
-        foreach (var bytes in SegmentLog.Salvage(new SegmentDirectory(journal)))
+        lock (_gate)
         {
-            foreach (var record in JournalCodec.Decode(bytes.Span).Records)
-            {
-                if (record is IdentityRecord found) identity = found;
-                else if (record is BaseRecord cut) last = cut;
-            }
+            _lock?.Dispose();
+            _lock = null;
         }
-
-        return identity is null ? null : new RescuedJournal(NodeIdentity.From(identity), last);
     }
+
+    private bool HasMatch(string pattern) =>
+        Directory.Exists(Path) && Directory.EnumerateFileSystemEntries(Path, pattern).Any();
 
     /// <summary>Counts the files in one pass. <see cref="FileInfo.Length"/> would throw when a file disappears meanwhile.</summary>
     private static long Size(string directory) =>
         Directory.Exists(directory) ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum() : 0;
 
-    private static FileStream Lock(string path)
+    private static FileStream TakeLock(string path, FileMode mode)
     {
         try
         {
-            Directory.CreateDirectory(path);
-            return new FileStream(System.IO.Path.Combine(path, "LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+            Durable.CreateDirectory(path);
+            return Durable.OpenPrivate(System.IO.Path.Combine(path, LockName), mode, FileShare.None);
         }
         catch (UnauthorizedAccessException e)
         {

@@ -4,18 +4,22 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node;
 
-/// <summary>The identity of a node. The node fixes it when it creates its journal; afterwards only the journal counts.</summary>
+/// <summary>The identity of a node. The identity file and the journal both hold it.</summary>
 /// <param name="ClusterId">The id of the cluster.</param>
 /// <param name="Self">The id of the member.</param>
-/// <param name="Incarnation">Random number of the journal, drawn when the node created it.</param>
+/// <param name="Incarnation">Random number of the directory, drawn at its first start.</param>
 /// <param name="Forgetful">The journal has lost records. The other members must tell the node what it may have voted for before it votes again.</param>
-internal sealed record NodeIdentity(ulong ClusterId, NodeId Self, ulong Incarnation, bool Forgetful = false)
+/// <param name="JournalId">Tells the journal from earlier and later ones of the same member.</param>
+internal sealed record NodeIdentity(ulong ClusterId, NodeId Self, ulong Incarnation, bool Forgetful = false, ulong JournalId = 0)
 {
-    public IdentityRecord ToRecord(string name) => new(ClusterId, Self.Value, name, Incarnation, Forgetful);
+    /// <summary>The journal's name in a database, which members may share.</summary>
+    public string PersistenceId => $"acceptor-{JournalId:x}";
 
-    /// <summary>Reads the identity from a journal. Journals of older versions hold no incarnation; the member id takes its place.</summary>
+    public IdentityRecord ToRecord(string name) => new(ClusterId, Self.Value, name, Incarnation, Forgetful, JournalId);
+
+    /// <summary>Reads the identity from a journal.</summary>
     public static NodeIdentity From(IdentityRecord record) =>
-        new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation == 0 ? record.MemberId : record.Incarnation, record.Forgetful);
+        new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation, record.Forgetful, record.JournalId);
 
     /// <summary>A random number that is unique and never 0.</summary>
     public static ulong Draw() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;

@@ -63,9 +63,12 @@ public sealed record NodeSettings
     public required Uri AdvertisePeerUrl { get; init; }
 
     /// <summary>
-    /// Whether the node had to guess <see cref="AdvertisePeerUrl"/>. A guess may change between two starts, so a cluster of this node alone accepts a new one.
+    /// Whether no option names <see cref="AdvertisePeerUrl"/>. A member with peers then keeps the address in its directory.
     /// </summary>
     public bool AdvertisePeerUrlIsGuess { get; init; }
+
+    /// <summary>Whether no option names <see cref="ListenPeerUrl"/>. It then follows the address in the directory.</summary>
+    public bool ListenPeerUrlIsDefault { get; init; }
 
     /// <summary>Certificates for the peers' port if its URLs are https.</summary>
     public TlsSettings PeerTls { get; init; } = new() { Prefix = "peer-" };
@@ -170,6 +173,8 @@ public sealed record NodeSettings
             ListenPeerUrl = One(values, NodeOptions.ListenPeerUrls),
             PeerTls = ReadPeerTls(values),
             AdvertisePeerUrl = advertisePeer,
+            AdvertisePeerUrlIsGuess = !values.Has(NodeOptions.AdvertisePeerUrls) && !values.Has(NodeOptions.InitialCluster),
+            ListenPeerUrlIsDefault = !values.Has(NodeOptions.ListenPeerUrls),
             InitialCluster = values.Has(NodeOptions.InitialCluster) ? Members(values.Get(NodeOptions.InitialCluster)) : Members([(name, advertisePeer)]),
             ClusterToken = values.Get(NodeOptions.ClusterToken),
             ClusterState = values.Get(NodeOptions.State),
@@ -266,7 +271,7 @@ public sealed record NodeSettings
     }
 
     /// <summary>One transport serves all peers, so either all peer URLs use TLS or none does.</summary>
-    private void CheckSchemes()
+    internal void CheckSchemes()
     {
         if (InitialCluster.FirstOrDefault(member => IsTls(member.Value) != IsTls(ListenPeerUrl)) is { Key: not null } other)
         {

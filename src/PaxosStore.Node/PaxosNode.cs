@@ -14,7 +14,6 @@ namespace PaxosStore.Node;
 public sealed class PaxosNode : IAsyncDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan RescueTimeout = TimeSpan.FromSeconds(30);
 
     private readonly NodeSettings _settings;
     private readonly ILogger _log;
@@ -28,19 +27,20 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _serving;
-    private ActorSystem _system;
+    private readonly ActorSystem _system;
     private volatile bool _ending;
-    private Task _rescue = Task.CompletedTask;
     private int _disposed;
 
-    private PaxosNode(NodeSettings settings, ILogger log, DataDirectory directory, bool throttler)
+    private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler)
     {
+        var settings = start.Settings;
         (_settings, _log, _directory, _throttler) = (settings, log, directory, throttler);
         _context = new NodeContext(settings, TimeProvider.System);
+        _context.Become(start.Identity);
         _progress = new NodeProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
-        _system = Run(rescued: null);
+        _system = Run(start);
         _serving = ServeAsync();
     }
 
@@ -59,7 +59,7 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>Completes, with the reason, when the node must stop.</summary>
     public Task<string> Failed => _failed.Task;
 
-    /// <summary>Starts a node. It serves once enough members of its cluster run; see <see cref="Ready"/>.</summary>
+    /// <summary>Reads the data directory and starts a node. It serves once enough members of its cluster run; see <see cref="Ready"/>.</summary>
     /// <exception cref="NodeStartupException">The node can't start.</exception>
     public static PaxosNode Start(NodeSettings settings, ILogger log) => Start(settings, log, throttler: false);
 
@@ -69,7 +69,9 @@ public sealed class PaxosNode : IAsyncDisposable
         var directory = DataDirectory.Open(settings.DataDirectory);
         try
         {
-            return new PaxosNode(settings, log, directory, throttler);
+            var start = new NodeStart(settings, directory, log);
+            directory.Claim();
+            return new PaxosNode(start, log, directory, throttler);
         }
         catch
         {
@@ -101,20 +103,19 @@ public sealed class PaxosNode : IAsyncDisposable
         await HandOverAsync().ConfigureAwait(false);
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _serving.ConfigureAwait(false);
-        await _rescue.ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
+        RecordJournalEnd();
         _directory.Dispose();
         _stopping.Dispose();
     }
 
-    private ActorSystem Run(RescuedJournal? rescued)
+    private ActorSystem Run(NodeStart start)
     {
         var system = CreateSystem();
-        _ending = false;
         _ = WatchAsync(system);
         _context.Connect(system);
         var parts = new NodeParts(
-            _state, _progress, _store, _directory, new StartMarkers(_directory.Path), rescued, _log, Fail, SetJournalAside, _stopping.Token);
+            _state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, parts)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new News(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
@@ -125,7 +126,7 @@ public sealed class PaxosNode : IAsyncDisposable
     {
         try
         {
-            return AkkaConfig.Start(_settings, _log, PeerTls.Open(_settings, _log, TimeProvider.System), _throttler);
+            return AkkaConfig.Start(_settings, _log, PeerTls.Open(_settings, _log, TimeProvider.System), _throttler, _directory);
         }
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is global::System.Net.Sockets.SocketException socket)
         {
@@ -155,35 +156,25 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts again without the damaged journal. The node keeps only its identity and asks the other members what it may have voted for.</summary>
-    private void SetJournalAside(string reason) => _rescue = Task.Run(async () =>
+    /// <summary>Records where the journal ends, so that the next start takes no damage there for a torn write.</summary>
+    private void RecordJournalEnd()
     {
         try
         {
-            await EndAsync().WaitAsync(RescueTimeout).ConfigureAwait(false);
-            if (_settings.Sql is not null)
-            {
-                throw new NodeStartupException(
-                    $"the journal in the database is damaged ({reason}): restore the database, or remove this member and add it anew under another peer URL");
-            }
-
-            var (aside, rescued) = _directory.SetJournalAside(reason);
-            _log.JournalSetAside(reason, aside);
-            if (!_stopping.IsCancellationRequested) _system = Run(rescued);
+            if (_context.LastWrite > 0) _directory.RequireWrite(_context.LastWrite);
         }
-        catch (Exception e) when (e is NodeStartupException or IOException or TimeoutException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Fail(e.Message);
+            _log.JournalEndNotRecorded(e.Message);
         }
-    });
+    }
 
     /// <summary>Switches users and roles off if a marker in the data directory asks for it. Write access to the directory is proof enough.</summary>
     private async Task SwitchAuthOffAsync()
     {
-        var markers = new StartMarkers(_directory.Path);
-        if (!markers.AuthOff) return;
+        if (!_directory.Has(DataDirectory.AuthOffName)) return;
         await _store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, _stopping.Token).ConfigureAwait(false);
-        markers.ClearAuthOff();
+        _directory.DeleteRequests(DataDirectory.AuthOffName);
         _log.AuthSwitchedOff();
     }
 

@@ -86,14 +86,6 @@ public class ReplicaTests
         Assert.Equal([Self, later], founder.Tick(Role.Proposer, At(9)).Send.Where(o => o.Message is Probe).Select(o => o.To));
     }
 
-    [Fact]
-    public void A_journal_begun_behind_an_older_one_deletes_that()
-    {
-        var replica = new Replica(new ReplicaStart(Self, Beginning, 10) { Superseded = 100 }, new PaxosOptions());
-        Assert.IsType<BaseRecord>(Assert.Single(replica.Begin().Write));
-        Assert.Equal(100, replica.Written().Delete);
-    }
-
     /// <summary>A peer that lags sent a snapshot from before the node joined.</summary>
     [Fact]
     public void A_member_does_not_take_itself_for_removed_after_a_restart()

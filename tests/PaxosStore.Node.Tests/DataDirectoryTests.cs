@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>One process at a time holds a directory, and data of an older version is refused.</summary>
+/// <summary>One process at a time holds a directory.</summary>
 public sealed class DataDirectoryTests : IDisposable
 {
     private readonly string _path = Directory.CreateTempSubdirectory("paxosstore-data-").FullName;
@@ -12,8 +12,9 @@ public sealed class DataDirectoryTests : IDisposable
     [Fact]
     public void A_second_owner_is_refused_until_the_first_lets_go()
     {
-        using (DataDirectory.Open(_path))
+        using (var first = DataDirectory.Open(_path))
         {
+            first.Claim();
             var refused = Assert.Throws<NodeStartupException>(() => DataDirectory.Open(_path));
             Assert.Contains("in use by another process", refused.Message, StringComparison.Ordinal);
             Assert.Contains("--data-dir", refused.Message, StringComparison.Ordinal);
@@ -23,27 +24,25 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void The_data_of_an_older_version_is_left_alone()
+    public void Of_two_nodes_that_found_the_directory_empty_only_one_gets_it()
     {
-        File.WriteAllText(Path.Combine(_path, "journal.db"), "SQLite format 3");
-        for (var again = 0; again < 2; again++) Assert.Contains("etcdctl snapshot save", Assert.Throws<NodeStartupException>(() => DataDirectory.Open(_path)).Message, StringComparison.Ordinal);
+        using var late = DataDirectory.Open(_path);
+        using (var early = DataDirectory.Open(_path)) early.Claim();
+        Assert.Throws<NodeStartupException>(late.Claim);
     }
 
     [Fact]
-    public async Task A_node_does_not_start_on_a_journal_that_does_not_say_whose_it_is_and_leaves_it_as_it_is()
+    public void A_node_does_not_start_on_a_journal_that_does_not_say_whose_it_is_and_leaves_it_as_it_is()
     {
         var file = Path.Combine(Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName, "0000000000000001.log");
         var content = new byte[5_000];
         content[3] = 1;
         File.WriteAllBytes(file, content);
         File.Copy(file, Path.Combine(DataDirectory.JournalIn(_path), "0000000000000009.log"));
-        await using (var node = PaxosNode.Start(TestNode.Settings($"data-dir = \"{_path}\""), NullLogger.Instance))
-        {
-            var reason = await node.Failed.WaitAsync(TimeSpan.FromSeconds(30));
-            Assert.Contains("does not even say whose it is", reason, StringComparison.Ordinal);
-            Assert.Contains("etcdctl member add", reason, StringComparison.Ordinal);
-        }
-
+        var settings = TestNode.Settings($"data-dir = \"{_path}\"");
+        var reason = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance)).Message;
+        Assert.Contains("'identity' is missing", reason, StringComparison.Ordinal);
+        Assert.Contains("etcdctl member add", reason, StringComparison.Ordinal);
         Assert.Equal(content, File.ReadAllBytes(file));
     }
 
@@ -78,7 +77,7 @@ public sealed class DataDirectoryTests : IDisposable
     {
         var file = Path.Combine(_path, "file");
         File.WriteAllText(file, "");
-        var refused = Assert.Throws<NodeStartupException>(() => DataDirectory.Open(Path.Combine(file, "data")));
+        var refused = Assert.Throws<NodeStartupException>(() => DataDirectory.Open(Path.Combine(file, "data")).Claim());
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
     }
 }

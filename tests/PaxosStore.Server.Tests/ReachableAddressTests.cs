@@ -40,9 +40,9 @@ public sealed class ReachableAddressTests : IDisposable
             Assert.Equal(0, await server.StopAsync());
         }
 
-        // An address from the operator, unlike a guess, still distinguishes one member's data from another's.
+        // With another name too, the node is another member.
         await using var other = ServerProcess.Start(
-            [], "--data-dir", Path.Combine(_directory, "data"), "--listen-client-urls", $"http://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"http://127.0.0.1:{ports[2]}");
+            [], "--name", "other", "--data-dir", Path.Combine(_directory, "data"), "--listen-client-urls", $"http://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"http://127.0.0.1:{ports[2]}");
         Assert.Equal(1, await other.EndAsync());
         Assert.Contains("belongs to member", other.Log, StringComparison.Ordinal);
     }

@@ -11,7 +11,8 @@ internal static class RecoverCommand
     {
         var directory = Path.GetFullPath(session.Option("data-dir") ?? throw session.Usage("--data-dir is needed: the directory of the member that survived"));
         if (!Directory.Exists(directory)) throw new CtlException($"{directory} is not there: name the data directory of the member that survived");
-        if (!Directory.Exists(Path.Combine(directory, "journal")) && !Directory.Exists(Path.Combine(directory, "snapshots")))
+        string[] traces = ["identity", "journal", "snapshots"];
+        if (!traces.Any(name => Path.Exists(Path.Combine(directory, name))))
         {
             throw new CtlException($"{directory} holds neither a journal nor snapshots, so there is nothing to recover from: name the data directory of a member that ran");
         }
@@ -53,8 +54,8 @@ internal static class RecoverCommand
 
           PaxosStore.Server --data-dir {directory} <ALL OTHER FLAGS AS BEFORE>
 
-        The flags must be the ones it ran with: --name, the addresses, --initial-cluster and --initial-cluster-token tell it that the
-        journal is its own. When it serves, add the other members again, each on an empty directory and one after the other:
+        It keeps the old journal and snapshots as *.replaced-N; delete them once the new cluster has a backup.
+        When it serves, add the other members again, each on an empty directory and one after the other:
 
           paxosctl --endpoints <ADDRESS>:2379 member add http://<OTHER ADDRESS>:2380
 

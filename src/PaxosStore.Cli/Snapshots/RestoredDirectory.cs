@@ -18,13 +18,12 @@ internal static class RestoredDirectory
     internal static async Task<string> WriteAsync(string directory, SnapshotFile snapshot, long revisionBump, CancellationToken cancellation)
     {
         if (File.Exists(directory)) throw new CtlException($"{directory} is a file: choose another --data-dir");
-        if (Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory).Any())
+        if (Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory).Any(entry => Path.GetFileName(entry) != "lost+found"))
         {
             throw new CtlException($"{directory} is not empty: choose an empty or a new directory with --data-dir");
         }
 
-        Directory.CreateDirectory(directory);
-        if (Path.GetDirectoryName(directory) is { Length: > 0 } parent) Durable.FlushDirectory(parent);
+        Durable.CreateDirectory(directory);
         try
         {
             var sha256 = await CopyAsync(snapshot, Path.Combine(directory, SnapshotName), cancellation);

@@ -7,19 +7,11 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>The journal is read.</summary>
-/// <param name="Identity">The newest identity in it; null in a new journal.</param>
-/// <param name="Writes">Its writes, oldest first.</param>
-internal sealed record JournalReplayed(IdentityRecord? Identity, IReadOnlyList<JournalWrite> Writes);
-
 /// <summary>Starts the acceptor of a replica built from the journal and the snapshots.</summary>
 internal sealed record BeginAcceptor(Replica Replica);
 
 /// <summary>The node must stop; the reason is a message for the operator.</summary>
 internal sealed record NodeFailure(string Reason);
-
-/// <summary>The journal lacks records or fails a checksum.</summary>
-internal sealed record JournalDamaged(string Reason);
 
 /// <summary>
 /// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node, because the content of the disk is then
@@ -35,46 +27,25 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private readonly Func<long, bool> _hasRoom;
     private readonly ILogger _log;
 
-    private List<JournalWrite>? _replayed = [];
-    private IdentityRecord? _identity;
-
-    // _read is the number of the last event read, _gap that of the first event that does not follow its predecessor.
-    private long _read;
-    private long? _gap;
-
     private Replica? _replica;
     private JournalBatch? _unwritten;
     private bool _writing;
     private bool _begun;
+    private bool _warnedOfOtherCluster;
 
     public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log) =>
         (_node, _parent, _hasRoom, _log) = (node, parent, hasRoom, log);
 
-    /// <summary>Contains the member's id, because members may share a database.</summary>
-    public override string PersistenceId => $"acceptor-{_node.Settings.MemberId:x}";
+    public override string PersistenceId => _node.Identity.PersistenceId;
+
+    /// <summary>The start has read the journal. The actor needs only the number of its last write.</summary>
+    public override Recovery Recovery => Recovery.None;
 
     public ITimerScheduler Timers { get; set; } = null!;
 
     protected override void OnRecover(object message)
     {
-        switch (message)
-        {
-            case JournalBatch batch:
-                if (_read != 0 && LastSequenceNr != _read + 1) _gap ??= LastSequenceNr;
-                _read = LastSequenceNr;
-                _identity = batch.Records.OfType<IdentityRecord>().LastOrDefault() ?? _identity;
-                _replayed!.Add(new JournalWrite(LastSequenceNr, batch.Records.RemoveAll(r => r is IdentityRecord)));
-                break;
-            case RecoveryCompleted:
-                _parent.Tell(this switch
-                {
-                    { _gap: { } gap } => new JournalDamaged($"events before {gap} are missing"),
-                    { _read: > 0, _identity: null } => new JournalDamaged("its beginning is missing"),
-                    _ => new JournalReplayed(_identity, _replayed!),
-                });
-                _replayed = null;
-                break;
-        }
+        if (message is RecoveryCompleted) _node.LastWrite = LastSequenceNr;
     }
 
     protected override void OnCommand(object message)
@@ -90,6 +61,10 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 if (!_writing && _unwritten is null) SayBegun();
                 break;
             case PeerMessage m when _replica is not null && Concerns(m): Carry(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now)); break;
+            case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_warnedOfOtherCluster:
+                _warnedOfOtherCluster = true;
+                _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
+                break;
             case Tick:
                 Carry(_replica!.Tick(Role.Acceptor, _node.Now));
                 Write();
@@ -108,9 +83,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     protected override void OnRecoveryFailure(Exception reason, object? message = null)
     {
         var cause = reason.GetBaseException();
-        _parent.Tell(cause is JournalCorruptException
-            ? new JournalDamaged(cause.Message)
-            : new NodeFailure($"the journal can't be read ({cause.Message}): look at the disk or the database, then start the node again"));
+        _parent.Tell(new NodeFailure($"the journal can't be read ({cause.Message}): look at the disk or the database, then start the node again"));
     }
 
     /// <summary>Whether the acceptor handles a message. From a non-member it takes only one that shows that the cluster went on without this node.</summary>
@@ -150,12 +123,13 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         {
             NodeMeter.JournalWrite.Record((_node.Elapsed - begun).TotalSeconds);
             _writing = false;
+            _node.LastWrite = LastSequenceNr;
             SayBegun();
             Carry(_replica!.Written());
         });
     }
 
-    /// <summary>The journal holds what the node starts from, so the supervisor may delete the markers of this start.</summary>
+    /// <summary>Tells the supervisor once that the journal holds what the node starts from.</summary>
     private void SayBegun()
     {
         if (!_begun) _parent.Tell(new AcceptorBegun());

@@ -33,8 +33,9 @@ internal sealed class NodeContext
     private NodeIdentity _identity;
     private Members _members;
     private bool _takesPart;
+    private long _lastWrite;
 
-    /// <summary>Takes the identity from the settings; the journal may replace it.</summary>
+    /// <summary>Takes the identity from the settings; the start replaces it.</summary>
     public NodeContext(NodeSettings settings, TimeProvider time)
     {
         (Settings, _time, _start) = (settings, time, time.GetTimestamp());
@@ -74,15 +75,20 @@ internal sealed class NodeContext
         set => Volatile.Write(ref _takesPart, value);
     }
 
-    /// <summary>Takes the identity that the journal holds.</summary>
+    /// <summary>Number of the journal's last durable write; 0 until the journal is open and has one.</summary>
+    public long LastWrite
+    {
+        get => Volatile.Read(ref _lastWrite);
+        set => Volatile.Write(ref _lastWrite, value);
+    }
+
+    /// <summary>Takes the identity that the start has decided on.</summary>
     public void Become(NodeIdentity identity) => Volatile.Write(ref _identity, identity);
 
     /// <summary>Lets the node send messages through this ActorSystem.</summary>
     public void Connect(ActorSystem system)
     {
         _provider = ((ExtendedActorSystem)system).Provider;
-        Array.Clear(_local);
-        Volatile.Write(ref _members, _members with { Routes = ImmutableDictionary<NodeId, IActorRef[]>.Empty });
         Govern(Governing);
     }
 

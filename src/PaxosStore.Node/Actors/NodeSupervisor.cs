@@ -18,23 +18,21 @@ internal sealed class NodeSupervisor : UntypedActor
     private readonly NodeParts _parts;
     private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
-    private readonly IActorRef _acceptor;
+    private IActorRef? _acceptor;
     private bool _started;
     private bool _differs;
 
     public NodeSupervisor(NodeContext node, NodeParts parts)
     {
         (_node, _parts) = (node, parts);
-        _files = new SnapshotFiles(parts.Directory.SnapshotPath, parts.Log);
+        _files = parts.Start.Files;
         _facade = Context.ActorOf(Props.Create(() => new KvFacadeActor(node, parts.Store)), NodeContext.ActorName(Role.Client));
         parts.Store.Attach(_facade);
         node.Register(Role.Client, _facade);
-        var self = Self;
-        _acceptor = Context.ActorOf(
-            Props.Create(() => new AcceptorActor(node, self, parts.Directory.HasRoom, parts.Log)), NodeContext.ActorName(Role.Acceptor));
-        node.Register(Role.Acceptor, _acceptor);
-        Context.Watch(_acceptor);
     }
+
+    protected override void PreStart() => Task.Run(() => _parts.Start.RunAsync(_node, _parts.Stopping))
+        .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
 
     protected override SupervisorStrategy SupervisorStrategy() => new OneForOneStrategy(e =>
     {
@@ -46,16 +44,9 @@ internal sealed class NodeSupervisor : UntypedActor
     {
         switch (message)
         {
-            case JournalReplayed m:
-                Task.Run(() => new NodeStart(_node, _files, _parts.Markers, _parts.Rescued, _parts.Log).RunAsync(m, _parts.Stopping)).PipeTo(
-                    Self, ActorRefs.NoSender, prepared => prepared, e => new NodeFailure(e is NodeStartupException ? e.Message : $"the node can't start: {e}"));
-                break;
             case Prepared m: Start(m); break;
-            case AcceptorBegun: _parts.Markers.Clear(); break;
-            case JournalDamaged m:
-                // The damaged journal stops the acceptor. The node then starts again with a new journal.
-                Context.Unwatch(_acceptor);
-                _parts.SetJournalAside(m.Reason);
+            case AcceptorBegun when !_parts.Directory.Identity.HasJournal:
+                Task.Run(() => _parts.Directory.RequireWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
                 break;
             case NodeFailure m: _parts.Fail(m.Reason); break;
             case StateDiffers m when !_differs: RaiseCorrupt(m.Slot); break;
@@ -63,6 +54,14 @@ internal sealed class NodeSupervisor : UntypedActor
             case Terminated m when m.ActorRef.Equals(_acceptor): _parts.Fail("the acceptor has stopped"); break;
         }
     }
+
+    private static NodeFailure StartFailed(Exception error) => new(error switch
+    {
+        NodeStartupException => error.Message,
+        IOException or UnauthorizedAccessException =>
+            $"the node can't start ({error.Message}): look at the disk, then start the node again",
+        _ => $"the node can't start: {error}",
+    });
 
     private void Start(Prepared m)
     {
@@ -73,6 +72,10 @@ internal sealed class NodeSupervisor : UntypedActor
         _parts.Progress.Chosen(acceptor.Chosen.Number);
         if (m.State is not null) _parts.Install(m.State);
         _node.Know(acceptor.Configurations);
+        _acceptor = Context.ActorOf(
+            Props.Create(() => new AcceptorActor(_node, self, _parts.Directory.HasRoom, _parts.Log)), NodeContext.ActorName(Role.Acceptor));
+        _node.Register(Role.Acceptor, _acceptor);
+        Context.Watch(_acceptor);
         var snapshots = Context.ActorOf(Props.Create(() => new SnapshotActor(_node, _files, m.Snapshots, _parts.Directory.HasRoom, log, _parts.Stopping)), "snapshots");
         var bytes = m.State is null ? 0 : m.Snapshots[0].Bytes;
         Register(Role.Learner, Props.Create(() => new LearnerActor(_node, replica, bytes, _parts.State, _parts.Progress, _facade, snapshots, self, log)));
@@ -116,8 +119,8 @@ internal sealed record AcceptorBegun;
 
 /// <summary>What the supervisor needs to start the roles.</summary>
 internal sealed record NodeParts(
-    KvStateMachine State, NodeProgress Progress, PaxosKvStore Store, DataDirectory Directory, StartMarkers Markers, RescuedJournal? Rescued,
-    ILogger Log, Action<string> Fail, Action<string> SetJournalAside, CancellationToken Stopping)
+    KvStateMachine State, NodeProgress Progress, PaxosKvStore Store, DataDirectory Directory, NodeStart Start,
+    ILogger Log, Action<string> Fail, CancellationToken Stopping)
 {
     /// <summary>Serves a state loaded from disk, unless the node holds a newer one.</summary>
     public void Install(KvStateMachine loaded)

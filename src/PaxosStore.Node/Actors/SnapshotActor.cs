@@ -52,8 +52,6 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         _sealed = [.. found];
     }
 
-    protected override void PreStart() => Prune();
-
     /// <inheritdoc/>
     public void Dispose() => _intake?.Dispose();
 

@@ -1,10 +1,17 @@
 using System.Collections.Immutable;
 using Akka.Actor;
+using Akka.Actor.Setup;
 using Akka.Configuration;
 using Akka.Persistence;
 using Akka.Persistence.Journal;
 
 namespace PaxosStore.Node.Journal;
+
+/// <summary>Gives the <see cref="FileJournal"/> its directory.</summary>
+internal sealed class FileJournalSetup(DataDirectory directory) : Setup
+{
+    public DataDirectory Directory => directory;
+}
 
 /// <summary>
 /// An Akka.Persistence journal in the files of one directory, for the one acceptor of a node. It blocks while it writes, so its dispatcher must have a thread
@@ -14,33 +21,26 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
 {
     private static readonly Task<IImmutableList<Exception>> NoneRejected = Task.FromResult<IImmutableList<Exception>>(null!);
 
-    private readonly string _directory = config.GetString("directory");
+    private readonly DataDirectory _directory = Context.System.Settings.Setup.Get<FileJournalSetup>().Value.Directory;
     private readonly int _fileBytes = (int)config.GetByteSize("file-size")!;
-    private readonly List<(long Number, JournalBatch Batch)> _found = [];
     private SegmentLog? _log;
 
     public override Task<long> ReadHighestSequenceNrAsync(string persistenceId, long fromSequenceNr, CancellationToken cancellationToken)
     {
-        _log ??= SegmentLog.Open(
-            new SegmentDirectory(_directory), (number, bytes) => _found.Add((number, JournalCodec.Decode(bytes.Span))), _fileBytes);
+        _log ??= SegmentLog.Open(new SegmentDirectory(DataDirectory.JournalIn(_directory.Path)), (_, _) => { }, _fileBytes);
         return Task.FromResult(_log.Last);
     }
 
-    /// <summary>Replays the records that opening the log has read.</summary>
+    /// <summary>The start reads the files itself, through <see cref="JournalContents.ReadFiles"/>.</summary>
     public override Task ReplayMessagesAsync(
-        IActorContext context, string persistenceId, long fromSequenceNr, long toSequenceNr, long max, Action<IPersistentRepresentation> recoveryCallback)
-    {
-        foreach (var (number, batch) in _found) recoveryCallback(new Persistent(batch, number, persistenceId, "", isDeleted: false, ActorRefs.NoSender, ""));
-        _found.Clear();
-        _found.TrimExcess();
-        return Task.CompletedTask;
-    }
+        IActorContext context, string persistenceId, long fromSequenceNr, long toSequenceNr, long max, Action<IPersistentRepresentation> recoveryCallback) =>
+        throw new NotSupportedException("The journal of files is not replayed through Akka.Persistence.");
 
     protected override Task<IImmutableList<Exception>> WriteMessagesAsync(IEnumerable<AtomicWrite> messages, CancellationToken cancellationToken)
     {
         foreach (var write in messages)
         {
-            foreach (var @event in (IImmutableList<IPersistentRepresentation>)write.Payload) _log!.Append(@event.SequenceNr, JournalCodec.Encode((JournalBatch)@event.Payload));
+            foreach (var @event in (IImmutableList<IPersistentRepresentation>)write.Payload) Append(_log!, @event.SequenceNr, (JournalBatch)@event.Payload);
         }
 
         return NoneRejected;
@@ -48,6 +48,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
 
     protected override Task DeleteMessagesToAsync(string persistenceId, long toSequenceNr, CancellationToken cancellationToken)
     {
+        _directory.UpdateExtent(extent => extent with { DeletedThrough = Math.Max(extent.DeletedThrough, toSequenceNr) });
         _log!.Truncate(toSequenceNr);
         return Task.CompletedTask;
     }
@@ -56,5 +57,23 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     {
         _log?.Dispose();
         base.PostStop();
+    }
+
+    private void Append(SegmentLog log, long number, JournalBatch batch)
+    {
+        var identity = _directory.Identity;
+        var bytes = JournalCodec.Encode(batch);
+        if (log.WouldBeginFile(bytes.Length))
+        {
+            // Every file names its owner, so that a start notices a file from another journal.
+            bytes = JournalCodec.Encode(new JournalBatch([identity.Node.ToRecord(identity.Name), .. batch.Records]));
+        }
+
+        log.Append(number, bytes);
+        if (log.TailFirst == identity.Extent.Segment) return;
+
+        // The loss of the newest file leaves no gap, so the identity file must know of it before a vote leaves.
+        _directory.UpdateExtent(
+            extent => extent with { LastWrite = number, Segment = log.TailFirst, SegmentBytes = log.TailBytes });
     }
 }

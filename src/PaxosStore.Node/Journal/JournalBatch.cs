@@ -17,9 +17,11 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the member.</param>
 /// <param name="Name">Name of the member when it wrote the record.</param>
-/// <param name="Incarnation">Random number drawn when the node created the journal; 0 in journals of older versions.</param>
+/// <param name="Incarnation">Random number drawn when the node created the journal.</param>
 /// <param name="Forgetful">The journal replaces a damaged one. The node has voted before and may have forgotten votes.</param>
-internal sealed record IdentityRecord(ulong ClusterId, ulong MemberId, string Name, ulong Incarnation = 0, bool Forgetful = false) : JournalRecord;
+/// <param name="JournalId">Tells the journal from earlier and later ones of the same member.</param>
+internal sealed record IdentityRecord(
+    ulong ClusterId, ulong MemberId, string Name, ulong Incarnation = 0, bool Forgetful = false, ulong JournalId = 0) : JournalRecord;
 
 /// <summary>A journal record fails its checksum or can't be decoded: the storage is damaged.</summary>
 internal sealed class JournalCorruptException(string message) : Exception(message);
@@ -84,7 +86,7 @@ internal static class JournalCodec
         ChosenRecord r => new WireJournalEntry { Chosen = r.Chosen.Number },
         IdentityRecord r => new WireJournalEntry
         {
-            Identity = new WireIdentity { Cluster = r.ClusterId, Member = r.MemberId, Name = r.Name, Incarnation = r.Incarnation, Forgetful = r.Forgetful },
+            Identity = new WireIdentity { Cluster = r.ClusterId, Member = r.MemberId, Name = r.Name, Incarnation = r.Incarnation, Forgetful = r.Forgetful, Journal = r.JournalId },
         },
         BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
         MetRecord r => new WireJournalEntry { Met = ToWire(r) },
@@ -99,7 +101,7 @@ internal static class JournalCodec
         WireJournalEntry.BodyOneofCase.Learn => new LearnRecord(new Slot(entry.Learn.Slot), WireCodec.FromWire(entry.Learn.Value)),
         WireJournalEntry.BodyOneofCase.Chosen => new ChosenRecord(new Slot(entry.Chosen)),
         WireJournalEntry.BodyOneofCase.Identity => new IdentityRecord(
-            entry.Identity.Cluster, entry.Identity.Member, entry.Identity.Name, entry.Identity.Incarnation, entry.Identity.Forgetful),
+            entry.Identity.Cluster, entry.Identity.Member, entry.Identity.Name, entry.Identity.Incarnation, entry.Identity.Forgetful, entry.Identity.Journal),
         WireJournalEntry.BodyOneofCase.Base => new BaseRecord(
             WireCodec.FromWire(entry.Base.Base), WireCodec.FromWire(entry.Base.Promised), new Slot(entry.Base.Chosen), [.. entry.Base.Met.Select(FromWire)],
             entry.Base.HasJoinedAt ? entry.Base.JoinedAt : null),

@@ -3,29 +3,34 @@ using PaxosStore.Storage;
 
 namespace PaxosStore.Node.Journal;
 
-/// <summary>The files of a journal in a directory. Creates the directory if it is missing.</summary>
+/// <summary>The files of a journal in a directory. A writer creates the directory if it is missing.</summary>
 internal sealed class SegmentDirectory : ISegmentDisk
 {
     private readonly string _path;
+    private readonly FileAccess _access;
 
-    public SegmentDirectory(string path)
+    public SegmentDirectory(string path, FileAccess access = FileAccess.ReadWrite)
     {
         _path = path;
-        if (Directory.Exists(path)) return;
-        Directory.CreateDirectory(path);
-        Durable.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
+        _access = access;
+        if (access != FileAccess.Read) Durable.CreateDirectory(path);
     }
 
     public IReadOnlyList<string> List() => [.. Directory.EnumerateFiles(_path).Select(f => Path.GetFileName(f))];
 
-    public ISegment Open(string name) => new Segment(Path.Combine(_path, name), FileMode.Open);
+    public ISegment Open(string name) => new Segment(Path.Combine(_path, name), _access);
 
     public ISegment Create(string name, long bytes)
     {
         // A crash may have left a file of this name that holds no records.
-        var segment = new Segment(Path.Combine(_path, name), FileMode.Create, bytes);
+        using (var file = Durable.OpenPrivate(Path.Combine(_path, name), FileMode.Create, FileShare.Read, bytes))
+        {
+            file.SetLength(bytes);
+            Durable.Flush(file);
+        }
+
         Durable.FlushDirectory(_path);
-        return segment;
+        return Open(name);
     }
 
     public void Rename(string from, string to) => Durable.Rename(Path.Combine(_path, from), Path.Combine(_path, to));
@@ -37,19 +42,11 @@ internal sealed class SegmentDirectory : ISegmentDisk
         private readonly string _path;
         private readonly SafeFileHandle _file;
 
-        public Segment(string path, FileMode mode, long bytes = 0)
+        public Segment(string path, FileAccess access)
         {
             _path = path;
-            _file = File.OpenHandle(path, mode, FileAccess.ReadWrite, FileShare.Read, FileOptions.None, bytes);
-            if (bytes == 0)
-            {
-                Length = RandomAccess.GetLength(_file);
-                return;
-            }
-
-            Length = bytes;
-            RandomAccess.SetLength(_file, bytes);
-            RandomAccess.FlushToDisk(_file);
+            _file = File.OpenHandle(path, FileMode.Open, access, FileShare.Read);
+            Length = RandomAccess.GetLength(_file);
         }
 
         public long Length { get; }

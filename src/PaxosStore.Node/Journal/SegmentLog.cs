@@ -28,11 +28,17 @@ internal sealed class SegmentLog : IDisposable
         (_disk, _fileBytes) = (disk, fileBytes);
         var names = disk.List();
         _hasSpare = names.Contains(Spare);
-        _segments = [.. names.Where(n => n.EndsWith(Suffix, StringComparison.Ordinal)).Select(First).Order()];
+        _segments = [.. names.Select(First).OfType<long>().Order()];
     }
 
     /// <summary>Number of the last record; 0 = none yet.</summary>
     public long Last { get; private set; }
+
+    /// <summary>Length of the file that holds the last record.</summary>
+    public long TailBytes => _tail?.Length ?? 0;
+
+    /// <summary>Number of the first record of that file.</summary>
+    public long TailFirst => _segments.Count > 0 ? _segments[^1] : 0;
 
     /// <summary>Opens the log and replays its records, oldest first.</summary>
     /// <param name="disk">Its files.</param>
@@ -44,7 +50,8 @@ internal sealed class SegmentLog : IDisposable
         var log = new SegmentLog(disk, fileBytes);
         try
         {
-            log.Recover(onRecord);
+            var lastAt = log.Replay(onRecord);
+            if (log._tail is not null) log.WriteAgain(lastAt);
             return log;
         }
         catch
@@ -52,6 +59,25 @@ internal sealed class SegmentLog : IDisposable
             log.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Replays the records as <see cref="Open"/> does, but writes nothing.</summary>
+    /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
+    public static void Read(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord)
+    {
+        using var log = new SegmentLog(disk);
+        log.Replay(onRecord);
+    }
+
+    /// <summary>Returns the length of each file, by the number of its first record.</summary>
+    public static Dictionary<long, long> Lengths(ISegmentDisk disk)
+    {
+        using var log = new SegmentLog(disk);
+        return log._segments.ToDictionary(first => first, first =>
+        {
+            using var file = disk.Open(Name(first));
+            return file.Length;
+        });
     }
 
     /// <summary>Reads all readable records of a damaged log, oldest first.</summary>
@@ -66,6 +92,9 @@ internal sealed class SegmentLog : IDisposable
         }
     }
 
+    /// <summary>Whether a record with that many bytes of content would be the first of its file.</summary>
+    public bool WouldBeginFile(int bytes) => _end == 0 || NeedsNewFile(bytes);
+
     /// <summary>Writes a record and makes it durable.</summary>
     /// <param name="number">One more than <see cref="Last"/>.</param>
     /// <param name="bytes">The content, at least one byte.</param>
@@ -75,7 +104,7 @@ internal sealed class SegmentLog : IDisposable
         ArgumentOutOfRangeException.ThrowIfNotEqual(number, Last + 1);
         ArgumentOutOfRangeException.ThrowIfZero(bytes.Length);
         var size = SegmentFormat.SizeOf(bytes.Length);
-        if (_tail is null || _end + size + SegmentFormat.HeaderBytes > _tail.Length) Begin(number, size + SegmentFormat.HeaderBytes);
+        if (NeedsNewFile(bytes.Length)) Begin(number, size + SegmentFormat.HeaderBytes);
         if (_buffer.Length < size) _buffer = new byte[Math.Max(size, _buffer.Length * 2)];
         var record = _buffer.AsSpan(0, size);
         _format.Write(record, number, bytes);
@@ -107,13 +136,20 @@ internal sealed class SegmentLog : IDisposable
 
     private static string Name(long first) => first.ToString("x16", CultureInfo.InvariantCulture) + Suffix;
 
-    private static long First(string name) => long.TryParse(name.AsSpan(0, name.Length - Suffix.Length), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var first)
-        ? first
-        : throw new JournalCorruptException($"{name} is no file of a journal");
-
-    private void Recover(Action<long, ReadOnlyMemory<byte>> onRecord)
+    /// <summary>The number in the name of a segment; null for any other file.</summary>
+    private static long? First(string name)
     {
-        if (_segments.Count == 0) return;
+        var digits = Path.GetFileNameWithoutExtension(name.AsSpan());
+        var isNumber = long.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var first);
+        return isNumber && name == Name(first) ? first : null;
+    }
+
+    private bool NeedsNewFile(int bytes) => _end + SegmentFormat.SizeOf(bytes) + SegmentFormat.HeaderBytes > TailBytes;
+
+    /// <summary>Reads all records and returns the offset of the last one in the last file.</summary>
+    private long Replay(Action<long, ReadOnlyMemory<byte>> onRecord)
+    {
+        if (_segments.Count == 0) return 0;
         Last = _segments[0] - 1;
         var lastAt = 0L;
         foreach (var first in _segments)
@@ -132,7 +168,7 @@ internal sealed class SegmentLog : IDisposable
             if (reader.FindNext(Last + 1)) throw new JournalCorruptException($"record {Last + 1} is damaged");
         }
 
-        WriteAgain(lastAt);
+        return lastAt;
     }
 
     /// <summary>

@@ -11,10 +11,42 @@ namespace PaxosStore.Storage;
 internal static partial class Durable
 {
     private const int ReadOnly = 0;
+    private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const UnixFileMode PrivateDirectory = PrivateFile | UnixFileMode.UserExecute;
 
-    /// <summary>Creates or empties a file for writing.</summary>
-    internal static FileStream Create(string path) =>
-        new(path, FileMode.Create, FileAccess.ReadWrite, FileShare.None, 1 << 20, FileOptions.SequentialScan);
+    /// <summary>Creates a file that only its owner can read. Replaces a file of that name.</summary>
+    internal static FileStream Create(string path)
+    {
+        // An existing file would keep its mode.
+        File.Delete(path);
+        return OpenPrivate(path, FileMode.CreateNew, FileShare.None);
+    }
+
+    /// <summary>Opens a file for unbuffered reading and writing. Only its owner can read a new file.</summary>
+    internal static FileStream OpenPrivate(string path, FileMode mode, FileShare share, long preallocate = 0)
+    {
+        var options = new FileStreamOptions
+        {
+            Mode = mode,
+            Access = FileAccess.ReadWrite,
+            Share = share,
+            BufferSize = 0,
+            PreallocationSize = preallocate,
+        };
+        if (mode != FileMode.Open && !OperatingSystem.IsWindows()) options.UnixCreateMode = PrivateFile;
+        return new FileStream(path, options);
+    }
+
+    /// <summary>Creates a directory and its missing parents for their owner alone. Existing ones keep their mode.</summary>
+    internal static void CreateDirectory(string path)
+    {
+        if (Directory.Exists(path)) return;
+        var parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)))!;
+        CreateDirectory(parent);
+        if (OperatingSystem.IsWindows()) Directory.CreateDirectory(path);
+        else Directory.CreateDirectory(path, PrivateDirectory);
+        FlushDirectory(parent);
+    }
 
     /// <summary>Makes a file's content durable.</summary>
     /// <exception cref="IOException">The system reports that the content may be lost.</exception>

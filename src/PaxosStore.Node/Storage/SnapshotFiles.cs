@@ -21,22 +21,26 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     private const string Suffix = ".snapshot";
     private const string Part = ".part";
 
-    /// <summary>Returns the complete snapshots, newest first. Deletes the files of interrupted writes and snapshots with a damaged manifest.</summary>
-    public IReadOnlyList<SnapshotManifest> List()
-    {
-        Directory.CreateDirectory(directory);
-        var found = new List<SnapshotManifest>();
-        foreach (var file in Directory.EnumerateFiles(directory))
-        {
-            if (file.EndsWith(Part, StringComparison.Ordinal)) File.Delete(file);
-            else if (file.EndsWith(Suffix, StringComparison.Ordinal) && TryReadManifest(file) is { } manifest) found.Add(manifest);
-        }
+    /// <summary>The <see cref="SnapshotManifest.Owner"/> of new snapshots.</summary>
+    public ulong Owner { get; init; }
 
-        return [.. found.OrderByDescending(m => m.Slot)];
+    /// <summary>Returns the snapshots with a sound manifest, newest first. Changes nothing.</summary>
+    /// <exception cref="FormatException">A manifest has a right checksum, but its content is not understood.</exception>
+    public IReadOnlyList<SnapshotManifest> List() =>
+        [.. Paths(Suffix).Select(TryReadManifest).OfType<SnapshotManifest>().OrderByDescending(m => m.Slot)];
+
+    /// <summary>Returns the paths of all snapshot files, sound or not, except those of some snapshots.</summary>
+    public IReadOnlyList<string> PathsExcept(IEnumerable<SnapshotManifest> snapshots) =>
+        [.. Paths(Suffix).Except(snapshots.Select(snapshot => Name(snapshot.Slot)))];
+
+    /// <summary>Deletes the files of interrupted writes. The log still holds what they were to replace.</summary>
+    public void DeleteUnfinished()
+    {
+        foreach (var file in Paths(Suffix + Part)) File.Delete(file);
     }
 
     /// <summary>Begins a snapshot.</summary>
-    public SnapshotWriter Create(long slot) => new(Name(slot) + Part, Name(slot));
+    public SnapshotWriter Create(long slot) => new(Name(slot) + Part, Name(slot)) { Owner = Owner };
 
     /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
     public byte[] ReadPiece(SnapshotManifest manifest, int index)
@@ -75,18 +79,24 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return footer;
     }
 
+    private string[] Paths(string suffix) => Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
+
     private string Name(long slot) => Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
 
     private SnapshotManifest? TryReadManifest(string file)
     {
         try
         {
-            return ReadManifest(file);
+            var manifest = ReadManifest(file);
+            return file == Name(manifest.Slot) ? manifest : throw new SnapshotCorruptException($"it holds slot {manifest.Slot}");
         }
-        catch (Exception e) when (e is SnapshotCorruptException or InvalidProtocolBufferException or EndOfStreamException)
+        catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
+        {
+            throw new FormatException($"{file}: {e.Message}", e);
+        }
+        catch (Exception e) when (e is SnapshotCorruptException or EndOfStreamException)
         {
             log.SnapshotDamaged($"{file}: {e.Message}");
-            File.Delete(file);
             return null;
         }
     }
@@ -99,7 +109,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         stream.Position = stream.Length - FooterBytes;
         stream.ReadExactly(footer);
         var length = BinaryPrimitives.ReadInt32LittleEndian(footer);
-        if (length < 0 || length > stream.Length - FooterBytes) throw new SnapshotCorruptException("the end of the file is damaged");
+        if (length <= 0 || length > stream.Length - FooterBytes) throw new SnapshotCorruptException("the end of the file is damaged");
         var manifest = new byte[length];
         stream.Position = stream.Length - FooterBytes - length;
         stream.ReadExactly(manifest);
@@ -121,10 +131,13 @@ internal sealed class SnapshotWriter : IDisposable
 
     internal SnapshotWriter(string part, string name)
     {
-        Directory.CreateDirectory(Path.GetDirectoryName(part)!);
+        Durable.CreateDirectory(Path.GetDirectoryName(part)!);
         (_part, _name) = (part, name);
-        _file = new FileStream(part, FileMode.Create, FileAccess.ReadWrite, FileShare.Read, bufferSize: 0);
+        _file = Durable.OpenPrivate(part, FileMode.Create, FileShare.Read);
     }
+
+    /// <inheritdoc cref="SnapshotManifest.Owner"/>
+    public ulong Owner { get; init; }
 
     /// <summary>Bytes written so far.</summary>
     public long Bytes { get; private set; }
@@ -153,7 +166,7 @@ internal sealed class SnapshotWriter : IDisposable
     public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256)
     {
         if (_inPiece > 0) EndPiece();
-        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]);
+        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { Owner = Owner };
         var encoded = manifest.Encode();
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));

@@ -16,12 +16,15 @@ internal sealed record SnapshotManifest(LogBase Base, long Bytes, ReadOnlyMemory
     /// <summary>The last slot applied to the state in the snapshot.</summary>
     public long Slot => Base.Through.Number;
 
+    /// <summary>The incarnation of the directory that the file was written in.</summary>
+    public ulong Owner { get; init; }
+
     /// <summary>Number of pieces.</summary>
     public int Pieces => Checksums.Length;
 
     public byte[] Encode()
     {
-        var wire = new WireSnapshotManifest { Base = WireCodec.ToWire(Base), Bytes = Bytes, Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256) };
+        var wire = new WireSnapshotManifest { Base = WireCodec.ToWire(Base), Bytes = Bytes, Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256), Owner = Owner };
         wire.Checksums.AddRange(Checksums);
         return wire.ToByteArray();
     }
@@ -30,7 +33,10 @@ internal sealed record SnapshotManifest(LogBase Base, long Bytes, ReadOnlyMemory
     public static SnapshotManifest Decode(ReadOnlySpan<byte> bytes)
     {
         var wire = WireSnapshotManifest.Parser.ParseFrom(bytes);
-        return new SnapshotManifest(WireCodec.FromWire(wire.Base), wire.Bytes, wire.Sha256.Memory, ImmutableCollectionsMarshal.AsImmutableArray(wire.Checksums.ToArray()));
+        return new SnapshotManifest(WireCodec.FromWire(wire.Base), wire.Bytes, wire.Sha256.Memory, ImmutableCollectionsMarshal.AsImmutableArray(wire.Checksums.ToArray()))
+        {
+            Owner = wire.Owner,
+        };
     }
 }
 

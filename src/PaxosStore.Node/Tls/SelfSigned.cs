@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Storage;
 
 namespace PaxosStore.Node.Tls;
 
@@ -52,7 +53,7 @@ public static class SelfSigned
 
     private static void Write(string directory, string cert, string key, string[] names, DateTimeOffset now, int years)
     {
-        Directory.CreateDirectory(directory);
+        Durable.CreateDirectory(directory);
         using var pair = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("O=PaxosStore", pair, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: false, 0, critical: true));
@@ -68,14 +69,12 @@ public static class SelfSigned
         request.CertificateExtensions.Add(alternatives.Build());
         using var certificate = request.CreateSelfSigned(now - Skew, now.AddYears(years));
         WritePrivate(key, pair.ExportPkcs8PrivateKeyPem());
-        File.WriteAllText(cert, certificate.ExportCertificatePem() + "\n");
+        WritePrivate(cert, certificate.ExportCertificatePem());
     }
 
     private static void WritePrivate(string path, string text)
     {
-        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows()) options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        using var writer = new StreamWriter(path, options);
+        using var writer = new StreamWriter(Durable.Create(path));
         writer.Write(text + "\n");
     }
 }

@@ -77,6 +77,9 @@ internal static class Lifecycle
         try
         {
             Ports.RequireFree(CrossChecks.Listened(options));
+
+            // A self-signed certificate goes into the data directory, so the node must accept that directory first.
+            if (options.ClientTls.Settings.IsSelfSigned) app.Services.GetRequiredService<PaxosNode>();
             app.Services.GetRequiredService<ClientCertificates>().Open();
             ServerApp.MapApis(app, options);
             await app.StartAsync(app.Lifetime.ApplicationStopping);

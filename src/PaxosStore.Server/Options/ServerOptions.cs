@@ -37,8 +37,15 @@ internal sealed record ServerOptions
         var notices = new List<string>();
         var (values, file) = Layers.Read(commandLine.Values, EnvironmentLayer.Read(environment, notices), notices);
         if (EtcdPersona.IsOn(environment)) EtcdPersona.Complete(values);
+        var namesPeerUrl = values.Has(NodeOptions.AdvertisePeerUrls) || values.Has(NodeOptions.InitialCluster);
+        var namesListenPeerUrl = values.Has(NodeOptions.ListenPeerUrls);
         var peerAddressIsGuess = Completion.Complete(values, notices);
-        var node = NodeSettings.From(values) with { AdvertisePeerUrlIsGuess = peerAddressIsGuess, AkkaOverrides = file };
+        var node = NodeSettings.From(values) with
+        {
+            AdvertisePeerUrlIsGuess = peerAddressIsGuess || !namesPeerUrl,
+            ListenPeerUrlIsDefault = !namesListenPeerUrl,
+            AkkaOverrides = file,
+        };
         notices.AddRange(EtcdFlags.Notices(values, node.DataDirectory));
         var options = new ServerOptions
         {

@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Actors;
@@ -81,7 +82,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     }
 
     [Fact]
-    public void What_was_promised_and_accepted_is_there_after_a_restart()
+    public async Task What_was_promised_and_accepted_is_there_after_a_restart()
     {
         var acceptor = Start();
         acceptor.Tell(Accept(1));
@@ -92,9 +93,8 @@ public sealed class AcceptorActorTests : PatientTestKit
         Sys.Stop(acceptor);
         ExpectTerminated(acceptor);
 
-        Create();
-        var replayed = _parent.ExpectMsg<JournalReplayed>();
-        Assert.Equal(_node.Identity, NodeIdentity.From(replayed.Identity!));
+        var replayed = await JournalReader.ReadAsync(Sys, _node.Identity);
+        Assert.Equal([_node.Identity], replayed.Owners);
         var recovered = Replica(replayed.Writes).Acceptor;
         Assert.Equal(new Ballot(9, Ballot.Node), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
@@ -104,7 +104,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void A_journal_of_which_an_event_is_not_read_is_damaged(long lost)
+    public async Task A_journal_of_which_an_event_is_not_read_is_damaged(long lost)
     {
         var acceptor = Start();
         for (var slot = 1; slot <= 5; slot++)
@@ -118,8 +118,10 @@ public sealed class AcceptorActorTests : PatientTestKit
         ExpectTerminated(acceptor);
         _journal.Lose(lost);
 
-        Create();
-        Assert.IsType<JournalDamaged>(_parent.ReceiveOne(TimeSpan.FromSeconds(10)));
+        var identity = new DirectoryIdentity(_node.Identity, "solo", Beginning) { Extent = new JournalExtent { LastWrite = 1 } };
+        var disk = new DiskFacts { Identity = identity, Journal = await JournalReader.ReadAsync(Sys, _node.Identity) };
+        var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
+        Assert.Contains("is damaged", refusal.Reason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -156,7 +158,6 @@ public sealed class AcceptorActorTests : PatientTestKit
         var store = new PaxosKvStore(_node, state, new NodeProgress(state.View), () => 0);
         var acceptor = Create();
         _node.Register(Role.Acceptor, acceptor);
-        _parent.ExpectMsg<JournalReplayed>();
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
         acceptor.Tell(new BeginAcceptor(Replica([])));
@@ -206,9 +207,6 @@ public sealed class AcceptorActorTests : PatientTestKit
     private IActorRef Start()
     {
         var acceptor = Create();
-        var replayed = _parent.ExpectMsg<JournalReplayed>();
-        Assert.Null(replayed.Identity);
-        Assert.Empty(replayed.Writes);
         _replica = Replica([], foundsAlone: true);
         acceptor.Tell(new BeginAcceptor(_replica));
         _parent.ExpectMsg<AcceptorBegun>();

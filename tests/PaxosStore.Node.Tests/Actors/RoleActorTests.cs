@@ -17,7 +17,6 @@ public sealed class RoleActorTests : PatientTestKit
     private readonly NodeContext _node = TestNode.Context();
     private readonly KvStateMachine _state = new();
     private readonly NodeProgress _progress;
-    private readonly TaskCompletionSource<string> _aside = new();
 
     public RoleActorTests() : base(JournalControl.Config)
     {
@@ -118,23 +117,12 @@ public sealed class RoleActorTests : PatientTestKit
     }
 
     [Fact]
-    public async Task A_journal_that_cannot_be_replayed_is_set_aside()
+    public async Task A_journal_that_cannot_be_replayed_is_damaged()
     {
         Stored(new JournalBatch([_node.Identity.ToRecord("solo")]));
         JournalControl.Current.Unreadable = new JournalCorruptException("a journal record fails its checksum");
-        var reason = new TaskCompletionSource<string>();
-        StartSupervisor(reason);
-        Assert.Equal("a journal record fails its checksum", await _aside.Task.WaitAsync(TimeSpan.FromSeconds(10)));
-        Assert.False(reason.Task.IsCompleted, "the node goes on");
-    }
-
-    [Fact]
-    public async Task A_journal_with_records_of_an_unknown_kind_stops_the_node()
-    {
-        Stored(new JournalBatch([_node.Identity.ToRecord("solo"), new UnknownRecord()]));
-        var reason = new TaskCompletionSource<string>();
-        StartSupervisor(reason);
-        Assert.Contains("unknown journal record", await reason.Task.WaitAsync(TimeSpan.FromSeconds(10)), StringComparison.Ordinal);
+        var journal = await JournalReader.ReadAsync(Sys, _node.Identity);
+        Assert.Equal("a journal record fails its checksum", journal.Damage);
     }
 
     private void Stored(JournalBatch batch) =>
@@ -171,11 +159,11 @@ public sealed class RoleActorTests : PatientTestKit
     {
         var node = _node;
         var store = new PaxosKvStore(node, _state, _progress, () => 0);
+        var start = new NodeStart(node.Settings with { DataDirectory = _directory.Path }, _directory, NullLogger.Instance);
+        _directory.Claim();
         var parts = new NodeParts(
-            _state, _progress, store, _directory, new StartMarkers(_directory.Path), null, NullLogger.Instance,
-            r => reason.TrySetResult(r), r => _aside.TrySetResult(r), CancellationToken.None);
+            _state, _progress, store, _directory, start, NullLogger.Instance,
+            r => reason.TrySetResult(r), CancellationToken.None);
         return Sys.ActorOf(Props.Create(() => new NodeSupervisor(node, parts)), AkkaNames.RootActor);
     }
-
-    private sealed record UnknownRecord : JournalRecord;
 }

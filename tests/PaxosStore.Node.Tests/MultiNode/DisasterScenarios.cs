@@ -174,8 +174,7 @@ public sealed class DisasterScenarios
         await fleet.FillAsync("a", "k", 60);
         await fleet.StopAsync("a");
         Damage(fleet, "a", "k20");
-        fleet.Start("a", ["a"]);
-        var reason = await fleet.FailureAsync("a");
+        var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
         Assert.Contains("is damaged", reason, StringComparison.Ordinal);
         Assert.Contains("paxosctl snapshot restore", reason, StringComparison.Ordinal);
     }
@@ -215,8 +214,8 @@ public sealed class DisasterScenarios
         await fleet.FillUntilCutAsync("a");
         await fleet.StopAsync("a");
         DamageSnapshots(fleet, "a", newestOnly: false);
-        fleet.Start("a", ["a"]);
-        Assert.Contains("paxosctl snapshot restore", await fleet.FailureAsync("a"), StringComparison.Ordinal);
+        var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
+        Assert.Contains("paxosctl snapshot restore", reason, StringComparison.Ordinal);
     }
 
     [Fact]

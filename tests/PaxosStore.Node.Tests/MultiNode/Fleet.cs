@@ -40,6 +40,9 @@ internal sealed class Fleet : IAsyncDisposable
 
     public string PeerUrl(string name) => _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
 
+    /// <summary>Gives the node a certain address.</summary>
+    public void Place(string name, string peerUrl) => _urls[name] = peerUrl;
+
     /// <summary>Gives the node a new address.</summary>
     public string Move(string name)
     {
@@ -50,7 +53,7 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>The log of the node over all its starts.</summary>
     public IReadOnlyCollection<string> LogOf(string name) => _logs[name].Lines;
 
-    public PaxosNode Start(string name, IEnumerable<string> cluster, bool existing = false)
+    public PaxosNode Start(string name, IEnumerable<string> cluster, bool existing = false, Func<NodeSettings, NodeSettings>? adjust = null)
     {
         var settings = NodeSettings.FromConfig(ConfigurationFactory.ParseString($$"""
             akka.loglevel = OFF
@@ -68,7 +71,7 @@ internal sealed class Fleet : IAsyncDisposable
               initial-cluster-state = {{(existing ? "existing" : "new")}}
             }
             """));
-        return _nodes[name] = PaxosNode.Start(settings, _logs.GetOrAdd(name, _ => new Journalist()));
+        return _nodes[name] = PaxosNode.Start(adjust?.Invoke(settings) ?? settings, _logs.GetOrAdd(name, _ => new Journalist()));
     }
 
     /// <summary>Adds a member through another one and starts it.</summary>

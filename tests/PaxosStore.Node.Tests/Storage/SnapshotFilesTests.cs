@@ -37,6 +37,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Assert.Empty(Directory.GetFiles(_path));
         File.WriteAllBytes(Path.Combine(_path, "9.snapshot.part"), Content(9, 1_000));
         Assert.Empty(Files().List());
+        Files().DeleteUnfinished();
         Assert.Empty(Directory.GetFiles(_path));
     }
 

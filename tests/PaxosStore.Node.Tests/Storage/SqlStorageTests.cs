@@ -40,8 +40,8 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public async Task Members_that_start_at_once_on_one_empty_database_all_get_ready()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
-        var nodes = Enumerable.Range(0, 3).Select(n => PaxosNode.Start(
-            Settings(sql) with { ClusterToken = $"token-{n}", DataDirectory = Path.Combine(_path, $"{n}") }, NullLogger.Instance)).ToArray();
+        var nodes = await Task.WhenAll(Enumerable.Range(0, 3).Select(n => Task.Run(() => PaxosNode.Start(
+            Settings(sql) with { ClusterToken = $"token-{n}", DataDirectory = Path.Combine(_path, $"{n}") }, NullLogger.Instance))));
         try
         {
             await Task.WhenAll(nodes.Select(n => n.Ready)).WaitAsync(Patience);
@@ -53,12 +53,12 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     }
 
     [Fact]
-    public async Task A_database_that_cannot_be_reached_stops_the_node_and_the_password_is_not_told()
+    public void A_database_that_cannot_be_reached_stops_the_node_and_the_password_is_not_told()
     {
         var settings = Settings(new SqlStorage("PostgreSQL.15", "Host=/nowhere;Database=x;Username=x;Password=canary"));
         var impatient = ConfigurationFactory.ParseString("akka { loglevel = OFF, persistence.journal.sql.recovery-event-timeout = 3s }");
-        await using var node = PaxosNode.Start(settings with { AkkaOverrides = impatient }, NullLogger.Instance);
-        var reason = await node.Failed.WaitAsync(Patience);
+        var reason = Assert.Throws<NodeStartupException>(
+            () => PaxosNode.Start(settings with { AkkaOverrides = impatient }, NullLogger.Instance)).Message;
         Assert.Contains("look at the disk or the database", reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
     }

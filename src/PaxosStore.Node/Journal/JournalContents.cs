@@ -1,0 +1,78 @@
+using System.Collections.Immutable;
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Node.Journal;
+
+/// <summary>What can be read of a journal.</summary>
+internal sealed record JournalContents
+{
+    /// <summary>The writes before any damage, oldest first, without their identity records.</summary>
+    public IReadOnlyList<JournalWrite> Writes { get; init; } = [];
+
+    /// <summary>The distinct identities in the journal. A sound journal has one.</summary>
+    public IReadOnlyList<NodeIdentity> Owners { get; init; } = [];
+
+    /// <summary>Describes the first damage; null if the journal shows none.</summary>
+    public string? Damage { get; init; }
+
+    /// <summary>All readable records of a damaged journal, also those after the damage.</summary>
+    public IReadOnlyList<JournalRecord>? Salvaged { get; init; }
+
+    /// <summary>The length of each file, by the number of its first write.</summary>
+    public IReadOnlyDictionary<long, long> Segments { get; init; } = ImmutableDictionary<long, long>.Empty;
+
+    /// <summary>Whether there is any trace of a journal.</summary>
+    public bool Exists => Writes.Count > 0 || Segments.Count > 0 || Damage is not null;
+
+    /// <summary>All readable records, oldest first.</summary>
+    public IEnumerable<JournalRecord> Records => Salvaged ?? Writes.SelectMany(write => write.Records);
+
+    /// <summary>Separates the identity records from the other records of consecutive writes.</summary>
+    public static JournalContents From(IReadOnlyList<JournalWrite> writes) => new()
+    {
+        Writes = [.. writes.Select(write => write with { Records = write.Records.RemoveAll(r => r is IdentityRecord) })],
+        Owners = OwnersOf(writes.SelectMany(write => write.Records)),
+    };
+
+    /// <summary>Reads the journal in a directory of segment files. Changes nothing.</summary>
+    /// <exception cref="FormatException">A record has a right checksum, but its content is not understood.</exception>
+    public static JournalContents ReadFiles(string path)
+    {
+        if (!Directory.Exists(path)) return new JournalContents();
+        var disk = new SegmentDirectory(path, FileAccess.Read);
+        var segments = SegmentLog.Lengths(disk);
+        var writes = new List<JournalWrite>();
+        try
+        {
+            SegmentLog.Read(disk, (number, bytes) => writes.Add(new JournalWrite(number, Decode(bytes))));
+            return From(writes) with { Segments = segments };
+        }
+        catch (JournalCorruptException e)
+        {
+            var salvaged = SegmentLog.Salvage(disk).SelectMany(bytes => Decode(bytes)).ToList();
+            return From(writes) with
+            {
+                Segments = segments,
+                Damage = e.Message,
+                Salvaged = salvaged,
+                Owners = OwnersOf(salvaged),
+            };
+        }
+    }
+
+    private static NodeIdentity[] OwnersOf(IEnumerable<JournalRecord> records) =>
+        [.. records.OfType<IdentityRecord>().Select(NodeIdentity.From).Distinct()];
+
+    private static ImmutableArray<JournalRecord> Decode(ReadOnlyMemory<byte> bytes)
+    {
+        try
+        {
+            return JournalCodec.Decode(bytes.Span).Records;
+        }
+        catch (JournalCorruptException e)
+        {
+            // The segment's checksum has passed, so a program wrote exactly these bytes.
+            throw new FormatException(e.Message, e);
+        }
+    }
+}

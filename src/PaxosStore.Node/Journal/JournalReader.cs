@@ -1,0 +1,63 @@
+using Akka.Actor;
+using Akka.Persistence;
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Node.Journal;
+
+/// <summary>Reads a journal through Akka.Persistence and writes no event.</summary>
+internal sealed class JournalReader(string persistenceId, TaskCompletionSource<JournalContents> result)
+    : UntypedPersistentActor
+{
+    private readonly List<JournalWrite> _writes = [];
+    private string? _damage;
+
+    public override string PersistenceId => persistenceId;
+
+    /// <summary>Reads the journal of a member.</summary>
+    /// <exception cref="NodeStartupException">The storage does not answer.</exception>
+    public static Task<JournalContents> ReadAsync(ActorSystem system, NodeIdentity owner)
+    {
+        var result = new TaskCompletionSource<JournalContents>(TaskCreationOptions.RunContinuationsAsynchronously);
+        system.ActorOf(Props.Create(() => new JournalReader(owner.PersistenceId, result)));
+        return result.Task;
+    }
+
+    protected override void OnRecover(object message)
+    {
+        if (message is RecoveryCompleted)
+        {
+            Complete();
+            Context.Stop(Self);
+        }
+        else if (_writes.Count > 0 && LastSequenceNr != _writes[^1].Number + 1)
+        {
+            _damage ??= $"events before {LastSequenceNr} are missing";
+        }
+        else
+        {
+            _writes.Add(new JournalWrite(LastSequenceNr, ((JournalBatch)message).Records));
+        }
+    }
+
+    protected override void OnCommand(object message) => Unhandled(message);
+
+    protected override void OnRecoveryFailure(Exception reason, object? message = null)
+    {
+        var cause = reason.GetBaseException();
+        if (cause is JournalCorruptException)
+        {
+            _damage ??= cause.Message;
+            Complete();
+            return;
+        }
+
+        Fail(cause.Message);
+    }
+
+    protected override void PostStop() => Fail("its reader has stopped");
+
+    private void Complete() => result.TrySetResult(JournalContents.From(_writes) with { Damage = _damage });
+
+    private void Fail(string cause) => result.TrySetException(new NodeStartupException(
+        $"the journal can't be read ({cause}): look at the disk or the database, then start the node again"));
+}

@@ -1,0 +1,98 @@
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>Everything that a start reads. Reading changes no file.</summary>
+/// <param name="Facts">The input of the decision.</param>
+/// <param name="Snapshots">The member's snapshots.</param>
+/// <param name="Backup">The state in the backup to restore, if any.</param>
+internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots, KvStateMachine? Backup = null)
+{
+    /// <summary>Reads the directory and the journal.</summary>
+    public static DirectorySurvey Read(DataDirectory directory, NodeSettings settings, StartFlags flags, ILogger log)
+    {
+        var files = new SnapshotFiles(directory.SnapshotPath, log);
+        var facts = new DiskFacts
+        {
+            WasUsed = directory.Has(DataDirectory.IdentityName) || directory.HasSetAside,
+            Foreign = FindForeignStore(directory),
+            HasSnapshotFiles = files.PathsExcept([]).Count > 0,
+            RecoverRequested = directory.Has(DataDirectory.RecoverName),
+        };
+        var snapshots = SnapshotSurvey.None;
+        var reading = "the identity file";
+        try
+        {
+            facts = facts with { Identity = directory.ReadIdentity() };
+            if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel) return new DirectorySurvey(facts, snapshots);
+
+            reading = "the journal";
+            facts = facts with { Journal = ReadJournal(settings, facts.Identity ?? flags.Founder) };
+
+            reading = "a snapshot";
+            var owner = facts.Identity?.Node ?? (facts.Journal.Owners is [var only] ? only : null);
+            if (owner is not null) snapshots = SnapshotSurvey.Read(files, owner.Incarnation, log);
+            facts = facts with { Snapshot = snapshots.Newest?.Base };
+        }
+        catch (FormatException e)
+        {
+            facts = facts with { NotUnderstood = $"{reading}: {e.Message}" };
+        }
+
+        return new DirectorySurvey(facts, snapshots).WithBackup(directory);
+    }
+
+    private static ForeignStore FindForeignStore(DataDirectory directory)
+    {
+        if (directory.Has("member/snap") || directory.Has("member/wal")) return ForeignStore.Etcd;
+        if (directory.Has("raft")) return ForeignStore.Consul;
+        return directory.Has("version-2") ? ForeignStore.ZooKeeper : ForeignStore.None;
+    }
+
+    private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity)
+    {
+        var inFiles = JournalContents.ReadFiles(DataDirectory.JournalIn(settings.DataDirectory));
+        if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql) return inFiles;
+
+        // The node's own ActorSystem depends on the decision, so a local one reads the database.
+        using var system = AkkaConfig.StartLocal(settings, settings.Sql);
+        return JournalReader.ReadAsync(system, identity.Node).GetAwaiter().GetResult();
+    }
+
+    private static KvStateMachine ReadBackup(DataDirectory directory)
+    {
+        using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
+        var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
+        if (options.RevisionJump < 0) throw new FormatException("the revision bump is negative");
+        using var stream = File.OpenRead(directory.PathOf(DataDirectory.BackupName));
+        KvBackupReader.CheckHash(ReadAt, stream.Length);
+        return new KvBackupReader(ReadAt, stream.Length).Restore(options);
+
+        void ReadAt(long offset, Span<byte> into)
+        {
+            stream.Position = offset;
+            stream.ReadExactly(into);
+        }
+    }
+
+    private DirectorySurvey WithBackup(DataDirectory directory)
+    {
+        if (!directory.Has(DataDirectory.RestoreName) && !directory.Has(DataDirectory.BackupName)) return this;
+        try
+        {
+            var backup = ReadBackup(directory);
+            var view = backup.View;
+            var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term);
+            return this with { Facts = Facts with { Backup = position }, Backup = backup };
+        }
+        catch (Exception e) when (e is FormatException or IOException or JsonException or KeyNotFoundException
+            or InvalidOperationException)
+        {
+            return this with { Facts = Facts with { BackupError = e.Message } };
+        }
+    }
+}

@@ -1,0 +1,50 @@
+using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>Another store whose data a directory holds.</summary>
+internal enum ForeignStore
+{
+    None,
+    Etcd,
+    Consul,
+    ZooKeeper,
+}
+
+/// <summary>The position of the state in a backup. It is equal on all members that restore that backup.</summary>
+internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision, ulong Term);
+
+/// <summary>What a node finds in its directory and its journal.</summary>
+internal sealed record DiskFacts
+{
+    /// <summary>The content of the identity file; null if the file is missing or damaged.</summary>
+    public DirectoryIdentity? Identity { get; init; }
+
+    /// <summary>Whether there is an identity file, sound or not, or something that a start has set aside.</summary>
+    public bool WasUsed { get; init; }
+
+    /// <summary>Describes a file with a right checksum whose content this program does not understand.</summary>
+    public string? NotUnderstood { get; init; }
+
+    /// <summary>Another store that has data here.</summary>
+    public ForeignStore Foreign { get; init; }
+
+    /// <summary>The journal.</summary>
+    public JournalContents Journal { get; init; } = new();
+
+    /// <summary>Whether there are snapshot files, usable or not.</summary>
+    public bool HasSnapshotFiles { get; init; }
+
+    /// <summary>The part of the log that the newest usable snapshot replaces.</summary>
+    public LogBase? Snapshot { get; init; }
+
+    /// <summary>The backup that <c>paxosctl snapshot restore</c> left, if it is usable.</summary>
+    public BackupPosition? Backup { get; init; }
+
+    /// <summary>Why the files that <c>paxosctl snapshot restore</c> left are unusable.</summary>
+    public string? BackupError { get; init; }
+
+    /// <summary>Whether <c>paxosctl recover</c> asks for a new cluster.</summary>
+    public bool RecoverRequested { get; init; }
+}

@@ -1,0 +1,101 @@
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>
+/// The text of the identity file: lines of <c>key=value</c>, the last with the CRC-32C of those before it.
+/// Every later format must keep that last line, so that this program can tell a newer file from a damaged one.
+/// </summary>
+internal static class IdentityFile
+{
+    private const string Format = "1";
+    private const string ChecksumKey = "checksum=";
+
+    /// <summary>Returns the text for an identity.</summary>
+    public static string Encode(DirectoryIdentity identity)
+    {
+        var peers = identity.InitialCluster.Select(
+            member => $"{Uri.EscapeDataString(member.Key)}={NodeSettings.Text(member.Value)}");
+        var body = string.Create(CultureInfo.InvariantCulture, $"""
+            format={Format}
+            feature-level={identity.FeatureLevel}
+            cluster={identity.Node.ClusterId:x}
+            member={identity.Node.Self.Value:x}
+            name={Uri.EscapeDataString(identity.Name)}
+            incarnation={identity.Node.Incarnation:x}
+            storage={identity.Storage}
+            journal={identity.Node.JournalId:x}
+            repair={identity.Node.Forgetful}
+            recovered={identity.Recovered}
+            last-write={identity.Extent.LastWrite}
+            deleted-through={identity.Extent.DeletedThrough}
+            segment={identity.Extent.Segment}
+            segment-bytes={identity.Extent.SegmentBytes}
+            token={Uri.EscapeDataString(identity.Token)}
+            initial-cluster={string.Join(',', peers)}
+            joined-at={identity.JoinedAt}
+            start={WireCodec.ToWire(identity.Start).ToByteString().ToBase64()}
+
+            """);
+        return WithChecksum(body.ReplaceLineEndings("\n"));
+    }
+
+    /// <summary>Reads an identity. Returns null if the text fails its checksum.</summary>
+    /// <exception cref="FormatException">The checksum is right, but the content is not understood.</exception>
+    public static DirectoryIdentity? Decode(string text)
+    {
+        var end = text.LastIndexOf(ChecksumKey, StringComparison.Ordinal);
+        if (end < 0 || WithChecksum(text[..end]) != text) return null;
+        if (!text.StartsWith($"format={Format}\n", StringComparison.Ordinal))
+        {
+            throw new FormatException($"it has {text.Split('\n')[0]}, this program reads format {Format}");
+        }
+
+        try
+        {
+            return FromFields(Pairs(text, '\n'));
+        }
+        catch (Exception e) when (e is KeyNotFoundException or ArgumentException or OverflowException
+            or InvalidProtocolBufferException or InvalidDataException)
+        {
+            throw new FormatException(e.Message, e);
+        }
+    }
+
+    private static DirectoryIdentity FromFields(Dictionary<string, string> fields)
+    {
+        var node = new NodeIdentity(
+            Id("cluster"), new NodeId(Id("member")), Id("incarnation"), bool.Parse(fields["repair"]), Id("journal"));
+        var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
+        var peers = Pairs(fields["initial-cluster"], ',')
+            .ToDictionary(peer => Uri.UnescapeDataString(peer.Key), peer => new Uri(peer.Value));
+        return new DirectoryIdentity(node, Uri.UnescapeDataString(fields["name"]), start)
+        {
+            FeatureLevel = checked((int)Number("feature-level")),
+            Storage = Enum.Parse<JournalKind>(fields["storage"]),
+            Extent = new JournalExtent(
+                Number("last-write"), Number("deleted-through"), Number("segment"), Number("segment-bytes")),
+            Token = Uri.UnescapeDataString(fields["token"]),
+            InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
+            JoinedAt = fields["joined-at"].Length == 0 ? null : Number("joined-at"),
+            Recovered = bool.Parse(fields["recovered"]),
+        };
+
+        ulong Id(string key) => ulong.Parse(fields[key], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+
+        long Number(string key) => long.Parse(fields[key], CultureInfo.InvariantCulture);
+    }
+
+    private static Dictionary<string, string> Pairs(string text, char separator) => text
+        .Split(separator, StringSplitOptions.RemoveEmptyEntries)
+        .Select(pair => pair.Split('=', 2))
+        .ToDictionary(pair => pair[0], pair => pair[^1]);
+
+    private static string WithChecksum(string body) =>
+        $"{body}{ChecksumKey}{JournalCodec.Checksum(Encoding.UTF8.GetBytes(body)):x8}\n";
+}

@@ -1,0 +1,79 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>What the records of a journal and a snapshot tell about the log. The records may have gaps.</summary>
+internal sealed class LogOutline
+{
+    private readonly Dictionary<Slot, Value> _values = [];
+    private readonly Slot _chosen;
+    private readonly LogBase _newestBase;
+
+    public LogOutline(LogBase start, IEnumerable<JournalRecord> records, LogBase? snapshot)
+    {
+        Base = start;
+        foreach (var record in records)
+        {
+            switch (record)
+            {
+                case AcceptRecord vote:
+                    _values[vote.Slot] = vote.Value;
+                    break;
+                case LearnRecord learned:
+                    _values[learned.Slot] = learned.Value;
+                    break;
+                case ChosenRecord chosen:
+                    _chosen = Slot.Max(_chosen, chosen.Chosen);
+                    break;
+                case BaseRecord cut:
+                    Base = cut.Base;
+                    _chosen = Slot.Max(_chosen, cut.Chosen);
+                    break;
+                case AdmittedRecord:
+                    IsAdmitted = true;
+                    break;
+            }
+        }
+
+        LacksState = (snapshot?.Through ?? Slot.Zero) < Base.Through;
+        _newestBase = snapshot is null || LacksState ? Base : snapshot;
+        Members = _newestBase.Configurations[^1].Configuration;
+        MembersMayHaveChanged = Members.Version > 0;
+        foreach (var (slot, value) in _values.Where(entry => entry.Value.Next is not null).OrderBy(entry => entry.Key))
+        {
+            MembersMayHaveChanged = true;
+            if (slot <= _chosen && value.Next!.Version == Members.Version + 1) Members = value.Next;
+        }
+    }
+
+    /// <summary>Where the journal's log begins.</summary>
+    public LogBase Base { get; }
+
+    /// <summary>Whether no snapshot reaches the beginning of the log.</summary>
+    public bool LacksState { get; }
+
+    /// <summary>Whether the member got its vote with this journal.</summary>
+    public bool IsAdmitted { get; }
+
+    /// <summary>The newest configuration known to be chosen.</summary>
+    public Configuration Members { get; }
+
+    /// <summary>Whether the node has seen a change of the members, chosen or not.</summary>
+    public bool MembersMayHaveChanged { get; }
+
+    /// <summary>The first chosen slot that neither the snapshot nor the journal holds; null if there is none.</summary>
+    public Slot? FindMissingSlot()
+    {
+        var next = _newestBase.Through + (Values().Count() + 1);
+        return next <= _chosen ? next : null;
+    }
+
+    /// <summary>The values after the snapshot up to the first gap, chosen or not.</summary>
+    public IEnumerable<(Slot Slot, Value Value)> Values()
+    {
+        for (var slot = _newestBase.Through.Next; _values.TryGetValue(slot, out var value); slot = slot.Next)
+        {
+            yield return (slot, value);
+        }
+    }
+}

@@ -1,0 +1,55 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>The snapshots of a directory.</summary>
+/// <param name="State">The state in the newest usable snapshot; null if there is none.</param>
+/// <param name="Usable">That snapshot and the older ones, newest first.</param>
+internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<SnapshotManifest> Usable)
+{
+    /// <summary>No snapshot.</summary>
+    public static SnapshotSurvey None { get; } = new(null, []);
+
+    /// <summary>The snapshot that holds <see cref="State"/>.</summary>
+    public SnapshotManifest? Newest => Usable.Count > 0 ? Usable[0] : null;
+
+    /// <summary>Loads the newest sound snapshot that an incarnation wrote. Changes nothing.</summary>
+    /// <exception cref="FormatException">A snapshot has right checksums, but its content is not understood.</exception>
+    public static SnapshotSurvey Read(SnapshotFiles files, ulong owner, ILogger log)
+    {
+        var usable = new List<SnapshotManifest>();
+        KvStateMachine? state = null;
+        foreach (var manifest in files.List())
+        {
+            if (manifest.Owner != owner)
+            {
+                log.SnapshotDamaged($"slot {manifest.Slot}: it comes from another directory");
+                continue;
+            }
+
+            try
+            {
+                state ??= Load(files, manifest, log);
+                usable.Add(manifest);
+            }
+            catch (SnapshotCorruptException e)
+            {
+                log.SnapshotDamaged($"slot {manifest.Slot}: {e.Message}");
+            }
+        }
+
+        return new SnapshotSurvey(state, usable);
+    }
+
+    private static KvStateMachine Load(SnapshotFiles files, SnapshotManifest manifest, ILogger log)
+    {
+        var began = Stopwatch.GetTimestamp();
+        using var reader = new KvSnapshotReader();
+        for (var index = 0; index < manifest.Pieces; index++) reader.Add(files.ReadPiece(manifest, index));
+        var state = reader.Complete();
+        log.SnapshotLoaded(manifest.Slot, manifest.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
+        return state;
+    }
+}

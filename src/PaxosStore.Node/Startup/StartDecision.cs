@@ -1,0 +1,209 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>Decides how a node starts. The decision is pure; the server and the simulator both run it.</summary>
+internal static class StartDecision
+{
+    // Far above the old versions, so that no old vote for a change of members can look like a successor.
+    private const int RecoveredVersionJump = 1_000;
+
+    /// <summary>Maps what is on disk and the flags to a plan or a refusal.</summary>
+    public static StartOutcome Decide(DiskFacts disk, StartFlags flags)
+    {
+        var identity = disk.Identity;
+        if (identity?.FeatureLevel > flags.MaxFeatureLevel) return Refusals.FeatureLevel(flags, identity);
+        if (disk.NotUnderstood is { } what) return Refusals.NotUnderstood(flags, what);
+        if (identity is null) return WithoutIdentity(disk, flags);
+        if (identity.Storage != flags.Founder.Storage) return Refusals.OtherStorage(flags, identity);
+
+        var journal = disk.Journal;
+        var isUnfinished = !identity.HasJournal && !journal.Owners.Contains(identity.Node);
+        if (isUnfinished) return Finish(identity, disk, flags);
+        if (disk.Backup is not null || disk.BackupError is not null) return Refusals.BackupBesideData(flags);
+        if (!journal.Exists) return Refusals.JournalMissing(flags, identity);
+        if (journal.Owners.FirstOrDefault(owner => owner != identity.Node) is { } stranger)
+        {
+            return Refusals.ForeignJournal(flags, identity, stranger);
+        }
+
+        var log = new LogOutline(identity.Start, journal.Records, disk.Snapshot);
+        var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
+        if (disk.RecoverRequested) return Recover(identity.Node, log, damage, disk, flags);
+        if (damage is not null) return Repair(identity, log, damage, disk, flags);
+        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Writes };
+        return Reconcile(plan, log, flags);
+    }
+
+    private static StartOutcome WithoutIdentity(DiskFacts disk, StartFlags flags)
+    {
+        var founder = flags.Founder;
+        if (disk.RecoverRequested)
+        {
+            if (disk.Journal.Owners is not [var owner]) return Refusals.CannotRecover(flags, "it holds no journal of one member");
+            var log = new LogOutline(founder.Start, disk.Journal.Records, disk.Snapshot);
+            return Recover(owner, log, FindDamage(disk.Journal, log), disk, flags);
+        }
+
+        if (disk.WasUsed || disk.Journal.Segments.Count > 0) return Refusals.IdentityLost(flags);
+        if (disk.Foreign != ForeignStore.None) return Refusals.ForeignData(flags, disk.Foreign);
+        if (disk.BackupError is { } error) return Refusals.BackupUnusable(flags, error);
+
+        // An interrupted import may have left its snapshot.
+        if (disk.Backup is { } backup) return Import(backup, flags);
+        if (disk.HasSnapshotFiles) return Refusals.IdentityLost(flags);
+        if (flags.Joins)
+        {
+            if (founder.InitialCluster.Count == 1) return Refusals.NobodyToAsk;
+            var node = founder.Node with { JournalId = flags.RandomId };
+            return new StartPlan(StartAction.Join, founder with { Node = node }, flags.PeerUrl);
+        }
+
+        if (disk.Journal.Exists) return Refusals.DatabaseInUse(flags);
+        return new StartPlan(StartAction.Found, founder, flags.PeerUrl);
+    }
+
+    /// <summary>Continues a start that ended between the identity file and the first write of the journal.</summary>
+    private static StartOutcome Finish(DirectoryIdentity identity, DiskFacts disk, StartFlags flags)
+    {
+        var replacesJournal = identity.Node.Forgetful || identity.Recovered;
+        if (!replacesJournal && disk.Journal.Owners is [var stranger, ..])
+        {
+            return Refusals.ForeignJournal(flags, identity, stranger);
+        }
+
+        if (disk.RecoverRequested && !identity.Recovered) return Refusals.CannotRecover(flags, "it holds no journal");
+        var action = identity.Node.Forgetful ? StartAction.Repair : StartAction.Resume;
+        var log = new LogOutline(identity.Start, [], disk.Snapshot);
+        return Reconcile(new StartPlan(action, identity, flags.PeerUrl), log, flags);
+    }
+
+    private static string? FindDamage(JournalContents journal, LogOutline log)
+    {
+        if (journal.Damage is not null) return journal.Damage;
+        if (journal.Owners.Count == 0) return "its beginning is missing";
+        return log.FindMissingSlot() is { } slot ? $"the chosen slot {slot.Number} is missing" : null;
+    }
+
+    /// <summary>Compares a journal that looks sound with what the identity file knows of it.</summary>
+    private static string? FindLoss(JournalContents journal, DirectoryIdentity identity)
+    {
+        var extent = identity.Extent;
+        var first = journal.Writes[0].Number;
+        var last = journal.Writes[^1].Number;
+        if (last < extent.LastWrite) return $"the records after {last} are missing";
+        if (identity.Storage == JournalKind.Sql) return null;
+        if (first - 1 > extent.DeletedThrough) return $"the records before {first} are missing";
+        var isCut = journal.Segments.TryGetValue(extent.Segment, out var bytes) && bytes < extent.SegmentBytes;
+        return isCut ? $"its last file has {bytes} of {extent.SegmentBytes} bytes" : null;
+    }
+
+    private static StartOutcome Repair(
+        DirectoryIdentity identity, LogOutline log, string damage, DiskFacts disk, StartFlags flags)
+    {
+        if (identity.Storage == JournalKind.Sql) return Refusals.DatabaseDamaged(flags, damage);
+
+        // The new journal knows only the members at its beginning, so one of those must be a peer too.
+        var firstMembers = (disk.Snapshot ?? log.Base).Configurations[^1].Configuration;
+        if (!HasOtherVoter(log.Members) || !HasOtherVoter(firstMembers)) return Refusals.JournalDamaged(flags, damage);
+        var repairing = identity with
+        {
+            Node = identity.Node with { Forgetful = true, JournalId = flags.RandomId },
+            Start = new LogBase(Slot.Zero, TimeSpan.Zero, log.Base.Configurations),
+            Extent = default,
+            Recovered = false,
+        };
+        return Reconcile(new StartPlan(StartAction.Repair, repairing, flags.PeerUrl) { Damage = damage }, log, flags);
+
+        bool HasOtherVoter(Configuration members) => members.Voters.Any(voter => voter != identity.Node.Self);
+    }
+
+    /// <summary>Checks that an existing member can run, and settles where flags and directory disagree.</summary>
+    private static StartOutcome Reconcile(StartPlan plan, LogOutline log, StartFlags flags)
+    {
+        var identity = plan.Identity;
+        var isAlone = log.Members.Nodes.All(node => node == identity.Node.Self);
+        if (log.LacksState && isAlone) return Refusals.SnapshotsLost(flags);
+
+        var address = log.Members.Find(identity.Node.Self)?.Address ?? flags.PeerUrl;
+        if (address == flags.PeerUrl)
+        {
+            var founder = flags.Founder;
+            var flagsDiffer = founder.Token != identity.Token
+                || (!log.MembersMayHaveChanged && !founder.InitialCluster.Values.SequenceEqual(identity.InitialCluster.Values));
+            return plan with
+            {
+                Identity = identity with { Name = founder.Name },
+                Warning = flagsDiffer ? "--initial-cluster and --initial-cluster-token count only at the first start" : null,
+            };
+        }
+
+        if (identity.Name != flags.Founder.Name) return Refusals.OtherMember(flags, identity, address);
+        if (!isAlone && !flags.PeerUrlIsGiven)
+        {
+            return plan with { PeerUrl = address, Warning = $"the peer URL stays {address}" };
+        }
+
+        // A member that was moved while it was down knows its new address only from the flags.
+        var mayHaveMoved = isAlone || flags.Joins || log.MembersMayHaveChanged;
+        if (!mayHaveMoved) return Refusals.OtherMember(flags, identity, address);
+        return plan with
+        {
+            Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'etcdctl member update' changes it",
+        };
+    }
+
+    private static StartPlan Import(BackupPosition backup, StartFlags flags)
+    {
+        // Members that restore the same backup with the same flags must arrive at the same id without talking.
+        var founder = flags.Founder;
+        var clusterId = DeriveId($"{founder.Node.ClusterId} {backup.Slot.Number} {backup.Revision} {backup.Term}");
+        var members = founder.Start.Configurations[^1].Configuration;
+        var identity = founder with
+        {
+            Node = founder.Node with { ClusterId = clusterId, JournalId = flags.RandomId },
+            Start = new LogBase(backup.Slot, backup.LogTime, [new Governing(backup.Slot.Next, members)]),
+        };
+        return new StartPlan(StartAction.Import, identity, flags.PeerUrl);
+    }
+
+    private static StartOutcome Recover(NodeIdentity old, LogOutline log, string? damage, DiskFacts disk, StartFlags flags)
+    {
+        if (damage is not null) return Refusals.CannotRecover(flags, $"its journal is damaged ({damage})");
+        if (log.LacksState) return Refusals.CannotRecover(flags, "its snapshots are damaged or missing");
+        if (old.Forgetful && !log.IsAdmitted) return Refusals.CannotRecover(flags, "its repair is not complete");
+
+        var through = disk.Snapshot?.Through ?? Slot.Zero;
+        var logTime = disk.Snapshot?.LogTime ?? TimeSpan.Zero;
+        foreach (var (slot, value) in log.Values())
+        {
+            through = slot;
+            if (value.LogTime > logTime) logTime = value.LogTime;
+        }
+
+        // The new state takes a slot of its own, so that its snapshot replaces no old one.
+        through = through.Next;
+        var self = new Member(new NodeId(DeriveId($"member {flags.RandomId}")), MemberKind.Voter, flags.PeerUrl);
+        var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.UsualAlpha, [self]);
+        var founder = flags.Founder;
+        var clusterId = DeriveId($"cluster {flags.RandomId}");
+        var identity = founder with
+        {
+            Node = founder.Node with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
+            Start = new LogBase(through, logTime, [new Governing(through.Next, alone)]),
+            FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
+            Recovered = true,
+        };
+        return new StartPlan(StartAction.Recover, identity, flags.PeerUrl);
+    }
+
+    private static ulong DeriveId(FormattableString source)
+    {
+        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(FormattableString.Invariant(source)));
+        return (BinaryPrimitives.ReadUInt64BigEndian(hash) & long.MaxValue) | 1;
+    }
+}

@@ -1,0 +1,214 @@
+using PaxosStore.Node.Tests.MultiNode;
+
+namespace PaxosStore.Node.Tests.Startup;
+
+/// <summary>
+/// Damages one member of a killed cluster and starts it three times. Each cell ends with all acknowledged data, or
+/// with a refusal that names the next step and changes no file. Of the slow cells, in which the member serves, only a
+/// slice runs unless <c>PAXOSSTORE_DAMAGE_MATRIX=all</c>.
+/// </summary>
+public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<StoppedClusters>
+{
+    private const string Victim = "a";
+
+    // The outcome of a cell: the node serves, or its refusal holds one of the other texts.
+    private const string Serves = "serves";
+    private const string Restore = "paxosctl snapshot restore";
+    private const string Replace = "etcdctl member remove";
+    private const string Upgrade = "start the version that wrote it";
+
+    private static readonly bool RunsAll = Environment.GetEnvironmentVariable("PAXOSSTORE_DAMAGE_MATRIX") == "all";
+    private static readonly int[] Sizes = [1, 3];
+    private static readonly string[] Faults = ["missing", "empty", "zeroed", "cut", "flipped", "newer", "foreign"];
+
+    private static readonly Dictionary<string, Func<string, string[]>> Targets = new()
+    {
+        ["identity"] = home => [Path.Combine(home, "identity")],
+        ["first segment"] = home => DiskDamage.Segments(home)[..1],
+        ["middle segment"] = home => DiskDamage.Segments(home)[1..2],
+        ["last segment"] = home => DiskDamage.Segments(home)[^1..],
+        ["every segment"] = DiskDamage.Segments,
+        ["older snapshot"] = home => DiskDamage.Snapshots(home)[^2..^1],
+        ["newest snapshot"] = home => DiskDamage.Snapshots(home)[^1..],
+        ["every snapshot"] = DiskDamage.Snapshots,
+        ["spare"] = home => [Path.Combine(home, "journal", "spare")],
+        ["lock"] = home => [Path.Combine(home, "LOCK")],
+    };
+
+    private static readonly (int, string, string)[] Slice =
+    [
+        (1, "newest snapshot", "flipped"), (1, "newest snapshot", "foreign"), (1, "older snapshot", "empty"),
+        (1, "spare", "cut"), (1, "lock", "missing"), (3, "last segment", "missing"), (3, "every snapshot", "cut"),
+    ];
+
+    public static IEnumerable<object[]> FileCells =>
+        from size in Sizes
+        from target in Targets.Keys
+        from fault in Faults
+        where (target, fault) is not (("spare", "newer") or ("lock", not "missing"))
+        let outcome = OutcomeOf(size, target, fault)
+        where RunsAll || outcome != Serves || Slice.Contains((size, target, fault))
+        select new object[] { size, target, fault, outcome };
+
+    public static IEnumerable<object[]> FlagCells =>
+        from size in Sizes
+        from cell in new[]
+        {
+            (Flag: "token", Outcome: Serves),
+            (Flag: "initial cluster", Outcome: Serves),
+            (Flag: "existing", Outcome: Serves),
+            (Flag: "name", Outcome: Serves),
+            (Flag: "peer URL", Outcome: size == 1 ? Serves : "--initial-cluster-state existing"),
+            (Flag: "name and peer URL", Outcome: "belongs to member"),
+            (Flag: "storage", Outcome: "--storage files"),
+            (Flag: "feature level", Outcome: Upgrade),
+        }
+        where RunsAll || cell.Outcome != Serves || (size, cell.Flag) == (1, "initial cluster")
+        select new object[] { size, cell.Flag, cell.Outcome };
+
+    public static IEnumerable<object[]> RepairSteps =>
+        from step in new[] { "identity written", "journal moved", "segment created", "first write", "waiting for peers" }
+        where RunsAll || step == "identity written"
+        select new object[] { step };
+
+    [Theory]
+    [MemberData(nameof(FileCells))]
+    public async Task Damaged_files(int size, string target, string fault, string outcome)
+    {
+        await using var fleet = clusters.Copy(size);
+        var home = fleet.DirectoryOf(Victim);
+        var files = Targets[target](home);
+        if (fault == "foreign") files = Swap(files, Targets[target](clusters.OtherMember));
+        else Array.ForEach(files, file => Damage(file, fault));
+        var damaged = files.Where(File.Exists).Select(DiskDamage.Hash).ToHashSet();
+
+        await AssertOutcomeAsync(fleet, size, outcome);
+
+        // The node reuses the spare file, and replaces an older snapshot unread.
+        if (target is "spare" or "older snapshot") return;
+        Assert.Superset(damaged, Directory.GetFiles(home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet());
+    }
+
+    [Theory]
+    [MemberData(nameof(FlagCells))]
+    public async Task Wrong_flags(int size, string flag, string outcome)
+    {
+        await using var fleet = clusters.Copy(size);
+        if (flag.EndsWith("peer URL", StringComparison.Ordinal)) fleet.Move(Victim);
+        if (flag == "feature level") DiskDamage.SetIdentityField(fleet.DirectoryOf(Victim), "feature-level", 1_000);
+        var strangers = new[] { Victim, "x", "y" }.ToDictionary(name => name, name => new Uri(fleet.PeerUrl(name)));
+
+        await AssertOutcomeAsync(fleet, size, outcome, settings => flag switch
+        {
+            "token" => settings with { ClusterToken = "other" },
+            "initial cluster" => settings with { InitialCluster = strangers },
+            "existing" => settings with { ClusterState = ClusterState.Existing },
+            "name" or "name and peer URL" => settings with { Name = "other" },
+            "storage" => settings with { Sql = new SqlStorage("SQLite.MS", $"Data Source={settings.DataDirectory}/db") },
+            _ => settings,
+        });
+    }
+
+    /// <summary>Begins a repair without peers, then takes its files back to what a kill after a step leaves.</summary>
+    [Theory]
+    [MemberData(nameof(RepairSteps))]
+    public async Task A_kill_during_the_repair(string step)
+    {
+        await using var fleet = clusters.Copy(3);
+        var home = fleet.DirectoryOf(Victim);
+        var journal = fleet.JournalOf(Victim);
+        await BeginRepairAsync(fleet);
+        if (step != "waiting for peers")
+        {
+            foreach (var key in new[] { "last-write", "segment", "segment-bytes" }) DiskDamage.SetIdentityField(home, key, 0);
+        }
+
+        if (step == "segment created") Damage(DiskDamage.Segments(home)[0], "zeroed");
+        if (step is "journal moved" or "identity written") Directory.Delete(journal, recursive: true);
+        if (step == "identity written") Directory.Move($"{journal}.damaged-1", journal);
+
+        await AssertOutcomeAsync(fleet, 3, Serves);
+        Assert.NotEmpty(Directory.GetFiles($"{journal}.damaged-1"));
+    }
+
+    [Fact]
+    public async Task A_member_under_repair_does_not_become_a_cluster_of_its_own()
+    {
+        await using var fleet = clusters.Copy(3);
+        await BeginRepairAsync(fleet);
+        await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(Victim), "recover.json"), "{}");
+        await AssertOutcomeAsync(fleet, 3, "its repair is not complete");
+    }
+
+    private static string OutcomeOf(int size, string target, string fault) => (target, fault) switch
+    {
+        ("spare" or "lock" or "older snapshot", _) => Serves,
+        (_, "newer") => Upgrade,
+        ("newest snapshot", _) => Serves,
+        ("identity", not "foreign") => "paxosctl recover",
+        (not "every snapshot", "foreign") or ("every segment", "missing") => size == 1 ? Restore : Replace,
+        _ => size == 1 ? Restore : Serves,
+    };
+
+    private static void Damage(string file, string fault)
+    {
+        switch (fault)
+        {
+            case "missing": File.Delete(file); break;
+            case "empty": File.WriteAllBytes(file, []); break;
+            case "zeroed": File.WriteAllBytes(file, new byte[new FileInfo(file).Length]); break;
+            case "cut": DiskDamage.Cut(file); break;
+            case "flipped": DiskDamage.Flip(file); break;
+            default: DiskDamage.MakeNewer(file); break;
+        }
+    }
+
+    private static string[] Swap(string[] own, string[] foreign)
+    {
+        Array.ForEach(own, File.Delete);
+        var copies = Array.ConvertAll(foreign, file => Path.Combine(Path.GetDirectoryName(own[0])!, Path.GetFileName(file)));
+        foreach (var (source, copy) in foreign.Zip(copies)) File.Copy(source, copy, overwrite: true);
+        return copies;
+    }
+
+    private static async Task BeginRepairAsync(Fleet fleet)
+    {
+        var home = fleet.DirectoryOf(Victim);
+        DiskDamage.Flip(DiskDamage.Segments(home)[1]);
+        fleet.Start(Victim, StoppedClusters.Names(3));
+        await fleet.EventuallyAsync(
+            "the new journal has begun", () => File.ReadAllLines(Path.Combine(home, "identity")).Contains("segment=1"));
+        await fleet.StopAsync(Victim);
+    }
+
+    private static async Task AssertOutcomeAsync(
+        Fleet fleet, int size, string outcome, Func<NodeSettings, NodeSettings>? adjust = null)
+    {
+        var names = StoppedClusters.Names(size);
+        if (outcome != Serves)
+        {
+            var reason = await DiskDamage.AssertRefusedAsync(
+                fleet.DirectoryOf(Victim), () => fleet.Start(Victim, names, adjust: adjust));
+            Assert.Contains(outcome, reason, StringComparison.Ordinal);
+            return;
+        }
+
+        foreach (var peer in names[1..]) fleet.Start(peer, names);
+        var written = StoppedClusters.Keys;
+        for (var start = 0; start < 3; start++)
+        {
+            var node = fleet.Start(Victim, names, adjust: adjust);
+            await fleet.ReadyAsync(Victim);
+            for (var i = 0; i < written; i++) Assert.Equal(StoppedClusters.Value(i), fleet.Local(Victim, $"k{i}"));
+            await fleet.EventuallyAsync("the member votes", () => !node.Store.Status.LacksVote);
+
+            // Enough for a snapshot and the clean-up after it.
+            for (var end = written + 45; written < end; written++)
+            {
+                await fleet.PutAsync(Victim, $"k{written}", StoppedClusters.Value(written));
+            }
+
+            await fleet.StopAsync(Victim);
+        }
+    }
+}

@@ -1,0 +1,115 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Node.Tests.Startup;
+
+/// <summary>Finds, damages and compares the files of a stopped node.</summary>
+internal static class DiskDamage
+{
+    /// <summary>The journal's files, oldest first.</summary>
+    public static string[] Segments(string directory) =>
+        [.. Directory.GetFiles(Path.Combine(directory, "journal"), "*.log").Order(StringComparer.Ordinal)];
+
+    /// <summary>The snapshots, oldest first.</summary>
+    public static string[] Snapshots(string directory) =>
+    [
+        .. Directory.GetFiles(Path.Combine(directory, "snapshots"), "*.snapshot")
+            .OrderBy(file => long.Parse(Path.GetFileNameWithoutExtension(file), CultureInfo.InvariantCulture)),
+    ];
+
+    /// <summary>Name, time of the last write and content of a directory and all it holds.</summary>
+    public static string[] Fingerprint(string directory) =>
+    [
+        .. Directory.GetFileSystemEntries(directory, "*", SearchOption.AllDirectories).Append(directory)
+            .Order(StringComparer.Ordinal)
+            .Select(path => $"{path} {File.GetLastWriteTimeUtc(path).Ticks} {(File.Exists(path) ? Hash(path) : "")}"),
+    ];
+
+    public static string Hash(string file) => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)));
+
+    public static void Copy(string from, string to)
+    {
+        Directory.CreateDirectory(to);
+        foreach (var file in Directory.GetFiles(from)) File.Copy(file, Path.Combine(to, Path.GetFileName(file)));
+        foreach (var inner in Directory.GetDirectories(from)) Copy(inner, Path.Combine(to, Path.GetFileName(inner)));
+    }
+
+    /// <summary>Flips a bit in the first record of a file.</summary>
+    public static void Flip(string file)
+    {
+        var bytes = File.ReadAllBytes(file);
+        bytes[30] ^= 1;
+        File.WriteAllBytes(file, bytes);
+    }
+
+    /// <summary>Cuts a file in the middle of its content.</summary>
+    public static void Cut(string file)
+    {
+        var bytes = File.ReadAllBytes(file);
+        File.WriteAllBytes(file, bytes[..(bytes.AsSpan().TrimEnd((byte)0).Length / 2)]);
+    }
+
+    /// <summary>Gives a file right checksums and content that only a later version understands.</summary>
+    public static void MakeNewer(string file)
+    {
+        var bytes = File.ReadAllBytes(file);
+        switch (Path.GetExtension(file))
+        {
+            case ".snapshot":
+                var manifestBytes = BinaryPrimitives.ReadInt32LittleEndian(bytes.AsSpan(^8));
+                var manifest = SnapshotManifest.Decode(bytes.AsSpan(^(manifestBytes + 8)..^8));
+                var content = bytes[..(int)manifest.Bytes];
+                content[KvSnapshotHeader.Magic.Length - 1] = 200;
+                var encoded = (manifest with { Checksums = [JournalCodec.Checksum(content)] }).Encode();
+                File.WriteAllBytes(file, [.. content, .. encoded, .. SnapshotFiles.Footer(encoded)]);
+                break;
+            case ".log":
+                // Zero is no valid tag in today's encoding.
+                var (length, number) = SegmentFormat.Header(bytes);
+                new SegmentFormat(number).Write(bytes.AsSpan(0, SegmentFormat.SizeOf(length)), number, new byte[length]);
+                File.WriteAllBytes(file, bytes);
+                break;
+            default:
+                SetIdentityField(Path.GetDirectoryName(file)!, "format", 2);
+                break;
+        }
+    }
+
+    /// <summary>Changes a line of the identity file and corrects its checksum.</summary>
+    public static void SetIdentityField(string directory, string key, long value)
+    {
+        var file = Path.Combine(directory, "identity");
+        var lines = File.ReadAllLines(file)[..^1];
+        lines[Array.FindIndex(lines, line => line.StartsWith($"{key}=", StringComparison.Ordinal))] = $"{key}={value}";
+        var body = string.Join('\n', lines) + '\n';
+        File.WriteAllText(file, $"{body}checksum={JournalCodec.Checksum(Encoding.UTF8.GetBytes(body)):x8}\n");
+    }
+
+    /// <summary>Starts a node three times. It must give the same refusal each time and change no file.</summary>
+    public static async Task<string> AssertRefusedAsync(string directory, Func<PaxosNode> start)
+    {
+        var before = Fingerprint(directory);
+        var reasons = new HashSet<string>();
+        for (var attempt = 1; attempt <= 3; attempt++)
+        {
+            try
+            {
+                await using var node = start();
+                var first = await Task.WhenAny(node.Ready, node.Failed).WaitAsync(TimeSpan.FromSeconds(30));
+                Assert.True(first == node.Failed, $"start {attempt} serves");
+                reasons.Add(await node.Failed);
+            }
+            catch (NodeStartupException e)
+            {
+                reasons.Add(e.Message);
+            }
+        }
+
+        Assert.Equal(before, Fingerprint(directory));
+        return Assert.Single(reasons);
+    }
+}

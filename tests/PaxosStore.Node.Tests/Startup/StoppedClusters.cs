@@ -1,0 +1,58 @@
+using PaxosStore.Node.Tests.MultiNode;
+
+namespace PaxosStore.Node.Tests.Startup;
+
+/// <summary>The directories of a cluster of one and a cluster of three, with snapshots and truncated journals.</summary>
+public sealed class StoppedClusters : IAsyncLifetime
+{
+    /// <summary>Number of acknowledged keys: <c>k0</c>, <c>k1</c>, and so on.</summary>
+    internal const int Keys = 220;
+
+    private const string Options = "snapshot-count = 40, heartbeat-interval = 50ms, election-timeout = 400ms";
+
+    private readonly Dictionary<int, Fleet> _fleets = [];
+
+    /// <summary>The directory that foreign files come from.</summary>
+    internal string OtherMember => _fleets[3].DirectoryOf("b");
+
+    public Task InitializeAsync() => Task.WhenAll(FillAsync(1), FillAsync(3));
+
+    public Task DisposeAsync() => Task.WhenAll(_fleets.Values.Select(fleet => fleet.DisposeAsync().AsTask()));
+
+    internal static string[] Names(int size) => size == 1 ? ["a"] : ["a", "b", "c"];
+
+    internal static string Value(int key) => $"{key}".PadRight(250, '.');
+
+    /// <summary>Returns a stopped copy of a cluster.</summary>
+    internal Fleet Copy(int size)
+    {
+        var copy = new Fleet(Options);
+        foreach (var name in Names(size))
+        {
+            copy.Place(name, _fleets[size].PeerUrl(name));
+            DiskDamage.Copy(_fleets[size].DirectoryOf(name), copy.DirectoryOf(name));
+        }
+
+        return copy;
+    }
+
+    private async Task FillAsync(int size)
+    {
+        var fleet = await Fleet.FormAsync(Options, Names(size));
+        lock (_fleets) _fleets[size] = fleet;
+        for (var i = 0; i < Keys; i++) await fleet.PutAsync("a", $"k{i}", Value(i));
+        await fleet.EventuallyAsync("the journals are truncated", () => Names(size).All(fleet.IsCut));
+        await Task.WhenAll(Names(size).Select(fleet.StopAsync));
+        foreach (var home in Names(size).Select(fleet.DirectoryOf))
+        {
+            var segments = DiskDamage.Segments(home);
+            Assert.True(segments.Length >= 3, "the journal needs a middle");
+            File.Copy(segments[0], Path.Combine(home, "journal", "spare"), overwrite: true);
+
+            // A kill leaves unfinished files, and no record of where the journal ends.
+            await File.WriteAllTextAsync(Path.Combine(home, "snapshots", "9999.snapshot.part"), "unfinished");
+            await File.WriteAllTextAsync(Path.Combine(home, "identity.part"), "unfinished");
+            DiskDamage.SetIdentityField(home, "last-write", Convert.ToInt64(Path.GetFileNameWithoutExtension(segments[^1]), 16));
+        }
+    }
+}
