@@ -5,22 +5,26 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Node.Journal;
 
 /// <summary>Reads a journal through Akka.Persistence and writes no event.</summary>
-internal sealed class JournalReader(string persistenceId, TaskCompletionSource<JournalContents> result)
+internal static class JournalReader
+{
+    /// <summary>Reads the journal of a member.</summary>
+    /// <exception cref="NodeStartupException">The storage does not answer.</exception>
+    public static Task<JournalContents> ReadAsync(ActorSystem system, NodeIdentity owner)
+    {
+        var result = new TaskCompletionSource<JournalContents>(TaskCreationOptions.RunContinuationsAsynchronously);
+        system.ActorOf(Props.Create(() => new JournalReaderActor(owner.PersistenceId, result)));
+        return result.Task;
+    }
+}
+
+/// <summary>Collects the events of a journal, then stops.</summary>
+internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSource<JournalContents> result)
     : UntypedPersistentActor
 {
     private readonly List<JournalWrite> _writes = [];
     private string? _damage;
 
     public override string PersistenceId => persistenceId;
-
-    /// <summary>Reads the journal of a member.</summary>
-    /// <exception cref="NodeStartupException">The storage does not answer.</exception>
-    public static Task<JournalContents> ReadAsync(ActorSystem system, NodeIdentity owner)
-    {
-        var result = new TaskCompletionSource<JournalContents>(TaskCreationOptions.RunContinuationsAsynchronously);
-        system.ActorOf(Props.Create(() => new JournalReader(owner.PersistenceId, result)));
-        return result.Task;
-    }
 
     protected override void OnRecover(object message)
     {

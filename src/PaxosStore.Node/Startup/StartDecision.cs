@@ -6,7 +6,7 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>Decides how a node starts. The decision is pure; the server and the simulator both run it.</summary>
+/// <summary>Decides how a node starts. The decision is pure: it reads no file and draws no number.</summary>
 internal static class StartDecision
 {
     // Far above the old versions, so that no old vote for a change of members can look like a successor.
@@ -150,11 +150,12 @@ internal static class StartDecision
 
         // A member that was moved while it was down knows its new address only from the flags.
         var mayHaveMoved = isAlone || flags.Joins || log.MembersMayHaveChanged;
-        if (!mayHaveMoved) return Refusals.OtherMember(flags, identity, address);
-        return plan with
+        var moved = plan with
         {
             Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'etcdctl member update' changes it",
         };
+        if (mayHaveMoved) return moved;
+        return Refusals.OtherMember(flags, identity, address);
     }
 
     private static StartPlan Import(BackupPosition backup, StartFlags flags)

@@ -21,6 +21,9 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     private static readonly int[] Sizes = [1, 3];
     private static readonly string[] Faults = ["missing", "empty", "zeroed", "cut", "flipped", "newer", "foreign"];
 
+    private static readonly string[] Steps =
+        ["identity written", "journal moved", "segment created", "first write", "waiting for peers"];
+
     private static readonly Dictionary<string, Func<string, string[]>> Targets = new()
     {
         ["identity"] = home => [Path.Combine(home, "identity")],
@@ -67,7 +70,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         select new object[] { size, cell.Flag, cell.Outcome };
 
     public static IEnumerable<object[]> RepairSteps =>
-        from step in new[] { "identity written", "journal moved", "segment created", "first write", "waiting for peers" }
+        from step in Steps
         where RunsAll || step == "identity written"
         select new object[] { step };
 

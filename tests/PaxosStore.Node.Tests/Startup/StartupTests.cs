@@ -3,7 +3,7 @@ using PaxosStore.Node.Tests.MultiNode;
 namespace PaxosStore.Node.Tests.Startup;
 
 /// <summary>A start destroys nothing and invents nothing.</summary>
-public sealed class StartupTests : IAsyncLifetime
+public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 {
     private readonly Fleet _fleet = new("snapshot-count = 200, heartbeat-interval = 50ms, election-timeout = 300ms");
 
@@ -13,7 +13,9 @@ public sealed class StartupTests : IAsyncLifetime
 
     public Task InitializeAsync() => Task.CompletedTask;
 
-    public Task DisposeAsync() => _fleet.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _fleet.DisposeAsync();
+
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
     public async Task A_rollback_keeps_the_snapshots_that_it_does_not_understand()
