@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Akka.Actor;
-using Akka.Actor.Internal;
 using Akka.Actor.Setup;
 using Akka.Configuration;
 using Akka.Event;
@@ -8,6 +7,8 @@ using Akka.Persistence.Sql;
 using Akka.Persistence.Sql.Config;
 using LinqToDB;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
@@ -20,36 +21,32 @@ internal static class AkkaConfig
 {
     /// <summary>Starts the node's ActorSystem.</summary>
     /// <param name="settings">The node's settings.</param>
-    /// <param name="log">Receives what the transport logs.</param>
+    /// <param name="log">Receives the log of Akka and of the transport.</param>
     /// <param name="tls">TLS between peers; null = none.</param>
     /// <param name="throttler">Adds Akka's adapter with which tests cut and slow down links.</param>
     /// <param name="directory">Holds the journal of files.</param>
+    /// <param name="metrics">Counts the bytes between members.</param>
     public static ActorSystem Start(
-        NodeSettings settings, ILogger log, PeerTls? tls = null, bool throttler = false, DataDirectory? directory = null)
+        NodeSettings settings, ILogger log, PeerTls? tls = null, bool throttler = false, DataDirectory? directory = null, NodeMetrics? metrics = null)
     {
         var config = For(settings, tls is not null, throttler);
-        var setup = ActorSystemSetup.Create(PeerLinkLog.Hide(new LogFilterBuilder()).Build(), new PeerTransportSetup(tls, log));
+        var setup = ActorSystemSetup.Create(PeerLinkLog.Hide(new LogFilterBuilder()).Build(), new NodeSetup(tls, log, metrics));
         if (settings.Sql is { } sql) (config, setup) = WithDatabase(config, setup, sql);
         if (directory is not null) setup = setup.And(new FileJournalSetup(directory));
         return Start(config, setup);
     }
 
-    /// <summary>Starts an ActorSystem that reaches the node's database and opens no port.</summary>
+    /// <summary>Starts an ActorSystem that reaches the node's database and opens no port. Its caller reports errors, so it logs nothing.</summary>
     public static ActorSystem StartLocal(NodeSettings settings, SqlStorage sql)
     {
         var local = ConfigurationFactory.ParseString("akka.actor.provider = local")
             .WithFallback(For(settings, tls: false, throttler: false));
-        var (config, setup) = WithDatabase(local, ActorSystemSetup.Empty, sql);
+        var (config, setup) = WithDatabase(local, ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null)), sql);
         return Start(config, setup);
     }
 
-    private static ActorSystemImpl Start(Config config, ActorSystemSetup setup)
-    {
-        // ActorSystem.Create would first look for an App.config, and load .NET's old configuration system and XML for that.
-        var system = new ActorSystemImpl(AkkaNames.SystemName, config, setup, null);
-        system.Start();
-        return system;
-    }
+    private static ActorSystem Start(Config config, ActorSystemSetup setup) =>
+        ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
 
     /// <summary>The configuration does not contain the connection string, which may hold a password. Only nodes with a database load its libraries.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
@@ -65,6 +62,7 @@ internal static class AkkaConfig
         var hocon = $$"""
             akka {
               loglevel = ERROR
+              loggers = ["PaxosStore.Node.Diagnostics.AkkaLogger, PaxosStore.Node"]
               stdout-loglevel = OFF
               log-dead-letters = off
               log-dead-letters-during-shutdown = off

@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
@@ -31,11 +32,11 @@ public sealed class PaxosNode : IAsyncDisposable
     private volatile bool _ending;
     private int _disposed;
 
-    private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler)
+    private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
         var settings = start.Settings;
         (_settings, _log, _directory, _throttler) = (settings, log, directory, throttler);
-        _context = new NodeContext(settings, TimeProvider.System);
+        _context = new NodeContext(settings, TimeProvider.System, meters);
         _context.Become(start.Identity);
         _progress = new NodeProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
@@ -61,9 +62,9 @@ public sealed class PaxosNode : IAsyncDisposable
 
     /// <summary>Reads the data directory and starts a node. It serves once enough members of its cluster run; see <see cref="Ready"/>.</summary>
     /// <exception cref="NodeStartupException">The node can't start.</exception>
-    public static PaxosNode Start(NodeSettings settings, ILogger log) => Start(settings, log, throttler: false);
+    public static PaxosNode Start(NodeSettings settings, ILogger log, IMeterFactory? meters = null) => Start(settings, log, throttler: false, meters);
 
-    internal static PaxosNode Start(NodeSettings settings, ILogger log, bool throttler)
+    internal static PaxosNode Start(NodeSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
     {
         ArgumentNullException.ThrowIfNull(settings);
         var directory = DataDirectory.Open(settings.DataDirectory);
@@ -71,7 +72,7 @@ public sealed class PaxosNode : IAsyncDisposable
         {
             var start = new NodeStart(settings, directory, log);
             directory.Claim();
-            return new PaxosNode(start, log, directory, throttler);
+            return new PaxosNode(start, log, directory, throttler, meters);
         }
         catch
         {
@@ -126,7 +127,7 @@ public sealed class PaxosNode : IAsyncDisposable
     {
         try
         {
-            return AkkaConfig.Start(_settings, _log, PeerTls.Open(_settings, _log, TimeProvider.System), _throttler, _directory);
+            return AkkaConfig.Start(_settings, _log, PeerTls.Open(_settings, _log, TimeProvider.System), _throttler, _directory, _context.Metrics);
         }
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is global::System.Net.Sockets.SocketException socket)
         {

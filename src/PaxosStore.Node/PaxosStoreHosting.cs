@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -10,7 +11,7 @@ public static class PaxosStoreHosting
     /// <summary>Registers a node with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and stops with the host.</summary>
     public static IServiceCollection AddPaxosStore(this IServiceCollection services, NodeSettings settings)
     {
-        services.AddSingleton(provider => PaxosNode.Start(settings, provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node")));
+        services.AddSingleton(provider => PaxosNode.Start(settings, provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"), provider.GetService<IMeterFactory>()));
         services.AddSingleton(provider => provider.GetRequiredService<PaxosNode>().Store);
         services.AddSingleton(provider => provider.GetRequiredService<PaxosNode>().Admin);
         services.AddHostedService<NodeService>();

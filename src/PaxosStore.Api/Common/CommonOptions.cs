@@ -44,6 +44,6 @@ internal static class CommonServices
         services.TryAddSingleton<GuardedStore>();
         services.TryAddSingleton<LeaderMonitor>();
         services.TryAddSingleton<StreamEnds>();
-        services.TryAddSingleton<StoreInstruments>();
+        services.AddMetrics();
     }
 }

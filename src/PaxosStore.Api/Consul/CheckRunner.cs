@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -9,7 +10,7 @@ namespace PaxosStore.Api.Consul;
 /// Runs this server's share of the health checks. The server holds a lease in the replicated state while there are checks; when it dies or loses the quorum,
 /// the lease ends and its checks move to the others. They inherit each status, and need the full number of results in a row to change it.
 /// </summary>
-internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, ILogger<CheckRunner> logger) : BackgroundService, IApiMetrics
+internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, IMeterFactory meters, ILogger<CheckRunner> logger) : BackgroundService
 {
     private const int MostProbes = 1024;
 
@@ -29,8 +30,8 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
     private static readonly TimeSpan LatestAfterTimeout = TimeSpan.FromSeconds(2);
 
     private readonly List<Task> _running = [];
-    private readonly Sum _probes = new();
-    private readonly Sum _overruled = new();
+    private readonly Counter<long> _probes = meters.CreateApiMeter().Counter("paxosstore_consul_probes_total", "Probes that this server has made.");
+    private readonly Counter<long> _overruled = meters.CreateApiMeter().Counter("paxosstore_consul_probes_overruled_total", "Probes that succeeded here while another server's failed.");
     private readonly long _start = time.GetTimestamp();
     private volatile Dictionary<(string Node, string Id), Run> _runs = [];
     private volatile CatalogRunner[] _runners = [];
@@ -69,16 +70,13 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
         public TimeSpan OutputAt { get; set; }
     }
 
-    public void Write(MetricsText text)
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        text.Gauge("paxosstore_consul_check_runners", "Live servers that run health checks.", _runners.Length);
-        text.Gauge("paxosstore_consul_checks", "Health checks that this server runs.", _runs.Count);
-        text.Counter("paxosstore_consul_probes_total", "Probes that this server has made.", _probes.Value);
-        text.Counter("paxosstore_consul_probes_overruled_total", "Probes that succeeded here while another server's failed.", _overruled.Value);
-    }
-
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken) =>
+        var meter = meters.CreateApiMeter();
+        meter.Gauge("paxosstore_consul_check_runners", "Live servers that run health checks.", () => _runners.Length);
+        meter.Gauge("paxosstore_consul_checks", "Health checks that this server runs.", () => _runs.Count);
         await await Task.WhenAny(RenewAsync(stoppingToken), ScheduleAsync(stoppingToken));
+    }
 
     private async Task RenewAsync(CancellationToken stopping)
     {

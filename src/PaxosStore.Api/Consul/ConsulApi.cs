@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using System.Net;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
@@ -40,14 +42,12 @@ public static class ConsulApi
             ServiceDescriptor.Singleton<IConsulEndpoint, StatusEndpoint>(),
         ]);
         services.TryAddSingleton<ConsulRoutes>();
-        return services.AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<ConsulRoutes>());
+        return services;
     }
 
     /// <summary>Runs this member's share of the health checks. They may connect to <paramref name="networks"/> only, unless that is empty.</summary>
     public static IServiceCollection AddConsulChecks(this IServiceCollection services, IReadOnlyList<IPNetwork> networks) => services
-        .AddSingleton(new CheckGuard(networks)).AddSingleton<CheckProbe>().AddSingleton<CheckRunner>()
-        .AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<CheckRunner>())
-        .AddHostedService(provider => provider.GetRequiredService<CheckRunner>());
+        .AddSingleton(new CheckGuard(networks)).AddSingleton<CheckProbe>().AddHostedService<CheckRunner>();
 
     /// <summary>Serves Consul's DNS interface on an address, over UDP and TCP.</summary>
     public static IServiceCollection AddConsulDns(this IServiceCollection services, IPEndPoint address) =>
@@ -81,32 +81,24 @@ internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, 
 }
 
 /// <summary>Finds the handler of a request by Consul's rules.</summary>
-internal sealed class ConsulRoutes : IApiMetrics
+internal sealed class ConsulRoutes
 {
     // By path. A path that ends in a slash stands for all that begin with it.
     private readonly Dictionary<string, ConsulRoute[]> _routes;
     private readonly ILogger<ConsulRoutes> _logger;
-    private readonly CallCounters<HttpStatusCode> _calls = new();
+    private readonly Counter<long> _requests;
 
-    public ConsulRoutes(IEnumerable<IConsulEndpoint> endpoints, ILogger<ConsulRoutes> logger)
+    public ConsulRoutes(IEnumerable<IConsulEndpoint> endpoints, IMeterFactory meters, ILogger<ConsulRoutes> logger)
     {
         _logger = logger;
+        _requests = meters.CreateApiMeter().CreateCounter<long>("paxosstore_consul_requests_total", description: "Completed requests of the Consul API, by route and status.");
         _routes = endpoints.SelectMany(endpoint => endpoint.Routes).GroupBy(route => route.Path)
             .ToDictionary(path => path.Key, path => path.DistinctBy(route => route.Method).ToArray(), StringComparer.Ordinal);
     }
 
-    public void Write(MetricsText text)
-    {
-        const string Name = "paxosstore_consul_requests_total";
-        text.Head(Name, "Requests of Consul's API that have ended, by route and status.", "counter");
-        foreach (var route in _calls.Methods)
-        {
-            foreach (var (status, calls) in route.Ended) text.Sample(Name, $"route=\"{route.Name}\",code=\"{status:D}\"", calls);
-        }
-    }
-
     internal async Task ServeAsync(HttpContext http)
     {
+        using var activity = ApiDiagnostics.StartRequest("consul", "unknown route", http);
         ConsulCall? call = null;
         try
         {
@@ -132,7 +124,15 @@ internal sealed class ConsulRoutes : IApiMetrics
         }
 
         // Only known routes are counted, so clients can't make the table grow.
-        if (call?.Route is { } route) _calls.Of($"{route.Method} {route.Path}", "", isTimed: false).End((HttpStatusCode)http.Response.StatusCode, default);
+        if (call?.Route is { } route)
+        {
+            var name = $"{route.Method} {route.Path}";
+            var status = http.Response.StatusCode;
+            _requests.Add(1, new("route", name), new("code", status));
+            activity?.DisplayName = name;
+            activity?.SetTag("http.response.status_code", status);
+            activity?.SetStatus(status >= 500 ? ActivityStatusCode.Error : ActivityStatusCode.Unset);
+        }
     }
 
     private async Task ServeAsync(ConsulCall call)

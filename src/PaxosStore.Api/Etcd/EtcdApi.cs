@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Etcdserverpb;
 using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
@@ -41,7 +42,7 @@ public static class EtcdApi
 
             // The interceptor translates every failure after a message was parsed. The errors that remain tell clients what is wrong with their bytes.
             grpc.EnableDetailedErrors = true;
-            grpc.Interceptors.Add<CountingInterceptor>();
+            grpc.Interceptors.Add<TelemetryInterceptor>();
             grpc.Interceptors.Add<CallInterceptor>();
         });
         services.AddSingleton<IConfigureOptions<GrpcServiceOptions>>(
@@ -51,9 +52,9 @@ public static class EtcdApi
         // The gRPC server would log refused requests and malformed messages, which are errors of clients. The interceptor logs the server's own errors.
         services.AddLogging(logging => logging.AddFilter("Grpc", LogLevel.Warning).AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None));
         services.AddCommon();
-        services.TryAddSingleton<CallCounters<StatusCode>>();
-        services.TryAddSingleton<CountingInterceptor>();
-        services.TryAddSingleton<MetricsPage>();
+        services.TryAddSingleton<GrpcMetrics>();
+        services.TryAddSingleton<TelemetryInterceptor>();
+        services.AddPrometheusExport();
         services.TryAddSingleton<CallInterceptor>();
         services.TryAddSingleton<ReplyHeaders>();
         services.TryAddSingleton<WatchService>();
@@ -77,7 +78,7 @@ public static class EtcdApi
     {
         services.TryAddSingleton<TService>();
         services.TryAddSingleton(provider => new BoundService<TService>(
-            provider.GetRequiredService<TService>(), bind, provider.GetRequiredService<CallCounters<StatusCode>>()));
+            provider.GetRequiredService<TService>(), bind, provider.GetRequiredService<GrpcMetrics>()));
         services.TryAddSingleton<IServiceMethodProvider<BoundService<TService>>>(provider => provider.GetRequiredService<BoundService<TService>>());
         services.AddSingleton<IBoundService>(provider => provider.GetRequiredService<BoundService<TService>>());
     }
@@ -86,6 +87,7 @@ public static class EtcdApi
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
+        MapMetrics(endpoints);
         MapServices(endpoints);
         MapPages(endpoints);
         MapGateway(endpoints, "/v3");
@@ -94,10 +96,22 @@ public static class EtcdApi
         return endpoints;
     }
 
+    private static void MapMetrics(IEndpointRouteBuilder endpoints)
+    {
+        endpoints.MapPrometheusScrapingEndpoint("/metrics", meterProvider: null, pipeline => pipeline.Use(OnlyGetAsync), optionsName: null);
+        var services = endpoints.ServiceProvider;
+        var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
+        var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
+        new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), options).Register();
+
+        static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)
+        {
+            if (!await EtcdHttp.RefusedAsync(http)) await next(http);
+        }
+    }
+
     private static void MapServices(IEndpointRouteBuilder endpoints)
     {
-        // Create the listener before the node measures anything.
-        endpoints.ServiceProvider.GetRequiredService<StoreInstruments>();
         endpoints.MapGrpcService<BoundService<KvService>>();
         endpoints.MapGrpcService<BoundService<LeaseService>>();
         endpoints.MapGrpcService<WatchService>();
@@ -119,8 +133,7 @@ public static class EtcdApi
         endpoints.Map("/health", http => EtcdHttp.HealthAsync(http, store, options));
         endpoints.Map("/livez/{check?}", http => Probes.LivezAsync(http, store, options));
         endpoints.Map("/readyz/{check?}", http => Probes.ReadyzAsync(http, store, options));
-        endpoints.Map("/metrics", services.GetRequiredService<MetricsPage>().MetricsAsync);
-        endpoints.Map("/debug/vars", MetricsPage.VarsAsync);
+        endpoints.Map("/debug/vars", DebugVars.WriteAsync);
     }
 
     private static void MapGateway(IEndpointRouteBuilder endpoints, string version)

@@ -33,8 +33,10 @@ internal sealed class Connection(
             if (_calls.Count > 0) account.BeginRequest();
             for (var next = 0; next < _calls.Count && !_isOver;)
             {
+                var request = _calls[next].Request;
+                using var activity = request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
                 if (store.View.Auth.Enabled || !_isAdmitted) await AdmitAsync();
-                next += _isAdmitted && _calls[next].Request is Request.Write ? await WriteAsync(next) : await AnswerAsync(_calls[next]);
+                next += _isAdmitted && request is Request.Write ? await WriteAsync(next) : await AnswerAsync(_calls[next]);
                 if (output.Length >= FlushBytes) await FlushAsync();
             }
 

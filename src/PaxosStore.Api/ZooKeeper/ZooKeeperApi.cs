@@ -42,7 +42,7 @@ public static class ZooKeeperApi
         configure?.Invoke(options);
         services.AddCommon();
         services.AddSingleton(options).AddSingleton<Clients>().AddSingleton<WatchTable>().AddSingleton<Reports>().AddSingleton<AdminCommands>();
-        return services.AddSingleton<IApiMetrics>(provider => provider.GetRequiredService<Reports>()).AddSingleton<Handshake>();
+        return services.AddSingleton<ZooKeeperMetrics>().AddSingleton<Handshake>();
     }
 
     /// <summary>Serves the protocol and the four-letter words on a port, and nothing else there.</summary>

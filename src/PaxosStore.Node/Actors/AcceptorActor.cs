@@ -121,7 +121,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         var begun = _node.Elapsed;
         PersistAsync(batch, _ =>
         {
-            NodeMeter.JournalWrite.Record((_node.Elapsed - begun).TotalSeconds);
+            _node.Metrics.JournalWritten(_node.Elapsed - begun);
             _writing = false;
             _node.LastWrite = LastSequenceNr;
             SayBegun();

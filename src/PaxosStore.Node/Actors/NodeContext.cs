@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using System.Diagnostics.Metrics;
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -36,8 +38,9 @@ internal sealed class NodeContext
     private long _lastWrite;
 
     /// <summary>Takes the identity from the settings; the start replaces it.</summary>
-    public NodeContext(NodeSettings settings, TimeProvider time)
+    public NodeContext(NodeSettings settings, TimeProvider time, IMeterFactory? meters = null)
     {
+        Metrics = new NodeMetrics(meters);
         (Settings, _time, _start) = (settings, time, time.GetTimestamp());
         _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.Draw());
         ImmutableArray<Governing> first = [new Governing(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings))];
@@ -45,6 +48,8 @@ internal sealed class NodeContext
     }
 
     public NodeSettings Settings { get; }
+
+    public NodeMetrics Metrics { get; }
 
     public MemberHealth Health { get; } = new();
 

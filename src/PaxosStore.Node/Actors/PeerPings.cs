@@ -28,7 +28,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
             case Tick: SendPings(); break;
 
             // When a member is unreachable, this node's own ActorSystem answers, without a remote subject.
-            case ActorIdentity { MessageId: long number, Subject: IActorRefScope { IsLocal: false } }: OnAnswer(number); break;
+            case ActorIdentity { MessageId: long number, Subject.Path.Address.HasGlobalScope: true }: OnAnswer(number); break;
         }
     }
 
@@ -43,7 +43,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
             {
                 if (now - ping.Sent < Patience) continue;
                 node.Health.SetUnreachable(peer.Id, true);
-                NodeMeter.PeerSilences.Add(1, NodeMeter.Of(peer.Id.Value));
+                node.Metrics.PingFailed(peer.Id);
             }
 
             if (!Uri.TryCreate(peer.Address, UriKind.Absolute, out var url)) continue;
@@ -59,7 +59,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
         {
             if (ping.Number != number) continue;
             node.Health.SetUnreachable(peer, false);
-            NodeMeter.PeerRoundTrip.Record((node.Elapsed - ping.Sent).TotalSeconds, NodeMeter.Of(peer.Value));
+            node.Metrics.PingAnswered(peer, node.Elapsed - ping.Sent);
             _unanswered.Remove(peer);
             return;
         }

@@ -88,7 +88,7 @@ internal sealed class PaxosKvStore : IKvStore
         if (command.RequiredLevel() > AppliedView.Cluster.Settings.FeatureLevel) throw new KvException(KvErrorCode.FeatureLevelTooLow);
         var write = new PendingWrite(command);
         Submit(_writes.Writer, write);
-        NodeMeter.ProposalsPending.Add(1);
+        _node.Metrics.ProposalsPending.Add(1);
         KvResult result;
         try
         {
@@ -96,12 +96,12 @@ internal sealed class PaxosKvStore : IKvStore
         }
         catch (KvException)
         {
-            NodeMeter.ProposalsFailed.Add(1);
+            _node.Metrics.ProposalsFailed.Add(1);
             throw;
         }
         finally
         {
-            NodeMeter.ProposalsPending.Add(-1);
+            _node.Metrics.ProposalsPending.Add(-1);
         }
 
         return result.OrThrow(AppliedView);

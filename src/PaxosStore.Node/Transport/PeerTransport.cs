@@ -2,21 +2,12 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using Akka.Actor;
-using Akka.Actor.Setup;
 using Akka.Configuration;
 using Akka.Remote.Transport;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Transport;
-
-/// <summary>Gives <see cref="PeerTransport"/> what its configuration can't hold.</summary>
-internal sealed class PeerTransportSetup(PeerTls? tls, ILogger log) : Setup
-{
-    public PeerTls? Tls => tls;
-
-    public ILogger Log => log;
-}
 
 /// <summary>Akka.Remote over plain sockets or TLS. The frames are those of Akka's own TCP transport, so applications that use it can join the cluster.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Akka.Remote ends it with Shutdown.")]
@@ -35,7 +26,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     public PeerTransport(ActorSystem system, Config config)
     {
         (System, Config) = (system, config);
-        var setup = system.Settings.Setup.Get<PeerTransportSetup>().Value;
+        var setup = system.Settings.Setup.Get<NodeSetup>().Value;
         (_tls, _log) = (setup.Tls, setup.Log);
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
         MaximumPayloadBytes = PeerConnection.MostFrameBytes;

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Akka.Actor;
 using Akka.Serialization;
 using Google.Protobuf;
+using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Wire;
@@ -13,6 +14,8 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
     private const string JournalManifest = "J";
     private const string JoinRequestManifest = "JQ";
     private const string JoinAnswerManifest = "JR";
+
+    private readonly NodeMetrics? _metrics = system.Settings.Setup.Get<NodeSetup>().Value?.Metrics;
 
     public override int Identifier => AkkaNames.SerializerId;
 
@@ -29,7 +32,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
 
     public override byte[] ToBinary(object obj) => obj switch
     {
-        PeerMessage m => Counted(NodeMeter.PeersSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
+        PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
         JournalBatch b => JournalCodec.Encode(b),
         FacadeRequest r => FacadeCodec.Encode(r),
         FacadeReply r => FacadeCodec.Encode(r),
@@ -40,7 +43,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
 
     public override object FromBinary(byte[] bytes, string manifest) => manifest switch
     {
-        PeerManifest => WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(Counted(NodeMeter.PeersReceived, bytes))),
+        PeerManifest => WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))),
         JournalManifest => JournalCodec.Decode(bytes),
         AkkaNames.RequestManifest => FacadeCodec.DecodeRequest(bytes),
         AkkaNames.ReplyManifest => FacadeCodec.DecodeReply(bytes),
@@ -49,9 +52,9 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
         _ => throw new ArgumentException($"unknown manifest '{manifest}': is a newer node talking to an older one?", nameof(manifest)),
     };
 
-    private static byte[] Counted(Counter<long> counter, byte[] bytes)
+    private static byte[] Counted(Counter<long>? counter, byte[] bytes)
     {
-        counter.Add(bytes.Length);
+        counter?.Add(bytes.Length);
         return bytes;
     }
 }

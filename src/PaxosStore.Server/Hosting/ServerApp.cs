@@ -6,6 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
+using OpenTelemetry.Metrics;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
@@ -29,7 +30,8 @@ internal static class ServerApp
         // An empty builder: appsettings.json and ASPNETCORE_ variables must not act beside the options, and nothing unused is loaded.
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "PaxosStore.Server" });
         builder.Services.AddSingleton(TimeProvider.System);
-        AddLogging(builder.Logging, options.Get(OptionTable.Level));
+        AddLogging(builder.Logging, options.Get(OptionTable.Level), options.Get(OptionTable.LogsJson));
+        builder.AddOtlpExport(options.Node.Name);
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ListenersClosed);
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
@@ -59,6 +61,8 @@ internal static class ServerApp
     /// <summary>Maps the APIs. This may create the node, so it can fail like a start.</summary>
     internal static void MapApis(WebApplication app, ServerOptions options)
     {
+        // The exporter must listen before the node records its first measurements.
+        app.Services.GetRequiredService<MeterProvider>();
         HttpAccessControl.Use(app, options);
         if (options.ConsulUrls.Count > 0) app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);
         if (options.ZooKeeperUrls.Count > 0) app.MapZooKeeperCommands();
@@ -113,7 +117,7 @@ internal static class ServerApp
 
     private static TimeSpan OrNever(TimeSpan time) => time > TimeSpan.Zero ? time : TimeSpan.MaxValue;
 
-    private static void AddLogging(ILoggingBuilder logging, LogLevel level)
+    private static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
     {
         // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
         var others = level == LogLevel.Debug ? LogLevel.Information : level > LogLevel.Warning ? level : LogLevel.Warning;
@@ -127,8 +131,13 @@ internal static class ServerApp
         logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.Critical);
         logging.AddConsole(console =>
         {
-            console.FormatterName = LineFormatter.FormatterName;
+            console.FormatterName = asJson ? ConsoleFormatterNames.Json : LineFormatter.FormatterName;
             console.LogToStandardErrorThreshold = LogLevel.Trace;
+        });
+        logging.Services.Configure<JsonConsoleFormatterOptions>(json =>
+        {
+            json.UseUtcTimestamp = true;
+            json.TimestampFormat = LineFormatter.TimestampFormat;
         });
         logging.AddConsoleFormatter<LineFormatter, ConsoleFormatterOptions>();
     }

@@ -9,6 +9,7 @@ namespace PaxosStore.Server.Logging;
 internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(FormatterName)
 {
     internal const string FormatterName = "line";
+    internal const string TimestampFormat = "yyyy-MM-ddTHH:mm:ss.fffZ";
     private const string OwnNamespace = "PaxosStore.";
     private const string ClientDropped = "Http2QueueOperationsExceeded";
 
@@ -16,7 +17,7 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
     public override void Write<TState>(in LogEntry<TState> logEntry, IExternalScopeProvider? scopeProvider, TextWriter textWriter)
     {
         var level = LevelOf(logEntry.LogLevel, logEntry.EventId);
-        textWriter.Write(time.GetUtcNow().UtcDateTime.ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture));
+        textWriter.Write(time.GetUtcNow().UtcDateTime.ToString(TimestampFormat, CultureInfo.InvariantCulture));
         textWriter.Write(' ');
         textWriter.Write(Level(level));
         textWriter.Write(' ');

@@ -24,8 +24,8 @@ internal static class EtcdFlags
     private const string OwnEngine = "it tunes etcd's storage engine";
     private const string Always = "it is always done";
     private const string NoV2 = "the v2 API is not served";
-    private const string OneFormat = "log lines have one format and go to standard error; redirect them where you want them";
-    private const string NoTracing = "requests are not traced";
+    private const string LogsToStderr = "the log goes to standard error; redirect it from there";
+    private const string TracingByOtel = "set OTEL_EXPORTER_OTLP_ENDPOINT to export traces";
     private const string Replaced = "old log and snapshots go by themselves";
     private const string NoDiscovery = "there is no discovery service";
     private const string Compared = "members compare their states all the time";
@@ -77,19 +77,18 @@ internal static class EtcdFlags
         Switch("enable-grpc-gateway", Always, "true"),
         Switch("enable-pprof", "it is Go's; use dotnet-counters and dotnet-trace"),
         Value("metrics", "all metrics are served", "basic", "extensive"),
-        Value("logger", OneFormat, "zap", "capnslog"),
-        Value("log-output", OneFormat, "default", "stderr"),
-        Value("log-outputs", OneFormat, "default", "stderr"),
-        Value("log-format", OneFormat, "json", "console"),
-        Switch("enable-log-rotation", OneFormat),
-        Value("log-rotation-config-json", OneFormat, """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"""),
+        Value("logger", LogsToStderr, "zap", "capnslog"),
+        Value("log-output", LogsToStderr, "default", "stderr"),
+        Value("log-outputs", LogsToStderr, "default", "stderr"),
+        Switch("enable-log-rotation", LogsToStderr),
+        Value("log-rotation-config-json", LogsToStderr, """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"""),
         Value("log-package-levels", "use --log-level"),
         Switch("debug", "use --log-level=debug"),
-        Switch("enable-distributed-tracing", NoTracing),
-        Value("distributed-tracing-address", NoTracing, "localhost:4317"),
-        Value("distributed-tracing-service-name", NoTracing, "etcd"),
-        Value("distributed-tracing-instance-id", NoTracing),
-        Value("distributed-tracing-sampling-rate", NoTracing, "0"),
+        Switch("enable-distributed-tracing", TracingByOtel),
+        Value("distributed-tracing-address", TracingByOtel, "localhost:4317"),
+        Value("distributed-tracing-service-name", TracingByOtel, "etcd"),
+        Value("distributed-tracing-instance-id", TracingByOtel),
+        Value("distributed-tracing-sampling-rate", TracingByOtel, "0"),
         Switch("enable-v2", NoV2),
         Value("enable-v2v3", NoV2),
         Value("v2-deprecation", NoV2, "not-yet", "write-only", "write-only-drop-data", "gone"),

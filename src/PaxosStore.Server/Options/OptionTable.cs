@@ -95,6 +95,10 @@ internal static class OptionTable
         ("debug", LogLevel.Debug), ("info", LogLevel.Information), ("warn", LogLevel.Warning), ("error", LogLevel.Error),
         ("dpanic", LogLevel.Critical), ("panic", LogLevel.Critical), ("fatal", LogLevel.Critical)) with { Default = "info" };
 
+    internal static readonly ConfigOption<bool> LogsJson = Choice("Logging", "log-format", "FORMAT",
+        "Format of the log on standard error: 'console' for lines of text, 'json' for one object per line.",
+        ("console", false), ("json", true)) with { Default = "console" };
+
     /// <summary>Every option, in the order of the help.</summary>
     internal static IReadOnlyList<ConfigOption> All { get; } =
         [.. NodeOptions.All, .. ConfigOption.In(typeof(TlsOptions)), .. ConfigOption.In(typeof(OptionTable)), .. ConfigOption.In(typeof(ZooKeeperFlags))];

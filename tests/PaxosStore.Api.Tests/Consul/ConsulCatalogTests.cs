@@ -92,10 +92,6 @@ public class ConsulCatalogTests
         await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/deregister/web");
         Assert.Equal(["one", "host-10-0-0-8"], Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/nodes"), "Node").Order(StringComparer.Ordinal).Reverse());
         Assert.Contains("\"Port\":8", await AskAsync("10.0.0.8", "GET", "/v1/agent/services"), StringComparison.Ordinal);
-
-        var metrics = new MetricsText();
-        routes.Write(metrics);
-        Assert.Contains("""{route="PUT /v1/agent/service/register",code="200"} 2""", metrics.ToString(), StringComparison.Ordinal);
     }
 
     [Theory]

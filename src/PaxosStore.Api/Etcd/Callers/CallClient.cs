@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
 
@@ -13,11 +14,13 @@ internal static class CallClient
     /// <exception cref="KvException">The client may not make the call.</exception>
     internal static ValueTask AdmitAsync(this GuardedStore guarded, ServerCallContext context, bool isLong)
     {
-        var http = context is GatewayCall gateway ? gateway.Http : context.GetHttpContext();
-        var caller = guarded.For(() => Shown(context), isLong, http.Features, context.CancellationToken);
+        var caller = guarded.For(() => Shown(context), isLong, context.Http().Features, context.CancellationToken);
         context.UserState[typeof(CallerStore)] = caller;
         return caller.AdmitAsync(AccessRules.Of(context.Method));
     }
+
+    /// <summary>Returns the HTTP request of the call.</summary>
+    internal static HttpContext Http(this ServerCallContext context) => context is GatewayCall gateway ? gateway.Http : context.GetHttpContext();
 
     /// <summary>Returns the store for the call's client.</summary>
     internal static CallerStore Store(this ServerCallContext context) => (CallerStore)context.UserState[typeof(CallerStore)];

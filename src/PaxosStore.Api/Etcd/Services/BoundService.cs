@@ -17,16 +17,16 @@ internal interface IBoundService
 /// Registers a generated service with the gRPC server, so that a malformed message is the client's error. Unary requests are parsed before any interceptor
 /// runs, so an interceptor can't do this.
 /// </summary>
-internal sealed class BoundService<TService>(TService service, Action<ServiceBinderBase, TService> bind, CallCounters<StatusCode> counters)
+internal sealed class BoundService<TService>(TService service, Action<ServiceBinderBase, TService> bind, GrpcMetrics metrics)
     : IServiceMethodProvider<BoundService<TService>>, IBoundService
     where TService : class
 {
     /// <inheritdoc/>
     public void Bind(GatewayMethods gateway) => bind(gateway, service);
 
-    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BoundService<TService>> context) => bind(new Binder(context, counters), service);
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BoundService<TService>> context) => bind(new Binder(context, metrics), service);
 
-    private sealed class Binder(ServiceMethodProviderContext<BoundService<TService>> context, CallCounters<StatusCode> counters) : ServiceBinderBase
+    private sealed class Binder(ServiceMethodProviderContext<BoundService<TService>> context, GrpcMetrics metrics) : ServiceBinderBase
     {
         public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler)
         {
@@ -59,7 +59,7 @@ internal sealed class BoundService<TService>(TService service, Action<ServiceBin
 
         private TRequest Parse<TRequest>(Marshaller<TRequest> marshaller, DeserializationContext context)
         {
-            counters.CountReceived(context.PayloadLength);
+            metrics.BytesReceived.Add(context.PayloadLength);
             try
             {
                 return marshaller.ContextualDeserializer(context);
@@ -75,7 +75,7 @@ internal sealed class BoundService<TService>(TService service, Action<ServiceBin
         {
             var message = (IMessage)reply!;
             var size = message.CalculateSize();
-            counters.CountSent(size);
+            metrics.BytesSent.Add(size);
             context.SetPayloadLength(size);
             message.WriteTo(context.GetBufferWriter());
             context.Complete();

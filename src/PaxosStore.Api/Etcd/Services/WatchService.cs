@@ -17,7 +17,7 @@ namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Watch streams. The method is bound by hand because replies are <see cref="WatchFrame"/>s, not generated messages.</summary>
 internal sealed class WatchService(
-    IKvStore store, ReplyHeaders headers, IOptions<EtcdApiOptions> options, StreamEnds ends, CallCounters<StatusCode> counters, TimeProvider time)
+    IKvStore store, ReplyHeaders headers, IOptions<EtcdApiOptions> options, StreamEnds ends, GrpcMetrics metrics, TimeProvider time)
     : IBoundService
 {
     private const int FlushBytes = 64 * 1024;
@@ -47,7 +47,7 @@ internal sealed class WatchService(
 
     private WatchRequest Read(DeserializationContext context)
     {
-        counters.CountReceived(context.PayloadLength);
+        metrics.BytesReceived.Add(context.PayloadLength);
         try
         {
             return WatchRequest.Parser.ParseFrom(context.PayloadAsReadOnlySequence());
@@ -61,7 +61,7 @@ internal sealed class WatchService(
     private void Write(WatchFrame frame, SerializationContext context)
     {
         var size = WatchFrameWriter.Size(frame);
-        counters.CountSent(size);
+        metrics.BytesSent.Add(size);
         context.SetPayloadLength(size);
         WatchFrameWriter.Write(frame, context.GetBufferWriter());
         context.Complete();

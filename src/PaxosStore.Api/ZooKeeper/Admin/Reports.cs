@@ -6,14 +6,12 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>What the commands for operators show, with the names and in the forms that ZooKeeper's tools parse.</summary>
-internal sealed class Reports(IKvStore store, Clients clients, WatchTable watches, ZooKeeperOptions options, TimeProvider time) : IApiMetrics
+internal sealed class Reports(IKvStore store, Clients clients, WatchTable watches, ZooKeeperOptions options, ZooKeeperMetrics metrics)
 {
     /// <summary>Clients choose features by the number; some tools insist on the date.</summary>
     private const string Version = "3.8.4-PaxosStore, built on 2026-01-01 00:00 UTC";
 
     private const string Looking = "looking";
-
-    private readonly long _started = time.GetTimestamp();
 
     private string Mode => store.Status switch
     {
@@ -23,8 +21,7 @@ internal sealed class Reports(IKvStore store, Clients clients, WatchTable watche
         var status => status.LeaderId == status.MemberId ? "leader" : "follower",
     };
 
-    /// <summary>ZooKeeper counts the root twice.</summary>
-    private long NodeCount => new ZnodeTree(store.View).CountDescendants("/") + 2;
+    private long NodeCount => ZooKeeperMetrics.CountZnodes(store.View);
 
     public static Report Environment() => Report.Of(
         new()
@@ -108,28 +105,9 @@ internal sealed class Reports(IKvStore store, Clients clients, WatchTable watche
 
     public Report Monitor()
     {
-        var (all, view) = (clients.All(), store.View);
-        var fields = TrafficFields(clients.Total.Figures, all.Sum(client => client.Traffic.Outstanding));
-        fields.Insert(0, "version", Version);
-        fields.Insert(1, "server_state", Mode);
-        fields["num_alive_connections"] = all.Length;
-        fields["znode_count"] = NodeCount;
-        fields["watch_count"] = watches.Count;
-        fields["global_sessions"] = ZnodeSession.All(view).Count();
-        fields["ephemerals_count"] = ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());
-        fields["approximate_data_size"] = view.DataBytes;
-        fields["quorum_size"] = store.Status.Members.Count(member => !member.IsNonVoting);
-        fields["uptime"] = (long)time.GetElapsedTime(_started).TotalMilliseconds;
+        var fields = new OrderedDictionary<string, object?> { ["version"] = Version, ["server_state"] = Mode };
+        foreach (var (name, value) in metrics.Observe()) fields[name] = value;
         return Report.Of(fields, (name, value) => $"zk_{name}\t{value}");
-    }
-
-    /// <summary>Writes the numbers of <see cref="Monitor"/> under the names that exporters for ZooKeeper give them.</summary>
-    public void Write(MetricsText text)
-    {
-        foreach (var (name, value) in Monitor().Fields.Where(field => field.Value is not string))
-        {
-            text.Gauge($"zk_{name}", $"The value zk_{name} of ZooKeeper's command mntr.", Convert.ToDouble(value, CultureInfo.InvariantCulture));
-        }
     }
 
     public Report Ephemerals()

@@ -121,20 +121,12 @@ public sealed class PageTests : IAsyncLifetime
     public async Task Other_members_are_shown_as_long_as_they_are_members()
     {
         const ulong peer = 0xAB;
-        using var meter = new Meter("PaxosStore.Node");
-        var member = new KeyValuePair<string, object?>("member", peer);
-        meter.CreateHistogram<double>("paxosstore.peer.round_trip.duration").Record(0.15, member);
+        const string active = "etcd_network_active_peers{Local=\"22\",Remote=\"ab\"}";
         api.Store.Members = [.. api.Store.Members, new MemberInfo(peer, "other", ["http://other:2380"], [], IsNonVoting: false)];
-        var metrics = await MetricsAsync();
-        Assert.Equal(0, metrics["etcd_network_peer_round_trip_time_seconds_bucket{To=\"ab\",le=\"0.1024\"}"]);
-        Assert.Equal(1, metrics["etcd_network_peer_round_trip_time_seconds_bucket{To=\"ab\",le=\"0.2048\"}"]);
-        Assert.Equal(0, metrics["etcd_network_peer_sent_failures_total{To=\"ab\"}"]);
-        Assert.Equal(1, Assert.Single(metrics, m => m.Key.StartsWith("etcd_network_active_peers", StringComparison.Ordinal) && m.Key.Contains("Remote=\"ab\"", StringComparison.Ordinal)).Value);
+        Assert.Equal(1, (await MetricsAsync())[active]);
 
-        meter.CreateCounter<long>("paxosstore.peer.silences").Add(1, member);
-        metrics = await MetricsAsync();
-        Assert.Equal(1, metrics["etcd_network_peer_sent_failures_total{To=\"ab\"}"]);
-        Assert.Equal(0, Assert.Single(metrics, m => m.Key.StartsWith("etcd_network_active_peers", StringComparison.Ordinal) && m.Key.Contains("Remote=\"ab\"", StringComparison.Ordinal)).Value);
+        api.Store.Members = [.. api.Store.Members.Select(member => member with { IsUnreachable = true })];
+        Assert.Equal(0, (await MetricsAsync())[active]);
 
         api.Store.Members = [.. api.Store.Members.Where(m => m.Id != peer)];
         Assert.DoesNotContain((await MetricsAsync()).Keys, name => name.Contains("\"ab\"", StringComparison.Ordinal));

@@ -1,0 +1,47 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Microsoft.AspNetCore.Http;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>The meter and the activity source of all APIs.</summary>
+internal static class ApiDiagnostics
+{
+    public const string Name = "PaxosStore.Api";
+
+    private static readonly ActivitySource Source = new(Name);
+
+    public static Meter CreateApiMeter(this IMeterFactory meters) => meters.Create(Name);
+
+    /// <summary>Starts the span of a request; null without a listener. Spans hold no keys and no values.</summary>
+    /// <param name="api">The name of the API.</param>
+    /// <param name="operation">The method or route.</param>
+    /// <param name="http">The HTTP request, whose <c>traceparent</c> header names the parent span.</param>
+    public static Activity? StartRequest(string api, string operation, HttpContext? http = null)
+    {
+        if (!Source.HasListeners())
+        {
+            return null;
+        }
+
+        var headers = http?.Request.Headers;
+        ActivityContext.TryParse(headers?.TraceParent, headers?.TraceState, isRemote: true, out var parent);
+
+        // The web server's own activity is not exported, so it must not become the parent.
+        Activity.Current = null;
+        return Source.StartActivity(operation, ActivityKind.Server, parent)?.SetTag("paxosstore.api", api);
+    }
+
+    /// <summary>Creates a gauge that has no sample while <paramref name="observe"/> returns null.</summary>
+    public static void Gauge(this Meter meter, string name, string description, Func<double?> observe) =>
+        meter.CreateObservableGauge<double>(
+            name, IEnumerable<Measurement<double>> () => observe() is { } value ? [new(value)] : [], description: description);
+
+    /// <summary>Creates a counter whose series exists from the start, so that a rate sees its first increase.</summary>
+    public static Counter<long> Counter(this Meter meter, string name, string description)
+    {
+        var counter = meter.CreateCounter<long>(name, description: description);
+        counter.Add(0);
+        return counter;
+    }
+}

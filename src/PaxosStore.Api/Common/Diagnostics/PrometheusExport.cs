@@ -1,0 +1,71 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using OpenTelemetry.Metrics;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Configures OpenTelemetry's Prometheus exporter with the metric names of Go's servers.</summary>
+internal static class PrometheusExport
+{
+    private static readonly Dictionary<string, string> ProcessNames = new()
+    {
+        ["process.memory.usage"] = "process_resident_memory_bytes",
+        ["process.memory.virtual"] = "process_virtual_memory_bytes",
+        ["process.unix.file_descriptor.count"] = "process_open_fds",
+    };
+
+    public static void AddPrometheusExport(this IServiceCollection services)
+    {
+        services.AddOpenTelemetry().WithMetrics(metrics => metrics
+            .AddMeter("PaxosStore.*")
+            .AddProcessInstrumentation()
+            .AddPrometheusExporter(exporter =>
+            {
+                exporter.ScopeInfoEnabled = false;
+                exporter.TargetInfoEnabled = false;
+                exporter.ScrapeResponseCacheDurationMilliseconds = 0;
+            }));
+        services.ConfigureOpenTelemetryMeterProvider((provider, metrics) =>
+        {
+            var meters = provider.GetRequiredService<IMeterFactory>();
+            metrics.AddView(instrument => View(instrument, meters));
+            AddMissingProcessMetrics(meters.CreateApiMeter());
+        });
+    }
+
+    private static MetricStreamConfiguration? View(Instrument instrument, IMeterFactory meters)
+    {
+        if (ProcessNames.TryGetValue(instrument.Name, out var name))
+        {
+            return new MetricStreamConfiguration { Name = name };
+        }
+
+        // Several hosts may share a process, and each exports only its own meters.
+        return instrument.Meter.Scope == meters ? null : MetricStreamConfiguration.Drop;
+    }
+
+    /// <summary>Adds the three figures that OpenTelemetry does not have in the form that dashboards use.</summary>
+    private static void AddMissingProcessMetrics(Meter meter)
+    {
+        meter.CreateObservableCounter(
+            "process_cpu_seconds_total", () => Environment.CpuUsage.TotalTime.TotalSeconds, description: "Processor time used.");
+        meter.Gauge("process_start_time_seconds", "Start of the process, in Unix time.", () =>
+        {
+            using var process = Process.GetCurrentProcess();
+            return new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1e3;
+        });
+        if (OperatingSystem.IsLinux())
+        {
+            meter.Gauge("process_max_fds", "Limit of open files and sockets.", MaxOpenFiles);
+        }
+    }
+
+    private static double? MaxOpenFiles()
+    {
+        const string Label = "Max open files";
+        var line = File.ReadLines("/proc/self/limits").FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
+        var softLimit = line?[Label.Length..].TrimStart().Split(' ')[0];
+        return long.TryParse(softLimit, out var limit) ? limit : null;
+    }
+}

@@ -1,0 +1,66 @@
+using System.Diagnostics.Metrics;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.Etcd.Metrics;
+
+/// <summary>Gauges of the member and its state, with the names that etcd's dashboards and alert rules use.</summary>
+internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions options)
+{
+    private static readonly RangeOp CountKeys = new(new KeyRange(new byte[1], default)) { CountOnly = true };
+
+    public void Register()
+    {
+        var clusterVersion = options.ClusterVersion[..options.ClusterVersion.LastIndexOf('.')];
+        Info("etcd_cluster_version", "The etcd version that the cluster reports.", "cluster_version", () => clusterVersion);
+        Info("etcd_server_version", "The etcd version that this member reports.", "server_version", () => options.ReportedVersion);
+        Info("etcd_server_id", "The id of this member.", "server_id", () => $"{store.Status.MemberId:x}");
+
+        Flag("etcd_server_has_leader", "Whether a leader is known.", status => status.LeaderId != 0);
+        Flag("etcd_server_is_leader", "Whether this member leads.", status => status.LeaderId == status.MemberId);
+        Flag("etcd_server_is_learner", "Whether this member has no vote.", status => status.IsNonVoting);
+        Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status => status.DiskProblem is not null);
+        meter.Gauge("paxosstore_storage_size_bytes", "Size of journal and snapshots.", () => store.Status.StorageBytes);
+
+        Peers("etcd_network_known_peers", "The other members.", _ => true);
+        Peers("etcd_network_active_peers", "Whether a member answers pings.", member => !member.IsUnreachable);
+
+        State("etcd_server_proposals_committed_total", "Log entries chosen.", _ => store.Status.ChosenSlot);
+        State("etcd_server_proposals_applied_total", "Log entries applied.", view => view.AppliedSlot);
+        State("etcd_debugging_mvcc_keys_total", "Number of keys.", view => view.Range(CountKeys).Count);
+        State("etcd_debugging_mvcc_current_revision", "Revision of the store.", view => view.Revision);
+        State("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", view => view.CompactRevision);
+        State("etcd_server_quota_backend_bytes", "The cluster's quota; +Inf for none.", Quota);
+        State("paxosstore_feature_level", "The cluster's feature level.", view => view.Cluster.Settings.FeatureLevel);
+
+        // Alerts compare the two sizes to find space that only a defragmentation frees. This store has none.
+        State("etcd_mvcc_db_total_size_in_bytes", "Size of the data.", _ => store.Status.StorageBytesInUse);
+        State("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the data.", _ => store.Status.StorageBytesInUse);
+    }
+
+    private static double Quota(KvView view) =>
+        view.Cluster.Settings.QuotaBytes == 0 ? double.PositiveInfinity : view.Cluster.Settings.QuotaBytes;
+
+    private void Info(string name, string description, string label, Func<object?> value) =>
+        meter.CreateObservableGauge(name, () => new Measurement<int>(1, KeyValuePair.Create(label, value())), description: description);
+
+    private void Flag(string name, string description, Func<StoreStatus, bool> isSet) =>
+        meter.Gauge(name, description, () => isSet(store.Status) ? 1 : 0);
+
+    /// <summary>A member without its state reports no sample, because a zero would look like a counter reset.</summary>
+    private void State(string name, string description, Func<KvView, double> observe) =>
+        meter.Gauge(name, description, () => store.HasState ? observe(store.View) : null);
+
+    private void Peers(string name, string description, Func<MemberInfo, bool> isSet)
+    {
+        meter.CreateObservableGauge(name, Observe, description: description);
+
+        IEnumerable<Measurement<int>> Observe()
+        {
+            var status = store.Status;
+            foreach (var peer in status.Members.Where(member => member.Id != status.MemberId))
+            {
+                yield return new(isSet(peer) ? 1 : 0, new("Local", $"{status.MemberId:x}"), new("Remote", $"{peer.Id:x}"));
+            }
+        }
+    }
+}

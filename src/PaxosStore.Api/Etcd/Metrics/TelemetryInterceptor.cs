@@ -1,0 +1,59 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Grpc.Core;
+using PaxosStore.Api.Etcd.Callers;
+
+namespace PaxosStore.Api.Etcd.Metrics;
+
+/// <summary>Measures and traces calls. It is the outermost interceptor, so it sees the status that the client gets.</summary>
+internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
+{
+    // Only existing methods reach an interceptor, so clients can't make the table grow.
+    private readonly ConcurrentDictionary<string, KeyValuePair<string, object?>[]> _tags = new();
+
+    /// <inheritdoc/>
+    protected override async Task<TReply> RunAsync<TReply>(MethodType kind, object? request, ServerCallContext context, Func<Task<TReply>> next)
+    {
+        using var activity = ApiDiagnostics.StartRequest("etcd", context.Method, context.Http());
+        var tags = _tags.GetOrAdd(context.Method, Tags, kind);
+        metrics.Started.Add(1, tags);
+        var start = Stopwatch.GetTimestamp();
+        var code = StatusCode.Unknown;
+        try
+        {
+            var reply = await next();
+            code = StatusCode.OK;
+            return reply;
+        }
+        catch (RpcException e)
+        {
+            code = e.StatusCode;
+            activity?.SetStatus(ActivityStatusCode.Error, GoName(code));
+            throw;
+        }
+        finally
+        {
+            metrics.Handled.Add(1, new TagList(tags) { { "grpc_code", GoName(code) } });
+
+            // These two wait for other clients, so their duration says nothing about the server.
+            if (context.Method is not ("/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign"))
+            {
+                metrics.Duration.Record(Stopwatch.GetElapsedTime(start).TotalSeconds, tags);
+            }
+        }
+    }
+
+    private static KeyValuePair<string, object?>[] Tags(string method, MethodType kind)
+    {
+        var slash = method.LastIndexOf('/');
+        var type = kind switch
+        {
+            MethodType.Unary => "unary",
+            MethodType.ServerStreaming => "server_stream",
+            _ => "bidi_stream",
+        };
+        return [new("grpc_method", method[(slash + 1)..]), new("grpc_service", method[1..slash]), new("grpc_type", type)];
+    }
+
+    private static string GoName(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();
+}

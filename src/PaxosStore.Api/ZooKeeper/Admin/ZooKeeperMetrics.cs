@@ -1,0 +1,44 @@
+using System.Diagnostics.Metrics;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Api.ZooKeeper;
+
+/// <summary>The numbers of the command <c>mntr</c>. Each is also a gauge, named as ZooKeeper's exporters name it.</summary>
+internal sealed class ZooKeeperMetrics
+{
+    private readonly OrderedDictionary<string, Func<double>> _figures;
+
+    public ZooKeeperMetrics(IKvStore store, Clients clients, WatchTable watches, TimeProvider time, IMeterFactory meters)
+    {
+        var started = time.GetTimestamp();
+        _figures = new()
+        {
+            ["avg_latency"] = () => clients.Total.Figures.AverageMs,
+            ["max_latency"] = () => clients.Total.Figures.MaxMs,
+            ["min_latency"] = () => clients.Total.Figures.MinMs,
+            ["packets_received"] = () => clients.Total.Figures.Received,
+            ["packets_sent"] = () => clients.Total.Figures.Sent,
+            ["outstanding_requests"] = () => clients.All().Sum(client => client.Traffic.Outstanding),
+            ["num_alive_connections"] = () => clients.All().Length,
+            ["znode_count"] = () => CountZnodes(store.View),
+            ["watch_count"] = () => watches.Count,
+            ["global_sessions"] = () => ZnodeSession.All(store.View).Count(),
+            ["ephemerals_count"] = () => CountEphemerals(store.View),
+            ["approximate_data_size"] = () => store.View.DataBytes,
+            ["quorum_size"] = () => store.Status.Members.Count(member => !member.IsNonVoting),
+            ["uptime"] = () => (long)time.GetElapsedTime(started).TotalMilliseconds,
+        };
+        var meter = meters.CreateApiMeter();
+        foreach (var (name, observe) in _figures)
+        {
+            meter.Gauge($"zk_{name}", $"The value zk_{name} of mntr.", () => store.HasState ? observe() : null);
+        }
+    }
+
+    /// <summary>Counts the znodes as ZooKeeper does, with the root twice.</summary>
+    public static long CountZnodes(KvView view) => new ZnodeTree(view).CountDescendants("/") + 2;
+
+    public IEnumerable<(string Name, double Value)> Observe() => _figures.Select(figure => (figure.Key, figure.Value()));
+
+    private static int CountEphemerals(KvView view) => ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());
+}

@@ -1,0 +1,75 @@
+using System.Diagnostics.Metrics;
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Node.Diagnostics;
+
+/// <summary>The instruments of one node. They have the names and buckets that etcd's alert rules expect.</summary>
+internal sealed class NodeMetrics
+{
+    private const string MeterName = "PaxosStore.Node";
+
+    private readonly Meter _meter;
+    private readonly Histogram<double> _walFsync;
+    private readonly Histogram<double> _backendCommit;
+    private readonly Histogram<double> _roundTrips;
+    private readonly Counter<long> _failedPings;
+
+    /// <param name="meters">The host's factory; null for a node without a host.</param>
+    public NodeMetrics(IMeterFactory? meters)
+    {
+        _meter = meters?.Create(new MeterOptions(MeterName)) ?? new Meter(MeterName);
+
+        // etcd writes to a log and later to a database. The journal stands for both.
+        const string JournalWrites = "Time until a write to the journal was durable.";
+        _walFsync = Histogram("etcd_disk_wal_fsync_duration_seconds", JournalWrites, firstBucket: 0.001, buckets: 14);
+        _backendCommit = Histogram("etcd_disk_backend_commit_duration_seconds", JournalWrites, firstBucket: 0.001, buckets: 14);
+        _roundTrips = Histogram("etcd_network_peer_round_trip_time_seconds", "Round-trip time of pings to a member.", firstBucket: 0.0001, buckets: 16);
+        _failedPings = _meter.CreateCounter<long>("etcd_network_peer_sent_failures_total", description: "Pings that a member did not answer.");
+        LeaderChanges = Counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.");
+        ProposalsFailed = Counter("etcd_server_proposals_failed_total", "Writes that ended without a decision.");
+        PeerBytesSent = Counter("etcd_network_peer_sent_bytes_total", "Bytes sent to other members.");
+        PeerBytesReceived = Counter("etcd_network_peer_received_bytes_total", "Bytes received from other members.");
+        ProposalsPending = _meter.CreateUpDownCounter<long>("etcd_server_proposals_pending", description: "Writes that wait on this member.");
+        ProposalsPending.Add(0);
+    }
+
+    public Counter<long> LeaderChanges { get; }
+
+    public UpDownCounter<long> ProposalsPending { get; }
+
+    public Counter<long> ProposalsFailed { get; }
+
+    public Counter<long> PeerBytesSent { get; }
+
+    public Counter<long> PeerBytesReceived { get; }
+
+    public void JournalWritten(TimeSpan duration)
+    {
+        _walFsync.Record(duration.TotalSeconds);
+        _backendCommit.Record(duration.TotalSeconds);
+    }
+
+    public void PingAnswered(NodeId member, TimeSpan roundTrip)
+    {
+        _roundTrips.Record(roundTrip.TotalSeconds, To(member));
+        _failedPings.Add(0, To(member));
+    }
+
+    public void PingFailed(NodeId member) => _failedPings.Add(1, To(member));
+
+    private static KeyValuePair<string, object?> To(NodeId member) => new("To", $"{member.Value:x}");
+
+    /// <summary>Creates a counter whose series exists from the start, so that a rate sees its first increase.</summary>
+    private Counter<long> Counter(string name, string description)
+    {
+        var counter = _meter.CreateCounter<long>(name, description: description);
+        counter.Add(0);
+        return counter;
+    }
+
+    private Histogram<double> Histogram(string name, string description, double firstBucket, int buckets)
+    {
+        double[] bounds = [.. Enumerable.Range(0, buckets).Select(i => firstBucket * (1 << i))];
+        return _meter.CreateHistogram<double>(name, "s", description, advice: new() { HistogramBucketBoundaries = bounds });
+    }
+}

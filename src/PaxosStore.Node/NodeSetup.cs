@@ -1,0 +1,16 @@
+using Akka.Actor.Setup;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Diagnostics;
+using PaxosStore.Node.Tls;
+
+namespace PaxosStore.Node;
+
+/// <summary>The node's services for the plug-ins that Akka creates by name: transport, serializer and logger.</summary>
+internal sealed class NodeSetup(PeerTls? tls, ILogger log, NodeMetrics? metrics) : Setup
+{
+    public PeerTls? Tls => tls;
+
+    public ILogger Log => log;
+
+    public NodeMetrics? Metrics => metrics;
+}
