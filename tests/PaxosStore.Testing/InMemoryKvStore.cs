@@ -46,7 +46,13 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     public bool IsReading { get; set; }
 
     /// <inheritdoc/>
-    public StoreStatus Status => new(0xC1, Self, LeaderId, 7, slot, IsReading ? 0 : slot, 4096, StorageBytesInUse, IsNonVoting, LacksVote, Members);
+    public StoreStatus Status => new(0xC1, Self, LeaderId, 7, slot, IsReading ? 0 : slot, 4096, StorageBytesInUse, IsNonVoting, LacksVote, Members)
+    {
+        StuckSlot = StuckSlot,
+    };
+
+    /// <summary>The slot that the status reports as stuck.</summary>
+    public long? StuckSlot { get; set; }
 
     /// <inheritdoc/>
     public bool HasState => !IsReading;

@@ -17,6 +17,7 @@ internal static class CommandTable
         new("write-out", "FORMAT", "table (default) or json.", "w"),
         new("data-dir", "DIR", "Data directory of a node that does not run."),
         new("revision-bump", "N", "How far the revision jumps ahead of the backup's (default 1000000000; 0 for data of an etcd)."),
+        new("slot", "N", "The last slot to read (default: the end of the log)."),
         new("ignore-log", null, "Ignore writes that a killed etcd left only in its log."),
         new("initial-cluster", "MEMBERS", "Members of the new cluster as name=http://host:port,..., for the printed commands."),
         new("i-accept-data-loss", null, "Go on without a question."),
@@ -74,6 +75,16 @@ internal static class CommandTable
                 "FROM and TO are [tls://]HOST:PORT[/PATH] of ZooKeeper's protocol, such as zk1:2181/kafka. Stop the programs that write first. The copy keeps " +
                 "data, ACLs, versions, times and sequence numbers. It leaves out ephemeral znodes and /zookeeper, and replaces no znode. --user is a digest " +
                 "identity for both sides; at FROM it needs the rights READ and ADMIN, which ZooKeeper's super user has everywhere.",
+        },
+        new("log list", [], "List a stopped node's log entries after its snapshot.", LogCommands.ListAsync)
+        {
+            Options = ["data-dir", "slot"],
+            Online = false,
+        },
+        new("log export", ["FILE"], "Save a stopped node's state up to a slot as a backup.", LogCommands.ExportAsync)
+        {
+            Options = ["data-dir", "slot"],
+            Online = false,
         },
         new("recover", [], "After the loss of a majority: make a new cluster of one from one surviving node.", RecoverCommand.RunAsync)
         {

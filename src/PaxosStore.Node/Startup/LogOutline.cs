@@ -6,7 +6,6 @@ namespace PaxosStore.Node.Startup;
 internal sealed class LogOutline
 {
     private readonly Dictionary<Slot, Value> _values = [];
-    private readonly Slot _chosen;
     private readonly LogBase _newestBase;
 
     public LogOutline(LogBase start, IEnumerable<JournalRecord> records, LogBase? snapshot)
@@ -23,11 +22,11 @@ internal sealed class LogOutline
                     _values[learned.Slot] = learned.Value;
                     break;
                 case ChosenRecord chosen:
-                    _chosen = Slot.Max(_chosen, chosen.Chosen);
+                    Chosen = Slot.Max(Chosen, chosen.Chosen);
                     break;
                 case BaseRecord cut:
                     Base = cut.Base;
-                    _chosen = Slot.Max(_chosen, cut.Chosen);
+                    Chosen = Slot.Max(Chosen, cut.Chosen);
                     break;
                 case AdmittedRecord:
                     IsAdmitted = true;
@@ -42,12 +41,15 @@ internal sealed class LogOutline
         foreach (var (slot, value) in _values.Where(entry => entry.Value.Next is not null).OrderBy(entry => entry.Key))
         {
             MembersMayHaveChanged = true;
-            if (slot <= _chosen && value.Next!.Version == Members.Version + 1) Members = value.Next;
+            if (slot <= Chosen && value.Next!.Version == Members.Version + 1) Members = value.Next;
         }
     }
 
     /// <summary>Where the journal's log begins.</summary>
     public LogBase Base { get; }
+
+    /// <summary>The last slot that the journal records as chosen.</summary>
+    public Slot Chosen { get; }
 
     /// <summary>Whether no snapshot reaches the beginning of the log.</summary>
     public bool LacksState { get; }
@@ -65,7 +67,16 @@ internal sealed class LogOutline
     public Slot? FindMissingSlot()
     {
         var next = _newestBase.Through + (Values().Count() + 1);
-        return next <= _chosen ? next : null;
+        return next <= Chosen ? next : null;
+    }
+
+    /// <summary><see cref="Values"/> as the state machine takes them.</summary>
+    public IEnumerable<LogBatch> Batches()
+    {
+        foreach (var (slot, value) in Values())
+        {
+            yield return new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+        }
     }
 
     /// <summary>The values after the snapshot up to the first gap, chosen or not.</summary>

@@ -144,9 +144,9 @@ internal sealed class NodeStart
     {
         var state = survey.Snapshots.State ?? new KvStateMachine();
         var log = new LogOutline(start with { Through = Slot.Zero }, survey.Facts.Journal.Records, survey.Facts.Snapshot);
-        foreach (var (slot, value) in log.Values())
+        foreach (var batch in log.Batches())
         {
-            state.Apply(new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands));
+            ApplyFailedException.Guard(state, batch);
         }
 
         using var reader = new KvSnapshotReader();

@@ -17,11 +17,11 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
 
     /// <summary>Loads the newest sound snapshot that an incarnation wrote. Changes nothing.</summary>
     /// <exception cref="FormatException">A snapshot has right checksums, but its content is not understood.</exception>
-    public static SnapshotSurvey Read(SnapshotFiles files, ulong owner, ILogger log)
+    public static SnapshotSurvey Read(SnapshotFiles files, ulong owner, ILogger log, long maxSlot = long.MaxValue)
     {
         var usable = new List<SnapshotManifest>();
         KvStateMachine? state = null;
-        foreach (var manifest in files.List())
+        foreach (var manifest in files.List().Where(manifest => manifest.Slot <= maxSlot))
         {
             if (manifest.Owner != owner)
             {

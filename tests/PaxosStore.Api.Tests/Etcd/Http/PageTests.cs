@@ -33,6 +33,16 @@ public sealed class PageTests : IAsyncLifetime
         Assert.Equal(new JsonAnswer(200, "text/plain; charset=utf-8", text), await http.GetAsync(path));
 
     [Fact]
+    public async Task A_stuck_slot_fails_livez()
+    {
+        api.Store.StuckSlot = 42;
+        var answer = await http.GetAsync("/livez");
+
+        Assert.Equal(503, answer.Status);
+        Assert.Contains("slot 42", answer.Body, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_probe_that_fails_says_which_check_did()
     {
         api.Store.Fault = new KvException(KvErrorCode.NoLeader);

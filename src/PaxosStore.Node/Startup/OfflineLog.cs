@@ -1,0 +1,85 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>The log of a stopped node, from a snapshot up to the first gap or damage.</summary>
+public sealed class OfflineLog
+{
+    private readonly KvStateMachine _state;
+
+    private OfflineLog(KvStateMachine state, LogOutline log, long through, string? damage)
+    {
+        _state = state;
+        Entries = [.. log.Batches().TakeWhile(batch => batch.Slot <= through)];
+        LastSlot = state.View.AppliedSlot + Entries.Count;
+        ChosenSlot = Math.Max(log.Chosen.Number, state.View.AppliedSlot);
+        Damage = damage ?? (log.FindMissingSlot() is { } missing ? $"slot {missing.Number} is missing" : null);
+    }
+
+    /// <summary>The entries after the snapshot, oldest first.</summary>
+    public IReadOnlyList<LogBatch> Entries { get; }
+
+    /// <summary>The slot of the last entry, or of the snapshot if there is none.</summary>
+    public long LastSlot { get; }
+
+    /// <summary>The last slot recorded as chosen. Later entries are this member's votes.</summary>
+    public long ChosenSlot { get; }
+
+    /// <summary>Describes damage that ends the log early; null if none was found.</summary>
+    public string? Damage { get; }
+
+    /// <summary>Reads a data directory up to a slot. Changes no file.</summary>
+    /// <exception cref="NodeStartupException">The directory is in use, or has no state at or before the slot.</exception>
+    /// <exception cref="FormatException">A file has right checksums, but its content is not understood.</exception>
+    public static OfflineLog Read(string path, long through)
+    {
+        using var directory = DataDirectory.Open(path);
+        var identity = directory.ReadIdentity() ?? throw new NodeStartupException(
+            $"{path} has no readable identity file: name the data directory of a member that ran");
+        if (identity.Storage != JournalKind.Files)
+        {
+            throw new NodeStartupException("this command can't read a journal in a database: restore a backup instead");
+        }
+
+        var journal = JournalContents.ReadFiles(DataDirectory.JournalIn(path));
+        if (!journal.Exists || journal.Owners.Any(owner => owner.Incarnation != identity.Node.Incarnation))
+        {
+            throw new NodeStartupException($"{path} lacks its own journal: use another member's directory or a backup");
+        }
+
+        var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
+        var snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, NullLogger.Instance, through);
+        var log = new LogOutline(identity.Start, journal.Writes.SelectMany(write => write.Records), snapshots.Newest?.Base);
+        if (log.LacksState)
+        {
+            throw new NodeStartupException(
+                $"the log begins after slot {log.Base.Through.Number}, and no usable snapshot joins it: "
+                + "choose a later slot, another member's directory or a backup");
+        }
+
+        return new OfflineLog(snapshots.State ?? new KvStateMachine(), log, through, journal.Damage);
+    }
+
+    /// <summary>Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.</summary>
+    /// <exception cref="NodeStartupException">An entry can't be applied. The message names its slot.</exception>
+    public KvBackup Export(CancellationToken cancellation)
+    {
+        try
+        {
+            foreach (var batch in Entries)
+            {
+                cancellation.ThrowIfCancellationRequested();
+                ApplyFailedException.Guard(_state, batch);
+            }
+        }
+        catch (ApplyFailedException e)
+        {
+            throw new NodeStartupException(e.Message);
+        }
+
+        return new KvBackup(_state.PinView());
+    }
+}
