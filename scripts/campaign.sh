@@ -17,7 +17,7 @@ Searches for violations, prints a tally, and adds the results to docs/campaigns.
   scripts/campaign.sh blackbox --plan FILE        the run that a plan describes, such as the plan of a failed run
   scripts/campaign.sh sim 1h [--jobs J]           run the simulator, from the first seed that docs/campaigns.jsonl does not cover
   scripts/campaign.sh nightly [8h]                sim and blackbox for half the time each, then the report
-  scripts/campaign.sh broken [NAME] [--runs N]    run servers built with a mistake (tests/PaxosStore.Campaign/Broken) until each is caught
+  scripts/campaign.sh broken [NAME] [--runs N]    run servers built with a mistake until each is caught
   scripts/campaign.sh judge DIRECTORY             judge again what a run left
   scripts/campaign.sh plan --seed N               print the plan of a seed
   scripts/campaign.sh report                      write the figures into docs/correctness.md

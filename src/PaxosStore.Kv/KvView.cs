@@ -138,8 +138,15 @@ public sealed class KvView
     /// <summary>Evaluates an operation that writes nothing.</summary>
     /// <exception cref="KvException">As for <see cref="Range"/>.</exception>
     /// <exception cref="InvalidOperationException">It writes.</exception>
-    public KvOpResult Evaluate(KvOp op) =>
-        op.Writes ? throw new InvalidOperationException("An operation that writes must go through the log.") : op.Run(new Transaction(_reader));
+    public KvOpResult Evaluate(KvOp op)
+    {
+        if (op.Writes) throw new InvalidOperationException("An operation that writes must go through the log.");
+        var transaction = new Transaction(_reader, new WorkBudget());
+
+        // This pass charges the scans. A range that is refused throws when it runs.
+        op.Refusal(transaction);
+        return transaction.IsTooCostly ? throw new KvException(KvErrorCode.TooCostly) : op.Run(transaction);
+    }
 
     /// <summary>
     /// Whether the caller may do all that <paramref name="op"/> does or would do: <see cref="KvErrorCode.None"/>, or the reason of the refusal.

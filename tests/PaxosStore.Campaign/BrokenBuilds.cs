@@ -5,8 +5,7 @@ namespace PaxosStore.Campaign;
 
 /// <summary>
 /// Shows that black-box runs notice mistakes. It patches a copy of the sources, builds it, and runs it until a judge catches the mistake; the product itself has
-/// no switches for that. The first line of a patch describes the mistake. The second lists the faults that can show it ("kind", "kind target" or "any"); seeds
-/// without one of them are skipped.
+/// no switches for that. It skips seeds without a fault that can show the mistake.
 /// </summary>
 internal sealed class BrokenBuilds(Options options)
 {
@@ -16,10 +15,9 @@ internal sealed class BrokenBuilds(Options options)
     /// <summary>Runs all mistakes; returns true if a judge caught each.</summary>
     public async Task<bool> RunAsync()
     {
-        var patches = Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "Broken"), "*.patch").Order(StringComparer.Ordinal)
-            .Where(p => options.Name is null || Path.GetFileNameWithoutExtension(p) == options.Name).ToArray();
-        if (patches.Length == 0)
-            throw new FormatException($"there is no mistake {options.Name} in tests/PaxosStore.Campaign/Broken");
+        var mistakes = Mistake.All.Where(mistake => options.Name is null || mistake.Name == options.Name).ToArray();
+        if (mistakes.Length == 0)
+            throw new FormatException($"there is no mistake {options.Name}; choose one of {string.Join(", ", Mistake.All.Select(m => m.Name))}");
         var survivors = 0;
         var folder = Directory.CreateTempSubdirectory("broken-").FullName;
         try
@@ -27,9 +25,9 @@ internal sealed class BrokenBuilds(Options options)
             await CopySourcesAsync(folder);
             _sound = Path.GetDirectoryName(Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL")) ?? throw new FormatException("PAXOSSTORE_SERVER_DLL names no published server");
             Environment.SetEnvironmentVariable("PAXOSSTORE_SERVER_DLL", Path.Combine(folder, "out", "PaxosStore.Server.dll"));
-            foreach (var patch in patches)
+            foreach (var mistake in mistakes)
             {
-                var result = await CatchAsync(patch, folder);
+                var result = await CatchAsync(mistake, folder);
                 Results.Add(result);
                 Console.WriteLine(result.CaughtBy is null ? $"{result.Name}: SURVIVED {result.Runs} runs" : $"{result.Name}: caught by {result.CaughtBy} in run {result.Runs}");
                 survivors += result.CaughtBy is null ? 1 : 0;
@@ -43,15 +41,13 @@ internal sealed class BrokenBuilds(Options options)
         return survivors == 0;
     }
 
-    private async Task<BrokenResult> CatchAsync(string patch, string folder)
+    private async Task<BrokenResult> CatchAsync(Mistake mistake, string folder)
     {
-        var name = Path.GetFileNameWithoutExtension(patch);
-        var (what, wanted) = File.ReadLines(patch).Take(2).ToArray() is [var first, var second] ? (first, second) : throw new FormatException($"{patch} needs two lines before the patch: what the mistake does, and which faults show it");
-        await PatchAsync(patch, folder);
-        await BuildAsync(patch, folder);
+        var name = mistake.Name;
+        await BuildAsync(mistake, folder);
         var runs = options.Runs > 0 ? options.Runs : UsualRuns;
-        var result = new BrokenResult(Results.Stamp(), name, what, null, runs);
-        var plans = Enumerable.Range(Math.Max(1, options.Seed), 1_000_000).Select(BlackboxRun.PlanOf).Where(p => Fits(p, wanted));
+        var result = new BrokenResult(Results.Stamp(), name, mistake.Description, null, runs);
+        var plans = Enumerable.Range(Math.Max(1, options.Seed), 1_000_000).Select(BlackboxRun.PlanOf).Where(p => Fits(p, mistake.Faults));
         foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
         {
             var settings = BlackboxCampaign.Settings(options) with { Failures = Path.Combine(Results.Folder, "broken", name) };
@@ -63,7 +59,6 @@ internal sealed class BrokenBuilds(Options options)
             break;
         }
 
-        await PatchAsync(patch, folder, "-R");
         return result;
     }
 
@@ -77,18 +72,17 @@ internal sealed class BrokenBuilds(Options options)
         ExecuteAsync("sh", ["-c", $"git ls-files src '*.props' global.json LICENSE scripts/etcd | tar cf - -T - | tar xf - -C '{folder}'"], Results.Root());
 
     /// <summary>Copies the published server and replaces the assemblies that contain the mistake.</summary>
-    private async Task BuildAsync(string patch, string folder)
+    private async Task BuildAsync(Mistake mistake, string folder)
     {
         await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{_sound}' out"], folder);
-        foreach (var project in File.ReadLines(patch).Where(l => l.StartsWith("+++ b/src/", StringComparison.Ordinal)).Select(l => l.Split('/')[2]).Distinct())
-        {
-            await ExecuteAsync("dotnet", ["build", "-c", "Release", $"src/{project}", "-o", "built", "--nologo", "-v", "q", "-nodeReuse:false", "-p:RunAnalyzers=false"], folder);
-            File.Copy(Path.Combine(folder, "built", project + ".dll"), Path.Combine(folder, "out", project + ".dll"), overwrite: true);
-        }
+        var (file, broken) = mistake.ApplyTo(folder);
+        var original = await File.ReadAllTextAsync(file);
+        await File.WriteAllTextAsync(file, broken);
+        await ExecuteAsync("dotnet", ["build", "-c", "Release", $"src/{mistake.Project}", "-o", "built", "--nologo", "-v", "q", "-nodeReuse:false", "-p:RunAnalyzers=false"], folder);
+        var assembly = mistake.Project + ".dll";
+        File.Copy(Path.Combine(folder, "built", assembly), Path.Combine(folder, "out", assembly), overwrite: true);
+        await File.WriteAllTextAsync(file, original);
     }
-
-    private static Task PatchAsync(string patch, string folder, params string[] more) =>
-        ExecuteAsync("patch", ["-p1", "--no-backup-if-mismatch", "-i", patch, .. more], folder);
 
     private static async Task ExecuteAsync(string program, string[] arguments, string directory)
     {

@@ -41,7 +41,7 @@ public sealed class EtcdFlagTests
         Assert.Equal(
             [
                 "--enable-v2 has no effect: the v2 API is not served",
-                "--log-outputs has no effect: log lines have one format and go to standard error; redirect them where you want them",
+                "--log-outputs has no effect: the log goes to standard error; redirect it from there",
                 "--max-wals has no effect: old log and snapshots go by themselves",
             ],
             options.Notices);

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json;
+using Google.Protobuf;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Testing;
@@ -49,7 +50,7 @@ public sealed class TelemetryTests : IDisposable
         http.DefaultRequestHeaders.Add("traceparent", $"00-{Convert.ToHexStringLower("the-client-trace"u8)}-00f067aa0ba902b7-01");
         await http.PutAsync($"{consulUrl}/v1/kv/secret", new StringContent("secret"));
         using var etcd = new EtcdClient(_clientUrl);
-        await etcd.PutAsync("secret");
+        await etcd.Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8("secret") });
         using var zooKeeper = await ZkClient.ConnectAsync(zooKeeperPort);
         await zooKeeper.DoAsync(ZkRequest.Create("/secret"));
         var page = (await http.GetStringAsync($"{_clientUrl}/metrics")).Split('\n');

@@ -98,7 +98,7 @@ public static class EtcdApi
 
     private static void MapMetrics(IEndpointRouteBuilder endpoints)
     {
-        endpoints.MapPrometheusScrapingEndpoint("/metrics", meterProvider: null, pipeline => pipeline.Use(OnlyGetAsync), optionsName: null);
+        endpoints.MapPrometheusScrapingEndpoint("/metrics", meterProvider: null, pipeline => pipeline.Use(OnlyGetAsync).Use(PrometheusExport.RemoveEmptyLabelsAsync), optionsName: null);
         var services = endpoints.ServiceProvider;
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;

@@ -63,7 +63,14 @@ internal sealed class SnapshotFile : IDisposable
 
     /// <summary>The state that a node gets when it restores the file.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
-    internal KvView Load() => Use(reader => reader.Restore(new RestoreOptions(RevisionJump: 0)).View);
+    internal KvView Load() => Use(reader => 
+    {
+        var view = reader.Restore(new RestoreOptions(RevisionJump: 0)).View;
+
+        // The node stores this state as a snapshot, and must be able to load that.
+        KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
+        return view;
+    });
 
     /// <summary>Checks that the log beside an etcd's database holds no writes that the database lacks. Snapshots need no log.</summary>
     /// <exception cref="CtlException">The log holds such writes, is missing, or can't be read.</exception>

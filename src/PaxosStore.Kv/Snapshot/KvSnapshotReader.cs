@@ -17,6 +17,7 @@ public sealed class KvSnapshotReader : IDisposable
     private long _offset;
 
     private StateBuilder? _builder;
+    private VersionVerifier? _verifier;
     private KvState? _state;
     private bool _failed;
 
@@ -25,6 +26,21 @@ public sealed class KvSnapshotReader : IDisposable
 
     /// <summary>True once the end has been read and everything was right.</summary>
     public bool IsComplete { get; private set; }
+
+    /// <summary>Reads a snapshot with all checks of a load, but keeps none of its keys in memory.</summary>
+    /// <param name="source">The pinned view that the snapshot was written from.</param>
+    /// <param name="pieces">The bytes of the snapshot.</param>
+    /// <exception cref="FormatException">The snapshot would not load, or its keys differ from the view's.</exception>
+    public static void Verify(KvView source, IEnumerable<ReadOnlyMemory<byte>> pieces)
+    {
+        using var reader = new KvSnapshotReader { _verifier = new VersionVerifier(source) };
+        foreach (var piece in pieces)
+        {
+            reader.Add(piece.Span);
+        }
+
+        reader.TakeState();
+    }
 
     /// <summary>Takes the next bytes.</summary>
     /// <exception cref="FormatException">The snapshot is damaged. The reader can't be used any more.</exception>
@@ -84,7 +100,7 @@ public sealed class KvSnapshotReader : IDisposable
         {
             if (_filled < KvSnapshotHeader.Length) return default;
             Header = KvSnapshotHeader.Parse(_buffer);
-            _builder = new StateBuilder(Header);
+            _builder = new StateBuilder(Header, _verifier);
             _hash.AppendData(_buffer, 0, KvSnapshotHeader.Length);
             position = KvSnapshotHeader.Length;
             _offset = position;

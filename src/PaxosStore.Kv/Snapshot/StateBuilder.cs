@@ -3,7 +3,9 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv;
 
 /// <summary>Restores a state from the records of a snapshot, and refuses records that no state can have written.</summary>
-internal sealed class StateBuilder(KvSnapshotHeader header)
+/// <param name="header">The header of the snapshot.</param>
+/// <param name="verifier">Takes the versions, so that the state gets no keys; null to build the whole state.</param>
+internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier)
 {
     private readonly KvState _state = new() { Slot = header.Slot, Term = header.Term, LogTime = header.LogTime };
     private SnapshotTag _last;
@@ -87,10 +89,12 @@ internal sealed class StateBuilder(KvSnapshotHeader header)
         if (_auth is not null) _state.Auth = _auth.Finish();
         store.FinishRestore(header.Revision, header.CompactRevision, _counters.WallClockUnixMs);
         if (store.AttachKeys() is [var orphan, ..]) throw new FormatException($"a key has lease {orphan.Lease}, which does not exist");
-        var view = _state.TakeView();
-        Demand((view.Root?.Live ?? 0) == header.LiveKeys, $"{view.Root?.Live ?? 0} of {header.LiveKeys} keys are alive");
-        Demand(view.DataBytes == _counters.DataBytes, $"live keys take {view.DataBytes} bytes, not {_counters.DataBytes}");
-        Demand(view.Checksum == _counters.Checksum, "the checksum of the live keys and leases does not match");
+        var live = verifier?.Totals ?? new LiveTotals(store.Root?.Live ?? 0, store.DataBytes, store.Sum);
+        var sum = live.Sum + store.Leases.Sum + _state.Auth.Sum;
+        var checksum = StateHash.Of(sum, header.Revision, header.CompactRevision, header.LogTime.Ticks, live.Bytes);
+        Demand(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
+        Demand(live.Bytes == _counters.DataBytes, $"live keys take {live.Bytes} bytes, not {_counters.DataBytes}");
+        Demand(checksum == _counters.Checksum, "the checksum of the live keys and leases does not match");
         return _state;
     }
 
@@ -115,7 +119,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header)
         Demand(version.ModRevision < header.CompactRevision, "a base version was made at or above the compact revision");
         _key = version.Key;
         TakeVersion(version);
-        _state.Store.RestoreBase(version);
+        if (verifier is null) _state.Store.RestoreBase(version);
     }
 
     private void TakeEvent(KeyVersion version)
@@ -124,12 +128,13 @@ internal sealed class StateBuilder(KvSnapshotHeader header)
         Demand(version.ModRevision <= header.Revision, "an event lies in the future");
         _revision = version.ModRevision;
         TakeVersion(version);
-        _state.Store.RestoreEvent(version);
+        if (verifier is null) _state.Store.RestoreEvent(version);
     }
 
     private void TakeVersion(KeyVersion version)
     {
         _versions++;
+        verifier?.Take(version, _state.Store.Leases);
         Demand(version.ModRevision > 0, "a revision is not positive");
         if (version.IsTombstone) return;
         Demand(version.CreateRevision > 0 && version.CreateRevision <= version.ModRevision, "a key was changed before it was created");

@@ -19,7 +19,11 @@ internal sealed class Transaction
     }
 
     /// <summary>Creates a transaction that only reads.</summary>
-    public Transaction(in MvccReader reader) => Before = reader;
+    public Transaction(in MvccReader reader, WorkBudget? budget = null)
+    {
+        Before = reader;
+        _budget = budget;
+    }
 
     /// <summary>The state before the request. Valid until something is written.</summary>
     public MvccReader Before { get; }

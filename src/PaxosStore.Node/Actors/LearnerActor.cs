@@ -122,6 +122,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         var commands = ApplyFailedException.Guard(_state, batch);
         _progress.Watchdog.End(_node.Elapsed, _log);
         var view = _state.View;
+        RequireSupportedLevel(view);
         _progress.Applied(view, _node.Elapsed);
         _trigger.Applied(value.Size);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
@@ -158,6 +159,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         if (received.Base.Through > Learner.Delivered)
         {
+            RequireSupportedLevel(received.State.View);
             _state.Install(received.State);
             _progress.Applied(_state.View, _node.Elapsed);
             _trigger.Taken(received.Bytes);
@@ -166,6 +168,17 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         }
 
         Carry(_replica.Install(received.Base, _node.Elapsed));
+    }
+
+    /// <summary>Stops a member that joins with a version that is too old. Other members hold the level down.</summary>
+    private void RequireSupportedLevel(KvView view)
+    {
+        var level = view.Cluster.Settings.FeatureLevel;
+        if (level > _node.Settings.MaxFeatureLevel)
+        {
+            throw new NodeStartupException(
+                $"the cluster is at feature level {level}, but this member supports only level {_node.Settings.MaxFeatureLevel}: run a newer version, or remove --max-feature-level");
+        }
     }
 
     private void CompareChecksums()

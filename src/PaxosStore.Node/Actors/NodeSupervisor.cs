@@ -1,3 +1,4 @@
+using System.Reflection;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
@@ -36,9 +37,19 @@ internal sealed class NodeSupervisor : UntypedActor
 
     protected override SupervisorStrategy SupervisorStrategy() => new OneForOneStrategy(e =>
     {
-        _parts.Fail(e is InvariantViolationException ? $"an invariant of the protocol is broken: {e.Message}" : $"unexpected error: {e}");
+        _parts.Fail(Describe(e));
         return Directive.Stop;
     });
+
+    private static string Describe(Exception failure) => failure switch
+    {
+        InvariantViolationException => $"an invariant of the protocol is broken: {failure.Message}",
+        NodeStartupException or ApplyFailedException => failure.Message,
+
+        // Akka wraps the failure of a constructor, which is where the learner replays the journal.
+        ActorInitializationException or TypeLoadException or TargetInvocationException when failure.InnerException is { } cause => Describe(cause),
+        _ => $"unexpected error: {failure}",
+    };
 
     protected override void OnReceive(object message)
     {

@@ -102,7 +102,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 await pace.RestAsync(cancellation).ConfigureAwait(false);
             }
 
-            return writer.Complete(covers, digest.GetHashAndReset());
+            return writer.Complete(covers, digest.GetHashAndReset(), pin.View);
         }
     }
 

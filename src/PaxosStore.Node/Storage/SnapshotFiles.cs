@@ -53,7 +53,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     /// <summary>Deletes a snapshot.</summary>
     public void Delete(long slot) => File.Delete(Name(slot));
 
-    internal static void ReadPiece(string file, SnapshotManifest manifest, int index, byte[] into)
+    internal static ReadOnlyMemory<byte> ReadPiece(string file, SnapshotManifest manifest, int index, byte[] into)
     {
         var offset = (long)index * PieceBytes;
         var piece = into.AsSpan(0, (int)Math.Min(PieceBytes, manifest.Bytes - offset));
@@ -69,6 +69,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         }
 
         if (JournalCodec.Checksum(piece) != manifest.Checksums[index]) throw new SnapshotCorruptException($"piece {index} of {file} fails its checksum");
+        return into.AsMemory(0, piece.Length);
     }
 
     internal static byte[] Footer(ReadOnlySpan<byte> manifest)
@@ -162,8 +163,10 @@ internal sealed class SnapshotWriter : IDisposable
     /// </summary>
     /// <param name="covers">The part of the log that the snapshot replaces.</param>
     /// <param name="sha256">Digest of the content.</param>
+    /// <param name="source">The view that was written, to decode the file against; null if the caller has decoded the content.</param>
+    /// <exception cref="FormatException">The content would not load.</exception>
     /// <exception cref="SnapshotCorruptException">The file does not read as it was written.</exception>
-    public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256)
+    public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256, KvView? source = null)
     {
         if (_inPiece > 0) EndPiece();
         var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { Owner = Owner };
@@ -171,11 +174,21 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));
         Durable.Flush(_file);
-        var piece = new byte[SnapshotFiles.PieceBytes];
-        for (var index = 0; index < manifest.Pieces; index++) SnapshotFiles.ReadPiece(_part, manifest, index, piece);
+        var buffer = new byte[SnapshotFiles.PieceBytes];
+        if (source is null)
+        {
+            for (var index = 0; index < manifest.Pieces; index++) ReadBack(index);
+        }
+        else
+        {
+            KvSnapshotReader.Verify(source, Enumerable.Range(0, manifest.Pieces).Select(ReadBack));
+        }
+
         Durable.Rename(_part, _name);
         _complete = true;
         return manifest;
+
+        ReadOnlyMemory<byte> ReadBack(int index) => SnapshotFiles.ReadPiece(_part, manifest, index, buffer);
     }
 
     public void Dispose()

@@ -61,6 +61,15 @@ public sealed class QuotaAndLearnerTests
     }
 
     [Fact]
+    public async Task A_nested_transaction_that_only_reads_takes_no_slot()
+    {
+        await using var api = await ApiHost.StartAsync();
+        var slot = api.Store.View.AppliedSlot;
+        await api.Client.Kv.TxnAsync(Txn([Nested([Range("k")])]));
+        Assert.Equal(slot, api.Store.View.AppliedSlot);
+    }
+
+    [Fact]
     public async Task A_lease_counts_against_the_quota()
     {
         await using var api = await ApiHost.StartAsync();

@@ -41,16 +41,13 @@ public class BlackboxTests(ITestOutputHelper output)
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these mistakes.</summary>
-    [SkippableFact]
-    public async Task Every_mistake_made_on_purpose_fits_the_sources()
+    [Fact]
+    public void Every_mistake_made_on_purpose_fits_the_sources()
     {
-        Programs.Require("patch");
-        var mistakes = Directory.GetFiles(Path.Combine(Repository.Root, "tests", "PaxosStore.Campaign", "Broken"), "*.patch");
-        Assert.NotEmpty(mistakes);
-        foreach (var mistake in mistakes)
+        foreach (var mistake in Mistake.All)
         {
-            var result = await Programs.RunAsync("patch", ["-p1", "--dry-run", "-F0", "-d", Repository.Root, "-i", mistake]);
-            Assert.True(result.ExitCode == 0, $"{Path.GetFileName(mistake)}: {result}");
+            var (file, broken) = mistake.ApplyTo(Repository.Root);
+            Assert.NotEqual(File.ReadAllText(file), broken);
         }
     }
 

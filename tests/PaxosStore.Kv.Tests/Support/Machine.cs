@@ -77,6 +77,7 @@ internal static class Bytes
     {
         var bytes = new List<byte>();
         foreach (var chunk in KvSnapshot.Write(view, chunkBytes)) bytes.AddRange(chunk.Span);
+        KvSnapshotReader.Verify(view, [bytes.ToArray()]);
         return [.. bytes];
     }
 

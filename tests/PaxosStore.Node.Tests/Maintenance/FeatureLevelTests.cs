@@ -24,6 +24,16 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
+    public async Task A_member_that_is_too_old_does_not_join()
+    {
+        await using var fleet = await Fleet.FormAsync("", "a");
+        await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);
+        fleet.Start("b", ["a", "b"], existing: true, adjust: settings => settings with { MaxFeatureLevel = 1 });
+        Assert.StartsWith("the cluster is at feature level 2", await fleet.FailureAsync("b"), StringComparison.Ordinal);
+        await fleet.PutAsync("a", "key", "value");
+    }
+
+    [Fact]
     public async Task At_level_2_the_leader_forgets_removed_members()
     {
         await using var fleet = await Fleet.FormAsync("", "a");

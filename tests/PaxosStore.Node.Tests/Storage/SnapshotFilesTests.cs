@@ -42,6 +42,30 @@ public sealed class SnapshotFilesTests : IDisposable
     }
 
     [Fact]
+    public void A_snapshot_with_right_checksums_that_does_not_hold_its_state_is_never_completed()
+    {
+        var covers = Write(7, 10).Base;
+        var state = StateWith("value");
+        byte[] other = [.. KvSnapshot.Write(StateWith("other")).SelectMany(chunk => chunk.ToArray())];
+        foreach (var content in (byte[][])[Content(9, 1_000), other[..70], other])
+        {
+            using var writer = Files().Create(9);
+            writer.Add(content);
+            Assert.Throws<FormatException>(() => writer.Complete(covers, SHA256.HashData(content), state));
+        }
+
+        Assert.Single(Directory.GetFiles(_path));
+
+        static KvView StateWith(string value)
+        {
+            var machine = new KvStateMachine();
+            var open = CommandCodec.Encode(1, 0, 0, new OpenClientSessionCommand());
+            machine.Apply(new LogBatch(1, 1, TimeSpan.Zero, 0, [open, CommandCodec.Encode(1, 1, 0, Commands.Put("key", value))]));
+            return machine.View;
+        }
+    }
+
+    [Fact]
     public void A_flipped_bit_anywhere_in_the_content_is_found_in_its_piece_alone()
     {
         var manifest = Write(7, (3 * SnapshotFiles.PieceBytes) - 9);

@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using System.Text;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using OpenTelemetry.Metrics;
 
@@ -32,6 +34,29 @@ internal static class PrometheusExport
             metrics.AddView(instrument => View(instrument, meters));
             AddMissingProcessMetrics(meters.CreateApiMeter());
         });
+    }
+
+    /// <summary>
+    /// Removes the empty braces that the exporter writes after a name without labels. Prometheus accepts them, but scripts
+    /// and <c>etcdctl check datascale</c> expect a name and a number.
+    /// </summary>
+    public static async Task RemoveEmptyLabelsAsync(HttpContext http, RequestDelegate next)
+    {
+        var body = http.Response.Body;
+        using var page = new MemoryStream();
+        http.Request.Headers.AcceptEncoding = default;
+        http.Response.Body = page;
+        try
+        {
+            await next(http);
+        }
+        finally
+        {
+            http.Response.Body = body;
+        }
+
+        http.Response.ContentLength = null;
+        await http.Response.WriteAsync(Encoding.UTF8.GetString(page.ToArray()).Replace("{} ", " ", StringComparison.Ordinal));
     }
 
     private static MetricStreamConfiguration? View(Instrument instrument, IMeterFactory meters)

@@ -117,7 +117,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var any = false;
         foreach (var op in request.Success.Concat(request.Failure))
         {
-            if (!op.RequestRange.Serializable) return false;
+            if (op.RequestRange is not { Serializable: true }) return false;
             any = true;
         }
 

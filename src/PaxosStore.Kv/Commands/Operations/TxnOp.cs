@@ -14,8 +14,8 @@ public sealed record TxnOp(ImmutableArray<Comparison> Compare, ImmutableArray<Kv
     /// <summary>The operations that run when a condition does not hold.</summary>
     public ImmutableArray<KvOp> Failure { get; init; } = Failure.IsDefault ? [] : Failure;
 
-    /// <summary>Whether both branches hold nothing but ranges. A nested transaction counts as a write, as in etcd.</summary>
-    public bool IsReadOnly => Success.All(o => o is RangeOp) && Failure.All(o => o is RangeOp);
+    /// <summary>Whether no branch writes, at any depth.</summary>
+    public bool IsReadOnly => !Writes;
 
     internal override bool Writes => Both.Any(op => op.Writes);
 

@@ -1,0 +1,39 @@
+namespace PaxosStore.Kv;
+
+/// <summary>The totals over the live keys of a snapshot, which must match its counters.</summary>
+internal readonly record struct LiveTotals(long Keys, long Bytes, UInt128 Sum);
+
+/// <summary>
+/// Takes the place of the key tree while a snapshot is verified. It compares each decoded version with the one that was
+/// written, and keeps only totals.
+/// </summary>
+internal sealed class VersionVerifier(KvView source)
+{
+    private readonly IEnumerator<KeyVersion> _written =
+        SnapshotVersions.Base(source).Concat(SnapshotVersions.Events(source)).GetEnumerator();
+
+    public LiveTotals Totals { get; private set; }
+
+    /// <exception cref="FormatException">The version differs, or its lease is missing.</exception>
+    public void Take(KeyVersion version, KeyLeases leases)
+    {
+        var hash = StateHash.Of(version);
+        if (!_written.MoveNext() || hash != StateHash.Of(_written.Current))
+        {
+            throw new FormatException($"a version of revision {version.ModRevision} does not read as it was written");
+        }
+
+        var isLive = ReferenceEquals(source.Find(version.Key), _written.Current);
+        if (!isLive)
+        {
+            return;
+        }
+
+        if (version.Lease != 0 && !leases.Contains(version.Lease))
+        {
+            throw new FormatException($"a key has lease {version.Lease}, which does not exist");
+        }
+
+        Totals = new LiveTotals(Totals.Keys + 1, Totals.Bytes + version.LiveBytes, Totals.Sum + hash);
+    }
+}
