@@ -1,0 +1,127 @@
+using System.Globalization;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>Every state that commands can reach reads back from a snapshot and from a backup.</summary>
+public class ReadBackPropertyTests
+{
+    private const int StatesPerHistory = 20;
+    private const int MinStates = 3_000;
+
+    private static readonly Type[] CommandTypes = CommandGenerator.Subtypes(typeof(KvCommand));
+
+    // A history favours one group, so that its commands build on each other.
+    private static readonly Type[][] Groups =
+    [
+        [typeof(WriteCommand), typeof(WriteCommand), typeof(LeaseGrantCommand), typeof(CompactCommand)],
+        [typeof(AuthCommand), typeof(AuthCommand), typeof(AclCommand)],
+        [typeof(CatalogCommand), typeof(CatalogRegisterCommand), typeof(CatalogTxnCommand)],
+        [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(ConsulTxnCommand)],
+        [typeof(ZnodeWriteCommand)],
+    ];
+
+    [Theory]
+    [InlineData(typeof(KvCommand))]
+    [InlineData(typeof(KvOp))]
+    [InlineData(typeof(ConsulOp))]
+    [InlineData(typeof(ZnodeOp))]
+    public void Every_command_and_operation_has_a_generator(Type baseType)
+    {
+        var generator = new CommandGenerator(new Random(1), new Machine());
+
+        Assert.All(CommandGenerator.Subtypes(baseType), type => Assert.IsType(type, generator.Next(type)));
+    }
+
+    [Fact]
+    public void Every_reachable_state_reads_back()
+    {
+        var setting = Environment.GetEnvironmentVariable("PAXOSSTORE_READBACK_STATES") ?? "0";
+        var states = Math.Max(MinStates, int.Parse(setting, CultureInfo.InvariantCulture));
+        var accepted = new List<Type>();
+
+        Assert.All(Enumerable.Range(0, states / StatesPerHistory), seed => RunHistory(seed, accepted));
+
+        Assert.Empty(CommandTypes.Except(accepted));
+        Assert.True(accepted.Count > states, $"Only {accepted.Count} commands were accepted.");
+    }
+
+    internal static void AssertReadsBack(Machine machine)
+    {
+        AssertSnapshotReadsBack(machine.View);
+        var restored = BackupTests.Read(BackupTests.Write(machine.State)).View;
+        Assert.Equal(BackupContent(machine.View), BackupContent(restored));
+        AssertSnapshotReadsBack(restored);
+    }
+
+    private static void RunHistory(int seed, List<Type> accepted)
+    {
+        var machine = new Machine();
+        var generator = new CommandGenerator(new Random(seed), machine);
+        if (!generator.OneIn(5))
+        {
+            Populate(machine);
+        }
+
+        for (var state = 0; state < StatesPerHistory; state++)
+        {
+            machine.Time += TimeSpan.FromSeconds(generator.Pick(0, 0, 0, 0.1, 1, 3, 30));
+            var commands = new KvCommand[generator.Pick(1, 3, 5)];
+            for (var i = 0; i < commands.Length; i++)
+            {
+                var types = generator.OneIn(3) ? CommandTypes : Groups[seed % Groups.Length];
+                commands[i] = generator.NextCommand(generator.Pick(types));
+            }
+
+            var applied = machine.RunAll(commands);
+            accepted.AddRange(commands.Where((_, i) => IsSuccess(applied[i].Result)).Select(c => c.GetType()));
+            AssertReadsBack(machine);
+        }
+    }
+
+    private static void Populate(Machine machine) => machine.RunAll(
+    [
+        new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
+        ExtremeCommandTests.RegisterNode,
+        new RoleAddCommand("a"),
+        new UserAddCommand("a", "hash"),
+        new UserAddCommand("root", "hash"),
+        new UserRoleCommand("root", "root", Grant: true),
+        new AuthSwitchCommand(Enable: true),
+    ]);
+
+    private static bool IsSuccess(KvResult result) => result is not (RefusedResult
+        or ZnodeWriteResult { Error: not ZnodeError.None }
+        or ConsulTxnResult { Failures.IsEmpty: false }
+        or CatalogTxnResult { Failures.IsEmpty: false });
+
+    private static void AssertSnapshotReadsBack(KvView view) =>
+        Assert.Equal(Bytes.Digest(view), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(view)).View));
+
+    // A backup drops client sessions, members, alarms, tokens, settings and timestamps, and restarts the leases.
+    private static IEnumerable<string> BackupContent(KvView view)
+    {
+        yield return $"counters {view.Revision} {view.CompactRevision} {view.DataBytes} {view.AppliedSlot} {view.Term}";
+        yield return $"auth {view.Auth.Enabled} {view.Auth.Revision}";
+        foreach (var key in SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)))
+        {
+            yield return $"key {key.ModRevision} {key.CreateRevision} {key.Version} {key.IsTombstone} {key.Lease} "
+                + $"{key.Attributes} {key.Key.Length} {Bytes.Text(key.Key)} {Bytes.Text(key.Value)}";
+        }
+
+        foreach (var lease in view.Leases.Values)
+        {
+            var isEndless = lease.Deadline == TimeSpan.MaxValue;
+            yield return $"lease {lease.TtlSeconds} {isEndless} {lease.Ending} {lease.Id} {lease.Keys.Count}";
+        }
+
+        foreach (var user in view.Auth.Users.Values)
+        {
+            yield return "user " + Bytes.Text(CommandCodec.Encode(writer => AuthRecord.Write(writer, user)));
+        }
+
+        foreach (var role in view.Auth.Roles.Values)
+        {
+            yield return "role " + Bytes.Text(CommandCodec.Encode(writer => AuthRecord.Write(writer, role)));
+        }
+    }
+}
