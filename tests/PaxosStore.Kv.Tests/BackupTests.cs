@@ -170,7 +170,7 @@ public class BackupTests
 
     private static byte[] Join(KvBackup backup)
     {
-        var bytes = new MemoryStream();
+        var bytes = new MemoryStream((int)backup.Length);
         foreach (var piece in backup.Pieces()) bytes.Write(piece.Span);
         return bytes.ToArray();
     }

@@ -35,6 +35,15 @@ public class ExtremeCommandTests
     }
 
     [Fact]
+    public void The_deleted_empty_key_stays_deleted()
+    {
+        _machine.Put("", "value");
+        _machine.Delete("");
+
+        AssertReadsBack(_machine);
+    }
+
+    [Fact]
     public void An_empty_password_hash_reads_back()
     {
         _machine.Run(new UserAddCommand("a", ""));

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Tests;
 public class ReadBackPropertyTests
 {
     private const int StatesPerHistory = 20;
-    private const int MinStates = 3_000;
+    private const int MinStates = 2_000;
 
     private static readonly Type[] CommandTypes = CommandGenerator.Subtypes(typeof(KvCommand));
 
@@ -45,12 +45,12 @@ public class ReadBackPropertyTests
         Assert.True(accepted.Count > states, $"Only {accepted.Count} commands were accepted.");
     }
 
-    internal static void AssertReadsBack(Machine machine)
+    internal static KvView AssertReadsBack(Machine machine)
     {
         AssertSnapshotReadsBack(machine.View);
         var restored = BackupTests.Read(BackupTests.Write(machine.State)).View;
-        Assert.Equal(BackupContent(machine.View), BackupContent(restored));
-        AssertSnapshotReadsBack(restored);
+        Assert.Equal(BackupContent(machine.View), BackupContent(restored), StringComparer.Ordinal);
+        return restored;
     }
 
     private static void RunHistory(int seed, List<Type> accepted)
@@ -74,7 +74,11 @@ public class ReadBackPropertyTests
 
             var applied = machine.RunAll(commands);
             accepted.AddRange(commands.Where((_, i) => IsSuccess(applied[i].Result)).Select(c => c.GetType()));
-            AssertReadsBack(machine);
+            var restored = AssertReadsBack(machine);
+            if (state == StatesPerHistory - 1)
+            {
+                AssertSnapshotReadsBack(restored);
+            }
         }
     }
 

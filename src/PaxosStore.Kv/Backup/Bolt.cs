@@ -9,6 +9,7 @@ namespace PaxosStore.Kv;
 internal static class Bolt
 {
     public const int PageBytes = 4096;
+    public const int MaxKeyBytes = 32_768;
 
     /// <summary>Page number (64 bits), kind and number of entries (16 bits each), number of following pages that belong to this one (32 bits).</summary>
     public const int HeaderBytes = 16;

@@ -57,34 +57,45 @@ internal sealed class BoltImage
     /// <summary>The levels of a tree from the leaves up. The last one holds only the root.</summary>
     private static List<Level> Measure(BoltBucket bucket, ref long next)
     {
-        var levels = new List<Level> { Pack(bucket.Entries.Select(e => (e.Key, e.Bytes)), ref next) };
+        var levels = new List<Level> { Pack(bucket.Entries.Select(e => (e.Key, e.Bytes)), minEntries: 1, ref next) };
         while (levels[^1].Pages.Count > 1)
         {
-            levels.Add(Pack(levels[^1].Pages.Select(p => ((ReadOnlyMemory<byte>)p.FirstKey, Bolt.ElementBytes + p.FirstKey.Length)), ref next));
+            // bbolt expects two children in a branch. With fewer, long keys would add levels without end.
+            var children = levels[^1].Pages
+                .Select(p => ((ReadOnlyMemory<byte>)p.FirstKey, Bolt.ElementBytes + p.FirstKey.Length));
+            levels.Add(Pack(children, minEntries: 2, ref next));
         }
 
         return levels;
     }
 
     /// <summary>Fills pages one after the other. An entry that is larger than a page gets as many pages as it needs.</summary>
-    private static Level Pack(IEnumerable<(ReadOnlyMemory<byte> Key, int Bytes)> entries, ref long next)
+    private static Level Pack(IEnumerable<(ReadOnlyMemory<byte> Key, int Bytes)> entries, int minEntries, ref long next)
     {
         var level = new Level(next, []);
         var page = new Page([], 0, Bolt.HeaderBytes);
         foreach (var (key, bytes) in entries)
         {
-            if (page.Entries > 0 && page.Bytes + bytes > Bolt.PageBytes)
+            if (page.Entries >= minEntries && page.Bytes + bytes > Bolt.PageBytes)
             {
                 level.Pages.Add(page);
-                next += page.Span;
                 page = new Page([], 0, Bolt.HeaderBytes);
             }
 
             page = new Page(page.Entries == 0 ? key.ToArray() : page.FirstKey, page.Entries + 1, checked(page.Bytes + bytes));
         }
 
-        level.Pages.Add(page);
-        next += page.Span;
+        if (page.Entries < minEntries && level.Pages is [.., var last])
+        {
+            var bytes = last.Bytes + page.Bytes - Bolt.HeaderBytes;
+            level.Pages[^1] = new Page(last.FirstKey, last.Entries + page.Entries, bytes);
+        }
+        else
+        {
+            level.Pages.Add(page);
+        }
+
+        next += level.Pages.Sum(packed => (long)packed.Span);
         return level;
     }
 

@@ -68,6 +68,9 @@ public sealed class KvBackup : IStoreBackup
     /// <inheritdoc/>
     public void Dispose() => _pin.Dispose();
 
+    /// <summary>Whether the name of a user or role fits a key of etcd's database.</summary>
+    internal static bool FitsKey(string name) => Encoding.UTF8.GetByteCount(name) <= Bolt.MaxKeyBytes;
+
     private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool ofUsers)
     {
         var writer = new ByteWriter(256);

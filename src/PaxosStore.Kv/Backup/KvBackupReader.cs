@@ -12,6 +12,7 @@ namespace PaxosStore.Kv;
 public sealed class KvBackupReader
 {
     private const int HashBuffer = 1 << 20;
+    private const long MaxBumpedRevision = long.MaxValue / 4 * 3;
 
     private readonly BoltFile _file;
 
@@ -86,6 +87,11 @@ public sealed class KvBackupReader
         var compacted = Math.Max(Revision(EtcdBuckets.CompactionBegun), Revision(EtcdBuckets.CompactionEnded));
         state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
         foreach (var key in state.Store.AttachKeys()) state.Store.ClearLease(key);
+        if (options.RevisionJump > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
+        {
+            throw new FormatException("the revision bump leaves too few revisions; restore with a smaller one");
+        }
+
         return new KvStateMachine(state.Renew(options));
     }
 
@@ -99,7 +105,7 @@ public sealed class KvBackupReader
             revision = RevisionOf(id.Span);
 
             // An etcd that was restored with --bump-revision has an empty entry at the revision where it continued.
-            if (value.IsEmpty) continue;
+            if (value.IsEmpty && !isTombstone) continue;
             store.RestoreEvent(ReadVersion(value, revision, isTombstone, ofUser));
         }
 

@@ -9,6 +9,7 @@ namespace PaxosStore.Kv;
 internal sealed class CatalogEdit
 {
     private const int MostEvents = 256;
+    private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
     private const int MinCachedBytes = 256;
 
     // Deadlines to be set, by lease; null ends the lease.
@@ -137,7 +138,7 @@ internal sealed class CatalogEdit
         else if (lease == 0 || !staysCritical || LimitOf(before!) != limit)
         {
             if (lease == 0) lease = NewLease();
-            _leases[lease] = State.LogTime + limit;
+            _leases[lease] = DeadlineAfter(limit);
         }
 
         if (!Write(key, check.Write, lease)) return;
@@ -179,7 +180,7 @@ internal sealed class CatalogEdit
     {
         var key = CatalogKeys.Runner(member);
         var lease = Keys.Find(key)?.Lease ?? NewLease();
-        _leases[lease] = State.LogTime + lifetime;
+        _leases[lease] = DeadlineAfter(lifetime);
         Keys.Put(key, new KeyContent(default, lease));
     }
 
@@ -211,7 +212,7 @@ internal sealed class CatalogEdit
         var held = Keys.AttachedTo(session.Id).Concat(State.Store.Leases.Table.GetValueOrDefault(session.Id)?.Keys ?? [])
             .Where(key => key[0] == (byte)KeySpace.User && Keys.Find(key)?.Lease == session.Id).ToArray();
         var delay = held.Length > 0 && session.LockDelay > TimeSpan.Zero ? NewLease() : 0;
-        if (delay != 0) _leases[delay] = State.LogTime + session.LockDelay;
+        if (delay != 0) _leases[delay] = DeadlineAfter(session.LockDelay);
         foreach (var key in held)
         {
             if (session.DeletesKeys) Keys.Delete(key);
@@ -247,12 +248,13 @@ internal sealed class CatalogEdit
         _leases[lease.Id] = null;
         foreach (var key in lease.Keys)
         {
+            if (key[0] != (byte)KeySpace.Catalog) continue;
             if (Keys.Find(key) is not { } content || content.Lease != lease.Id) continue;
             switch (key[1])
             {
-                case CatalogKeys.Sessions when key[0] == (byte)KeySpace.Catalog: End(Read(key, content, CatalogSession.Read)); return;
-                case CatalogKeys.Checks when key[0] == (byte)KeySpace.Catalog: Lapse(Read(key, content, CatalogCheck.Read)); break;
-                case CatalogKeys.Delays or CatalogKeys.Runners when key[0] == (byte)KeySpace.Catalog: Keys.Delete(key); break;
+                case CatalogKeys.Sessions: End(Read(key, content, CatalogSession.Read)); return;
+                case CatalogKeys.Checks: Lapse(Read(key, content, CatalogCheck.Read)); break;
+                case CatalogKeys.Delays or CatalogKeys.Runners: Keys.Delete(key); break;
             }
         }
     }
@@ -281,7 +283,11 @@ internal sealed class CatalogEdit
 
     // Parts.
 
-    private TimeSpan DeadlineOf(CatalogSession session) => session.Lifetime > TimeSpan.Zero ? State.LogTime + session.Lifetime : TimeSpan.MaxValue;
+    private TimeSpan DeadlineOf(CatalogSession session) => session.Lifetime > TimeSpan.Zero ? DeadlineAfter(session.Lifetime) : TimeSpan.MaxValue;
+
+    // The bounds prevent an overflow, and a TTL of zero, which a restore takes for an endless lease.
+    private TimeSpan DeadlineAfter(TimeSpan lifetime) =>
+        State.LogTime + new TimeSpan(Math.Clamp(lifetime.Ticks, 1, MaxLifetimeTicks));
 
     private void EndSessions(byte[] bindings)
     {

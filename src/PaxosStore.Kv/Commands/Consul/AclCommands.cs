@@ -72,6 +72,7 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
 
     internal override KvErrorCode Change(AclEdit acl)
     {
+        if (!KvBackup.FitsKey(Token.User)) return KvErrorCode.InvalidAuthManagement;
         var known = acl.Token(Token.Accessor);
         if (Mode == AclTokenMode.Bootstrap && !acl.TryBootstrap()) return KvErrorCode.InvalidAuthManagement;
         if (Mode == AclTokenMode.Update && known is null) return KvErrorCode.UserNotFound;

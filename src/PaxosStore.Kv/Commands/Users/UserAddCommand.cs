@@ -18,6 +18,7 @@ public sealed record UserAddCommand(string Name, string? PasswordHash) : AuthCom
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
         if (Name.Length == 0) return KvErrorCode.UserEmpty;
+        if (!KvBackup.FitsKey(Name) || PasswordHash is "") return KvErrorCode.InvalidAuthManagement;
         if (auth.Users.ContainsKey(Name)) return KvErrorCode.UserExists;
         auth = auth.With(new AuthUser(Name, PasswordHash, AuthState.NoNames) { AddedAt = auth.Revision + 1 });
         return KvErrorCode.None;
