@@ -16,7 +16,7 @@ public class ReadBackPropertyTests
         [typeof(WriteCommand), typeof(WriteCommand), typeof(LeaseGrantCommand), typeof(CompactCommand)],
         [typeof(AuthCommand), typeof(AuthCommand), typeof(AclCommand)],
         [typeof(CatalogCommand), typeof(CatalogRegisterCommand), typeof(CatalogTxnCommand)],
-        [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(ConsulTxnCommand)],
+        [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(SessionRenewCommand), typeof(ConsulTxnCommand)],
         [typeof(ZnodeWriteCommand)],
     ];
 
@@ -86,6 +86,8 @@ public class ReadBackPropertyTests
     [
         new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
         ExtremeCommandTests.RegisterNode,
+        new SessionCreateCommand(
+            new CatalogSession(0, "", "a", TimeSpan.MaxValue, false, "", TimeSpan.FromMinutes(1), [], [])),
         new RoleAddCommand("a"),
         new UserAddCommand("a", "hash"),
         new UserAddCommand("root", "hash"),
