@@ -141,7 +141,7 @@ public sealed class KvView
     public KvOpResult Evaluate(KvOp op)
     {
         if (op.Writes) throw new InvalidOperationException("An operation that writes must go through the log.");
-        var transaction = new Transaction(_reader, new WorkBudget());
+        var transaction = new Transaction(this);
 
         // This pass charges the scans. A range that is refused throws when it runs.
         op.Refusal(transaction);

@@ -23,6 +23,45 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    public void Reads_of_the_transactions_own_puts_are_charged()
+    {
+        var puts = Enumerable.Range(0, 2_000).Select(i => new PutOp(Bytes.Of($"k{i}"), default));
+        AssertTooCostly([.. puts, .. Enumerable.Repeat(new RangeOp(Bytes.Everything), 2_000)]);
+
+        var large = new PutOp(Bytes.Of("k"), new byte[1 << 20]);
+        AssertTooCostly([large, .. Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(large.Key)), 200)]);
+    }
+
+    [Fact]
+    public void Returned_and_sorted_values_are_charged()
+    {
+        _machine.Put("k", new string('v', 2 << 20));
+        AssertTooCostly(Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))), 200));
+        AssertTooCostly(Enumerable.Repeat(new RangeOp(Bytes.Everything) { Target = SortTarget.Value, KeysOnly = true }, 200));
+
+        var trees = Enumerable.Repeat(new ConsulKvOp(ConsulVerb.GetTree, Bytes.Of("k")), 63);
+        var result = _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("x")), .. trees]));
+        Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
+    }
+
+    [Fact]
+    public void Reads_at_an_old_revision_are_charged_for_the_versions_that_they_skip()
+    {
+        for (var i = 0; i < 1_000; i++) _machine.Put("k", "");
+        _machine.Delete("k");
+        AssertTooCostly(Enumerable.Repeat(new RangeOp(Bytes.Everything) { Revision = 1, CountOnly = true }, 2_000));
+        AssertTooCostly(Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))) { Revision = 1 }, 2_000));
+    }
+
+    private void AssertTooCostly(IEnumerable<KvOp> ops)
+    {
+        var revision = _machine.View.Revision;
+        var result = _machine.Run(new WriteCommand(new TxnOp([], [new PutOp(Bytes.Of("x"), default), .. ops], [])));
+        Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
+        Assert.Equal(revision, result.Revision);
+    }
+
+    [Fact]
     public void Transactions_that_repeat_a_large_scan_are_refused_without_effect()
     {
         AddKeys(_machine, 30_000);

@@ -5,6 +5,9 @@ namespace PaxosStore.Kv;
 /// <summary>What a caller may do in one state. Each check returns <see cref="KvErrorCode.None"/> or the reason of the refusal.</summary>
 internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary<long, KeyLease> leases, Caller? caller)
 {
+    // A command may name one large lease many times, so each is checked once. Only a named caller gets that far.
+    private readonly Dictionary<(long Lease, Access Access), KvErrorCode>? _checkedLeases = caller is null ? null : [];
+
     /// <summary>Whether the caller may do everything. Valid only after <see cref="CheckUser"/>.</summary>
     public bool IsRoot => auth.IsRoot(caller);
 
@@ -25,12 +28,14 @@ internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary
     {
         var error = CheckUser();
         if (error != KvErrorCode.None || IsRoot || !leases.TryGetValue(id, out var lease) || lease.Ending != LeaseEnding.Delete) return error;
+        if (_checkedLeases!.TryGetValue((id, access), out var known)) return known;
         foreach (var key in lease.Keys)
         {
             error = Check(access, KeyRange.SingleKey(key.AsMemory(1)) with { Space = (KeySpace)key[0] });
-            if (error != KvErrorCode.None) return error;
+            if (error != KvErrorCode.None) break;
         }
 
-        return KvErrorCode.None;
+        _checkedLeases.Add((id, access), error);
+        return error;
     }
 }

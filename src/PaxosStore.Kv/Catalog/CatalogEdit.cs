@@ -41,6 +41,9 @@ internal sealed class CatalogEdit
     /// <summary>Whether the command must be refused before its next operation. A reader delays no other request.</summary>
     public bool IsTooCostly => _state is not null && _budget.IsExhausted;
 
+    /// <summary>Charges bytes of the reply, which the state remembers.</summary>
+    public void ChargeReply(long bytes) => _budget.ChargeBytes(bytes);
+
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 
     public CatalogService? Service(string node, string id) => Find(CatalogKeys.Of(CatalogKeys.Services, node, id), CatalogService.Read);

@@ -127,6 +127,6 @@ internal sealed class ByteWriter(int capacity)
 
     private void Reserve(int more)
     {
-        if (_buffer.Length - _length < more) Array.Resize(ref _buffer, Math.Max(_length + more, _buffer.Length * 2));
+        if (_buffer.Length - _length < more) Array.Resize(ref _buffer, Math.Max(_length + more, (int)Math.Min(_buffer.Length * 2L, Array.MaxLength)));
     }
 }

@@ -7,23 +7,28 @@ namespace PaxosStore.Kv;
 internal sealed class Transaction
 {
     private readonly MvccStore? _store;
-    private readonly WorkBudget? _budget;
+    private readonly WorkBudget _budget;
+    private readonly HistoryView _history;
     private Dictionary<TxnOp, bool>? _outcomes;
 
     /// <summary>Creates a transaction that may write.</summary>
     public Transaction(MvccStore store, WorkBudget budget)
-        : this(store.Reader)
     {
+        Before = store.Reader;
+        _history = store.History.View;
         _store = store;
         _budget = budget;
     }
 
     /// <summary>Creates a transaction that only reads.</summary>
-    public Transaction(in MvccReader reader, WorkBudget? budget = null)
+    public Transaction(KvView view)
     {
-        Before = reader;
-        _budget = budget;
+        Before = view.Reader;
+        _history = view.History;
+        _budget = new WorkBudget();
     }
+
+    public ReadMeter Reads => field ??= new ReadMeter(Before, _history, _budget, isLogged: _store is not null);
 
     /// <summary>The state before the request. Valid until something is written.</summary>
     public MvccReader Before { get; }
@@ -43,14 +48,12 @@ internal sealed class Transaction
     /// <summary>Charges a scan before it runs; false if earlier scans have exhausted the budget.</summary>
     public bool TryCharge(RangeOp scan)
     {
-        if (_budget is null || scan.Range.IsSingle) return true;
-        IsTooCostly = _budget.IsExhausted;
-        if (!IsTooCostly) _budget.Charge(Before.CostOf(scan));
+        IsTooCostly = !Reads.TryAdd(scan);
         return !IsTooCostly;
     }
 
     private bool TryCharge(Comparison comparison) =>
-        comparison.Range.IsSingle || TryCharge(new RangeOp(comparison.Range));
+        comparison.Range.IsSingle || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value });
 
     /// <summary>Whether the comparisons of <paramref name="txn"/> hold. Evaluated when first asked, which is before anything is written.</summary>
     public bool Holds(TxnOp txn)

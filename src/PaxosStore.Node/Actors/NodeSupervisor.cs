@@ -81,7 +81,14 @@ internal sealed class NodeSupervisor : UntypedActor
         log.Recovered(acceptor.Chosen.Number, acceptor.Last.Number, acceptor.Promised.ToString(), (long)_node.Elapsed.TotalMilliseconds);
         log.Identity(_node.Self.ToString(), _node.ClusterId.ToString("x"), acceptor.Configurations[^1].Configuration.Members.Length, _node.Settings.DataDirectory);
         _parts.Progress.Chosen(acceptor.Chosen.Number);
-        if (m.State is not null) _parts.Install(m.State);
+        if (m.State is not null)
+        {
+            _parts.Install(m.State);
+
+            // If no entry follows the snapshot, nothing else tells the facade that reads can be served.
+            _facade.Tell(new StateInstalled(_parts.Progress.View), ActorRefs.NoSender);
+        }
+
         _node.Know(acceptor.Configurations);
         _acceptor = Context.ActorOf(
             Props.Create(() => new AcceptorActor(_node, self, _parts.Directory.HasRoom, _parts.Log)), NodeContext.ActorName(Role.Acceptor));

@@ -45,7 +45,7 @@ public sealed class OfflineLog
         }
 
         var journal = JournalContents.ReadFiles(DataDirectory.JournalIn(path));
-        if (!journal.Exists || journal.Owners.Any(owner => owner.Incarnation != identity.Node.Incarnation))
+        if (journal.Owners.Any(owner => owner.Incarnation != identity.Node.Incarnation))
         {
             throw new NodeStartupException($"{path} lacks its own journal: use another member's directory or a backup");
         }
@@ -60,7 +60,13 @@ public sealed class OfflineLog
                 + "choose a later slot, another member's directory or a backup");
         }
 
-        return new OfflineLog(snapshots.State ?? new KvStateMachine(), log, through, journal.Damage);
+        if (!journal.Exists && snapshots.State is null)
+        {
+            throw new NodeStartupException($"{path} has neither a journal nor a snapshot: use another member's directory or a backup");
+        }
+
+        var loss = journal.Writes.Count == 0 ? "the journal is missing" : StartDecision.FindLoss(journal, identity);
+        return new OfflineLog(snapshots.State ?? new KvStateMachine(), log, through, journal.Damage ?? loss);
     }
 
     /// <summary>Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.</summary>

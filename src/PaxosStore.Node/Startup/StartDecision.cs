@@ -90,7 +90,7 @@ internal static class StartDecision
     }
 
     /// <summary>Compares a journal that looks sound with what the identity file knows of it.</summary>
-    private static string? FindLoss(JournalContents journal, DirectoryIdentity identity)
+    public static string? FindLoss(JournalContents journal, DirectoryIdentity identity)
     {
         var extent = identity.Extent;
         var first = journal.Writes[0].Number;

@@ -50,9 +50,10 @@ public sealed class DisasterScenarios
         await using var fleet = new Fleet();
         foreach (var (name, value) in Three.Zip((string[])["same", "same", "other"]))
         {
-            await using var old = await Fleet.FormAsync("", "x");
-            await old.PutAsync("x", "k", value);
-            await RestoreAsync(fleet, name, Backup(old, "x", out _));
+            using var old = new InMemoryKvStore();
+            await old.ExecuteAsync(Commands.Put("k", value), fleet.End);
+            using var backup = old.OpenBackup();
+            await RestoreAsync(fleet, name, [.. backup.Pieces().SelectMany(piece => piece.ToArray())]);
         }
 
         Assert.Contains("differs from the other members'", await fleet.FailureAsync("c"), StringComparison.Ordinal);

@@ -19,8 +19,27 @@ public sealed class MemberScenarios
         await fleet.ReadyAsync("a");
         Assert.Equal("v", fleet.Local("a", "k"));
 
-        fleet.Start("b", ["b"], existing: true);
-        Assert.Contains("names no other member to ask: add name=url of a member that runs", await fleet.FailureAsync("b"), StringComparison.Ordinal);
+        var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", ["b"], existing: true));
+        Assert.Contains("names no other member to ask: add name=url of a member that runs", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_follower_whose_snapshot_covers_the_whole_log_serves_in_an_idle_cluster()
+    {
+        string[] names = ["a", "b", "c"];
+        await using var fleet = await Fleet.FormAsync("snapshot-count = 1", names);
+        var leader = await fleet.LeaderAsync();
+        var follower = names.First(name => name != leader);
+        do
+        {
+            await fleet.PutAsync(follower, "k", new string('v', 10_000));
+            await Task.Delay(200, fleet.End);
+        }
+        while (!File.Exists(Path.Combine(fleet.DirectoryOf(follower), "snapshots", $"{fleet[follower].Store.View.AppliedSlot}.snapshot")));
+
+        await fleet.StopAsync(follower);
+        fleet.Start(follower, names);
+        await fleet.ReadyAsync(follower);
     }
 
     [Fact]

@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Etcd.Metrics;
 /// <summary>Gauges of the member and its state, with the names that etcd's dashboards and alert rules use.</summary>
 internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions options)
 {
-    private static readonly RangeOp CountKeys = new(new KeyRange(new byte[1], default)) { CountOnly = true };
+    private static readonly RangeOp CountKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty)) { CountOnly = true };
 
     public void Register()
     {

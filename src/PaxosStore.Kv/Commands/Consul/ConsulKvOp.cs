@@ -145,6 +145,7 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
     private static ConsulEntry Entry(CatalogEdit edit, byte[] key, bool withValue)
     {
         var (content, revisions) = (edit.Keys.Find(key)!.Value, edit.Keys.Revisions(key));
+        edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
         return new ConsulEntry(
             key.AsMemory(1), withValue ? content.Value : (ReadOnlyMemory<byte>?)null, content.Attributes?.Flags ?? 0, content.Attributes?.LockIndex ?? 0, edit.HolderOf(content), revisions.Create, revisions.Mod);
     }

@@ -49,6 +49,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
     internal override KvErrorCode Refusal(Transaction transaction)
     {
+        if (transaction.HasBranches) transaction.Reads.Add(this);
         var lacksLease = Lease != 0 && !transaction.Store.Leases.IsOfClient(Lease);
         var lacksKey = (IgnoreValue || IgnoreLease) && KeyTree.Find(transaction.Before.Root, KeyRange.Inner(Space, Key.Span)) is not { IsTombstone: false };
 
