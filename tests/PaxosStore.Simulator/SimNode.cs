@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Node;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
@@ -20,6 +23,7 @@ internal sealed class SimNode
     private long _clockAt;
     private double _clock;
     private double _rate;
+    private ulong _startedAs;
 
     public SimNode(int index, Plan plan, Defects defects)
     {
@@ -122,17 +126,40 @@ internal sealed class SimNode
         Array.Clear(LocalArrival);
         State.Reset();
         var snapshot = Snapshots.Load(_defects.TakesDamagedSnapshot);
-        var start = new ReplicaStart(Id, identity.Start, identity.Incarnation)
+        var plan = Decide(new JournalContents { Writes = Journal.Writes }, snapshot?.Base) switch
         {
-            Journal = Journal.Writes, Snapshot = snapshot?.Base, IsForgetful = identity.Forgetful && !_defects.HidesLoss, JoinedAt = identity.JoinedAt,
-            Life = (ulong)Incarnation, Seed = _seeds.Next(),
+            StartPlan { Damage: null } sound => sound,
+            StartPlan repair => throw new ViolationException("start finds damage", $"n{Index + 1}: {repair.Damage}"),
+            var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
+        _startedAs = identity.Incarnation;
+        var start = plan.ToReplicaStart(snapshot?.Base) with { Life = (ulong)Incarnation, Seed = _seeds.Next() };
+        if (_defects.HidesLoss) start = start with { IsForgetful = false };
 
         // The run begins after its founders have listened for an existing cluster.
         Replica = new Replica(start, Wiped ? _plan.Options : _plan.Options with { Listening = TimeSpan.Zero }, _defects.Rules);
         if (snapshot is not null && !Replica.LacksState) State.Load(snapshot.Data);
         Told = Learner.Governing[^1].Configuration.Version;
         AdmissionNoted = Acceptor.Admitted;
+    }
+
+    /// <summary>Asks the product how to start. The simulated journal always belongs to this node.</summary>
+    public StartOutcome Decide(JournalContents journal, LogBase? snapshot)
+    {
+        var identity = Identity!;
+        var owner = new NodeIdentity(ClusterId: 1, Id, identity.Incarnation, identity.Forgetful);
+        var file = new DirectoryIdentity(owner, $"n{Index + 1}", identity.Start) { JoinedAt = identity.JoinedAt };
+        var isNew = _startedAs != identity.Incarnation && !journal.Exists;
+        var disk = new DiskFacts
+        {
+            Identity = isNew ? null : file with { Extent = Journal.Extent },
+            WasUsed = !isNew,
+            Journal = journal.Exists ? journal with { Owners = [owner] } : journal,
+            HasSnapshotFiles = Snapshots.Newest is not null,
+            Snapshot = snapshot,
+        };
+        var flags = new StartFlags(file.Name, file, (ulong)Incarnation) { Joins = identity.JoinedAt is not null };
+        return StartDecision.Decide(disk, flags);
     }
 
     public void Stop()

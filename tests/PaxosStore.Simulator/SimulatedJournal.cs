@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
@@ -27,6 +28,9 @@ internal sealed class SimulatedJournal
     /// <summary>The writes that a start finds, oldest first.</summary>
     public IReadOnlyList<JournalWrite> Writes => _writes;
 
+    /// <summary>What the identity file knows of the journal. It changes before each deletion.</summary>
+    public JournalExtent Extent { get; private set; }
+
     /// <summary>Whether the next write fails.</summary>
     public bool IsBroken
     {
@@ -50,6 +54,7 @@ internal sealed class SimulatedJournal
     /// <summary>Deletes the files that hold only writes up to a number; returns their records.</summary>
     public IEnumerable<JournalRecord> Delete(long through)
     {
+        Extent = Extent with { LastWrite = _log.Last, DeletedThrough = Math.Max(Extent.DeletedThrough, through) };
         _log.Truncate(through + (_defect == JournalDefect.DeletesTooMuch ? 20 : 0));
         var first = _disk.List().Where(n => n.EndsWith(".log", StringComparison.Ordinal)).Min(n => Convert.ToInt64(n[..16], 16));
         var deleted = _writes.TakeWhile(w => w.Number < first).ToArray();
@@ -82,6 +87,7 @@ internal sealed class SimulatedJournal
     /// <summary>Replaces the journal by a new one.</summary>
     public void Replace(ImmutableArray<JournalRecord> records)
     {
+        Extent = default;
         _disk = new SimulatedDisk { IgnoresFlush = _defect == JournalDefect.NeverFlushes, ForgetsNames = _defect == JournalDefect.ForgetsNames };
         _writes = Read();
         if (records.Length > 0) Write(records);

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
@@ -156,7 +158,7 @@ internal sealed partial class Simulation
         _judge.CheckDisks();
     }
 
-    /// <summary>Damages a journal. The node sets it aside and begins a new one with its identity and the last configurations that the old one names.</summary>
+    /// <summary>Damages a journal, and carries out what the start-up decides about it.</summary>
     private void DamageJournal(SimNode node)
     {
         var before = node.Journal.Writes.SelectMany(w => w.Records).ToImmutableArray();
@@ -168,8 +170,22 @@ internal sealed partial class Simulation
             return;
         }
 
-        var known = node.Journal.Salvage().OfType<BaseRecord>().LastOrDefault()?.Base ?? node.Identity!.Start;
-        node.Identity = node.Identity! with { Forgetful = true, Start = new LogBase(Slot.Zero, TimeSpan.Zero, known.Configurations) };
+        var journal = new JournalContents { Damage = "a bit has flipped", Salvaged = [.. node.Journal.Salvage()] };
+        if (node.Decide(journal, node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base) is StartPlan plan)
+        {
+            var file = plan.Identity;
+            node.Identity = new Identity(file.Node.Incarnation, file.Node.Forgetful, file.Start, file.JoinedAt);
+        }
+        else
+        {
+            // Only a node that knows no other voter may refuse the repair. The operator must replace it.
+            var wasOnlyVoter = _judge.From(Slot.Zero.Next).Any(g => g.Configuration.Voters.All(v => v == node.Id));
+            if (!wasOnlyVoter) throw new ViolationException("start refused", $"n{node.Index + 1} refuses a repair");
+            node.Gone = StopReason.JournalLost;
+            node.Retired = true;
+            node.Wiped = true;
+        }
+
         ReplaceJournal(node, [], wiped: false);
         _trace.Note(_now, node.Index, "finds its journal damaged");
     }
