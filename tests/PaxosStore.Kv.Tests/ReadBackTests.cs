@@ -44,6 +44,42 @@ public class ReadBackTests
         Assert.Equal(expected, Assert.Single(view.Auth.Roles["app"].Permissions).Access);
     }
 
+    [Theory]
+    [InlineData(EtcdBuckets.Users, 1)]
+    [InlineData(EtcdBuckets.Users, 3)]
+    [InlineData(EtcdBuckets.Roles, 1)]
+    public void An_import_refuses_a_name_that_is_not_utf8(string bucket, int field)
+    {
+        byte[] name = [(byte)'a', 0xff];
+        var record = new ByteWriter(64);
+        Protobuf.Bytes(record, field, name);
+        var names = new BoltBucket(bucket, [new BoltEntry(name, record.WrittenMemory)]);
+
+        AssertImportRefuses("61FF", new BoltImage([new BoltBucket(EtcdBuckets.Keys, []), names]));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(0x80)]
+    public void An_import_refuses_a_tombstone_whose_revision_is_not_positive(byte highestByte)
+    {
+        var id = new byte[EtcdBuckets.RevisionBytes + 1];
+        id[0] = highestByte;
+        id[^1] = EtcdBuckets.TombstoneMark;
+        var record = new ByteWriter(64);
+        Protobuf.Bytes(record, 1, "key"u8);
+        var keys = new BoltBucket(EtcdBuckets.Keys, [new BoltEntry(id, record.WrittenMemory)]);
+
+        AssertImportRefuses("not positive", new BoltImage([keys]));
+    }
+
+    private static void AssertImportRefuses(string reason, BoltImage image)
+    {
+        byte[] file = [.. image.Pieces().SelectMany(piece => piece.ToArray())];
+        var error = Assert.Throws<FormatException>(() => BackupTests.Read(file));
+        Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+    }
+
     private static void AssertSnapshotReadsBack(KvView view) =>
         Assert.Equal(Bytes.Digest(view), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(view)).View));
 }

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Unicode;
 
 namespace PaxosStore.Kv;
 
@@ -106,6 +107,7 @@ public sealed class KvBackupReader
 
             // An etcd that was restored with --bump-revision has an empty entry at the revision where it continued.
             if (value.IsEmpty && !isTombstone) continue;
+            if (revision < 1) throw new FormatException($"the revision {revision} of a key is not positive");
             store.RestoreEvent(ReadVersion(value, revision, isTombstone, ofUser));
         }
 
@@ -173,9 +175,9 @@ public sealed class KvBackupReader
         {
             switch (field)
             {
-                case 1: name = Text(bytes); break;
-                case 2: password = Text(bytes); break;
-                case 3: roles.Add(Text(bytes)); break;
+                case 1: name = Name(bytes); break;
+                case 2: password = Encoding.UTF8.GetString(bytes.Span); break;
+                case 3: roles.Add(Name(bytes)); break;
             }
         }
 
@@ -188,7 +190,7 @@ public sealed class KvBackupReader
         var permissions = new List<Permission>();
         foreach (var (field, _, bytes) in Protobuf.Read(value))
         {
-            if (field == 1) name = Text(bytes);
+            if (field == 1) name = Name(bytes);
             if (field is 2 or KvBackup.OtherPermission) permissions.Add(ReadPermission(bytes));
         }
 
@@ -260,5 +262,13 @@ public sealed class KvBackupReader
     private static long BigEndian(ReadOnlySpan<byte> bytes) =>
         bytes.Length == sizeof(long) ? BinaryPrimitives.ReadInt64BigEndian(bytes) : throw new FormatException($"a number has {bytes.Length} bytes instead of 8");
 
-    private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
+    // Replacing invalid bytes could give two users or roles the same name, and so each other's rights.
+    private static string Name(ReadOnlyMemory<byte> bytes)
+    {
+        var name = Encoding.UTF8.GetString(bytes.Span);
+        if (Utf8.IsValid(bytes.Span)) return name;
+        throw new FormatException(
+            $"the name of the user or role '{name}' (hex {Convert.ToHexString(bytes.Span)}) is not UTF-8; "
+            + "replace it in etcd and save a new snapshot");
+    }
 }
