@@ -10,13 +10,19 @@ usage() {
   cat <<TEXT
 Attacks one real server process with randomly damaged requests, one API after the other, while an honest client works.
 
-  scripts/fuzz.sh [grpc|protobuf|json|url|tls|all] [SECONDS]      (default: all, 600 seconds per API)
+  scripts/fuzz.sh [grpc|protobuf|json|url|tls|consul|zookeeper|dns|all] [SECONDS]      (default: all, 600 seconds per API)
 
   grpc       HTTP/2 frames that are lost, repeated, swapped, altered or sent in floods
   protobuf   every method, with messages from valid to noise
   json       every path of the JSON gateway, with bodies from valid to noise
   url        HTTP/1.1 with strange methods, paths, queries and headers
   tls        handshakes that are cut, altered or fail late, on the ports of clients and peers
+  consul     Consul's HTTP API, with valid requests, extreme values and damaged bytes
+  zookeeper  the same for ZooKeeper's protocol; a connection counts as one request
+  dns        queries over UDP and TCP, about a catalog with extreme values
+
+A run has three equal phases: authentication off, on without credentials, and on as root. Then the node writes a
+snapshot, restarts from it, and must have the same hash of its keys' history.
 
 For each API the script prints the seed, the number of requests, the slowest answer, the honest client's slowest call and the node's memory. It fails if the node dies, if a call
 takes longer than PAXOSSTORE_FUZZ_WAIT_MS (1000), if the node uses more than 600 MB or does not free them, or if the node logs an error.
@@ -24,9 +30,9 @@ PAXOSSTORE_FUZZ_SEED selects other requests, PAXOSSTORE_SERVER_DLL another serve
 TEXT
 }
 
-APIs=(grpc protobuf json url tls)
+APIs=(grpc protobuf json url tls consul zookeeper dns)
 case "${1:-all}" in
-  grpc | protobuf | json | url | tls) APIs=("$1") ;;
+  grpc | protobuf | json | url | tls | consul | zookeeper | dns) APIs=("$1") ;;
   all) ;;
   -h | --help | help) usage; exit 0 ;;
   *) usage >&2; echo "fuzz.sh: there is no API \"$1\"" >&2; exit 1 ;;
@@ -40,7 +46,7 @@ failed=()
 for API in "${APIs[@]}"; do
   echo "== $API: $seconds s, seed $PAXOSSTORE_FUZZ_SEED"
   dotnet test -c Release "$tests" --no-build --nologo --logger "console;verbosity=minimal" --filter "FullyQualifiedName~FuzzTests&DisplayName~$API" </dev/null || failed+=("$API")
-  grep -F ": fuzz $API: seed $PAXOSSTORE_FUZZ_SEED, $seconds s" "$figures" | tail -n 1 || failed+=("$API")
+  grep -F ": fuzz $API: seed $PAXOSSTORE_FUZZ_SEED, $seconds s" "$figures" | tail -n 4 || failed+=("$API")
 done
 [ ${#failed[@]} -eq 0 ] || { echo "fuzz.sh: failed: ${failed[*]} (repeat with PAXOSSTORE_FUZZ_SEED=$PAXOSSTORE_FUZZ_SEED)" >&2; exit 1; }
 echo "fuzz.sh: all passed: ${APIs[*]}"

@@ -10,7 +10,6 @@ namespace PaxosStore.Api.Consul;
 /// <summary>Serves Consul's DNS interface over UDP and TCP, from this member's own state: it answers without a quorum too.</summary>
 internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<ConsulDns> logger) : IHostedService, IDisposable
 {
-    private const int MostConnections = 100;
     private const int RequestTimeoutMs = 10_000;
 
     /// <summary>As many answers as every old client takes in a message over UDP.</summary>
@@ -19,7 +18,7 @@ internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<Cons
     private static readonly DomainName Arpa = DomainName.Parse("arpa");
 
     private readonly UdpServerTransport _udp = new(address, RequestTimeoutMs);
-    private readonly TcpServerTransport _tcp = new(address, RequestTimeoutMs, MostConnections);
+    private readonly DnsTcpTransport _tcp = new(address, RequestTimeoutMs);
     private DnsServer? _server;
 
     public Task StartAsync(CancellationToken cancellationToken)

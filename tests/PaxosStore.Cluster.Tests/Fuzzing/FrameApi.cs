@@ -24,13 +24,14 @@ internal sealed class FrameApi(Prey prey) : Api
         return "frames";
     }
 
-    private static List<byte[]> Honest(Random random)
+    private List<byte[]> Honest(Random random)
     {
+        byte[] credentials = prey.AttackerToken() is { } token ? [0x00, .. Text("token"), .. Text(token)] : [];
         List<byte[]> frames = [Frame(Settings, 0, 0, [])];
         for (var stream = 1; stream < 2 + (2 * random.Next(5)); stream += 2)
         {
             var body = new PutRequest { Key = ByteString.CopyFromUtf8("f"), Value = ByteString.CopyFrom(Damage.Noise(random, random.Next(50))) }.ToByteArray();
-            frames.Add(Frame(Headers, EndHeaders, stream, Fields(Paths[random.Next(Paths.Length)])));
+            frames.Add(Frame(Headers, EndHeaders, stream, [.. Fields(random.Pick(Paths)), .. credentials]));
             frames.Add(Frame(Data, (byte)random.Next(2), stream, Message(body)));
         }
 

@@ -25,6 +25,7 @@ internal readonly record struct Wait(TimeSpan Took, string What, DateTimeOffset 
 internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, Api api, int seed)
 {
     private const int Attackers = 3;
+    private const int MinRequests = 40;
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
     private readonly Lock _gate = new();
@@ -55,7 +56,10 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
 
     private async Task AttackAsync(Random random, TimeSpan duration)
     {
-        for (var watch = Stopwatch.StartNew(); watch.Elapsed < duration;)
+        // The test expects some grants, however slow the machine is.
+        var minRequests = api.CountsGrants ? MinRequests : 1;
+        var watch = Stopwatch.StartNew();
+        for (var sent = 0; sent < minRequests || watch.Elapsed < duration; sent++)
         {
             var start = Stopwatch.GetTimestamp();
             var what = await api.AttackAsync(random);
@@ -75,13 +79,13 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
     // Writes and reads on the plain port, and now and then over a new TLS connection.
     private async Task<long> BeHonestAsync(CancellationToken stop)
     {
-        using var client = new NodeClient("honest", prey.Node.ClientUrl);
+        using var client = prey.Connect();
         var calls = 0L;
         while (!stop.IsCancellationRequested)
         {
             if (calls % 10 == 9)
             {
-                using var secure = new NodeClient("honest", $"https://127.0.0.1:{prey.SecurePort}", trust);
+                using var secure = new NodeClient("honest", $"https://127.0.0.1:{prey.SecurePort}", trust, () => prey.RootToken, Limit);
                 await UseAsync(secure, "over a new connection with TLS");
             }
             else

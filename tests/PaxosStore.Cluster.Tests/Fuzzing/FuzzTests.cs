@@ -20,38 +20,77 @@ public class FuzzTests(ITestOutputHelper output)
     [InlineData("json")]
     [InlineData("url")]
     [InlineData("tls")]
+    [InlineData("consul")]
+    [InlineData("zookeeper")]
+    [InlineData("dns")]
     public async Task A_node_bears_what_comes_in_by(string api)
     {
         Skip.If(Target.UnderTest.IsEtcd, "the words of the log are this server's");
-        var seconds = Amount.From("PAXOSSTORE_FUZZ_SECONDS", 4);
+        var seconds = Amount.From("PAXOSSTORE_FUZZ_SECONDS", 3);
         var seed = Amount.From("PAXOSSTORE_FUZZ_SEED", 20);
         var longest = TimeSpan.FromMilliseconds(Amount.From("PAXOSSTORE_FUZZ_WAIT_MS", 5000));
         using var certificates = new TestCertificates();
         var secure = FreePorts.One();
-        var plan = new ClusterPlan("fuzz-" + api, 1, [.. certificates.ClientFlags, .. certificates.PeerFlags]) { PeerScheme = "https", SecurePort = secure };
+        var consul = FreePorts.One();
+        var dns = FreePorts.One();
+        var zooKeeper = FreePorts.One();
+        string[] flags =
+        [
+            .. certificates.ClientFlags,
+            .. certificates.PeerFlags,
+            $"--consul-listen-urls=http://127.0.0.1:{consul}",
+            $"--consul-dns-port={dns}",
+            "--consul-check-networks=127.0.0.0/8",
+            $"--zookeeper-listen-urls=tcp://127.0.0.1:{zooKeeper}",
+            "--zookeeper-enforce-quota",
+            "--bcrypt-cost=4",
+
+            // A compaction during the restart would change the hash.
+            "--auto-compaction-retention=0",
+        ];
+        var plan = new ClusterPlan("fuzz-" + api, 1, flags) { PeerScheme = "https", SecurePort = secure };
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[0];
-            var prey = new Prey(node, secure);
+            var prey = new Prey(node, secure, consul, dns, zooKeeper);
             using var attack = await Api.OpenAsync(api, prey);
 
             // The first run loads and compiles code, so it does not count.
-            await new FuzzRun(prey, certificates.Client, attack, seed - 1).RunAsync(TimeSpan.FromSeconds(2));
+            await new FuzzRun(prey, certificates.Client, attack, seed - 1).RunAsync(TimeSpan.FromSeconds(1));
             var before = node.ResidentMegabytes;
-            var result = await new FuzzRun(prey, certificates.Client, attack, seed).RunAsync(TimeSpan.FromSeconds(seconds));
-            var after = await SettleAsync(node, before + KeptMegabytes);
-            Figures.Tell(output,
-                $"fuzz {api}: seed {seed}, {seconds} s, {result.Requests} requests, slowest answer {result.SlowestAnswer}; honest client: "
-                + $"{result.HonestCalls} calls, slowest {result.SlowestHonest}; resident {before:F0} MB before, {result.PeakMegabytes:F0} MB at most, {after:F0} MB after");
+            var phases = Enum.GetValues<Access>();
+            var title = $"fuzz {api}: seed {seed}, {seconds} s";
+            attack.TakeGrants();
+            foreach (var access in phases)
+            {
+                await prey.EnterAsync(access);
+                await attack.PrepareAsync();
+                var run = new FuzzRun(prey, certificates.Client, attack, seed + (100 * (int)access));
+                var result = await run.RunAsync(TimeSpan.FromSeconds(seconds) / phases.Length);
+                var after = await SettleAsync(node, before + KeptMegabytes);
+                var grants = attack.TakeGrants();
+                Figures.Tell(output,
+                    $"{title}, {access}: {result.Requests} requests{(attack.CountsGrants ? $", {grants} grants" : "")}, "
+                    + $"slowest answer {result.SlowestAnswer}; honest client: {result.HonestCalls} calls, "
+                    + $"slowest {result.SlowestHonest}; resident {before:F0} MB before, "
+                    + $"{result.PeakMegabytes:F0} MB at most, {after:F0} MB after");
 
-            Assert.True(node.IsRunning, "the node died");
-            Assert.True(result.Requests > 0 && result.HonestCalls > 0, "nothing was tried");
-            Assert.True(result.SlowestHonest.Took < longest, $"an honest client waited {result.SlowestHonest}");
-            Assert.True(result.SlowestAnswer.Took < longest, $"an answer took {result.SlowestAnswer}");
-            Assert.True(result.PeakMegabytes < CapMegabytes, $"the node used {result.PeakMegabytes:F0} MB");
-            Assert.True(after < before + KeptMegabytes, $"the node had {before:F0} MB before and keeps {after:F0} MB");
+                Assert.True(node.IsRunning, "the node died");
+                Assert.True(result.Requests > 0 && result.HonestCalls > 0, "nothing was tried");
+                Assert.True(result.SlowestHonest.Took < longest, $"an honest client waited {result.SlowestHonest}");
+                Assert.True(result.SlowestAnswer.Took < longest, $"an answer took {result.SlowestAnswer}");
+                Assert.True(result.PeakMegabytes < CapMegabytes, $"the node used {result.PeakMegabytes:F0} MB");
+                Assert.True(after < before + KeptMegabytes, $"the node had {before:F0} MB before and keeps {after:F0} MB");
+                var expectsGrants = attack.CountsGrants && access != Access.Anonymous;
+                Assert.True(expectsGrants ? grants > 0 : grants == 0, $"{grants} grants in the phase {access}");
+            }
+
+            var slot = await prey.SnapshotAsync();
             Assert.Empty(Faults(node.LogSinceStart));
+            var hash = await prey.RestartAndCompareAsync(slot);
+            Assert.Empty(Faults(node.LogSinceStart));
+            Figures.Tell(output, $"{title}, restart from a snapshot: same hash at revision {hash.HashRevision}");
         });
     }
 

@@ -11,7 +11,7 @@ internal sealed class JsonApi(Prey prey) : Api
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Glimpse = TimeSpan.FromMilliseconds(30);
     private static readonly JsonFormatter Formatter = new(JsonFormatter.Settings.Default.WithFormatDefaultValues(true));
-    private static readonly byte[][] Splinters =
+    internal static readonly byte[][] Splinters =
     [
         .. new[]
         {
@@ -42,7 +42,11 @@ internal sealed class JsonApi(Prey prey) : Api
         using var limit = new CancellationTokenSource(waits ? Glimpse : Patience);
         try
         {
-            using var response = await _http.PostAsync(path, new ByteArrayContent(Damage.Do(body, random, most: 3, Splinters)), limit.Token);
+            using var request = new HttpRequestMessage(HttpMethod.Post, path);
+            request.Content = new ByteArrayContent(Damage.Do(body, random, most: 3, Splinters));
+            if (prey.AttackerToken(method) is { } token)
+                request.Headers.TryAddWithoutValidation("Authorization", token);
+            using var response = await _http.SendAsync(request, limit.Token);
             await response.Content.ReadAsByteArrayAsync(limit.Token);
             Assert.True(response.StatusCode is not HttpStatusCode.BadGateway and not HttpStatusCode.GatewayTimeout, $"{path}: {response.StatusCode}");
         }

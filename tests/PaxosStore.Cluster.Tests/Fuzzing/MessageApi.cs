@@ -32,7 +32,7 @@ internal sealed class MessageApi(Prey prey) : Api
             if (method.IsClientStreaming || method.IsServerStreaming)
                 await StreamAsync(method, random, limit.Token);
             else
-                await _channel.CreateCallInvoker().AsyncUnaryCall(Call(method, MethodType.Unary), null, new CallOptions(cancellationToken: limit.Token), Bytes(method, random));
+                await _channel.CreateCallInvoker().AsyncUnaryCall(Call(method, MethodType.Unary), null, Options(method, limit.Token), Bytes(method, random));
         }
         catch (RpcException)
         {
@@ -44,7 +44,7 @@ internal sealed class MessageApi(Prey prey) : Api
 
     private async Task StreamAsync(MethodDescriptor method, Random random, CancellationToken end)
     {
-        using var call = _channel.CreateCallInvoker().AsyncDuplexStreamingCall(Call(method, MethodType.DuplexStreaming), null, new CallOptions(cancellationToken: end));
+        using var call = _channel.CreateCallInvoker().AsyncDuplexStreamingCall(Call(method, MethodType.DuplexStreaming), null, Options(method, end));
         for (var n = random.Next(1, 6); n > 0; n--)
             await call.RequestStream.WriteAsync(Bytes(method, random), end);
         if (random.Next(2) == 0)
@@ -53,6 +53,9 @@ internal sealed class MessageApi(Prey prey) : Api
         {
         }
     }
+
+    private CallOptions Options(MethodDescriptor method, CancellationToken end) =>
+        new(prey.AttackerToken(method) is { } token ? new Metadata { { "token", token } } : null, cancellationToken: end);
 
     private static Method<byte[], byte[]> Call(MethodDescriptor method, MethodType type) => new(type, method.Service.FullName, method.Name, Raw, Raw);
 

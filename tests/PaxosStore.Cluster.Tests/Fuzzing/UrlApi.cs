@@ -33,13 +33,15 @@ internal sealed class UrlApi(Prey prey) : Api
         return "HTTP/1.1";
     }
 
-    private static void Write(StringBuilder text, Random random)
+    private void Write(StringBuilder text, Random random)
     {
         var target = Targets[random.Next(Targets.Length)];
         if (random.Next(20) == 0)
             target += new string('a', random.Next(20_000));
         text.Append(random.Next(3) > 0 ? Methods[random.Next(2)] : Methods[random.Next(Methods.Length)]).Append(' ').Append(target).Append(' ');
         text.Append(random.Next(8) == 0 ? "HTTP/9.9" : "HTTP/1.1").Append("\r\nHost: x\r\n");
+        if (prey.AttackerToken() is { } token)
+            text.Append("Authorization: ").Append(token).Append("\r\n");
         for (var n = random.Next(random.Next(10) == 0 ? 200 : 5); n > 0; n--)
             text.Append(Headers[random.Next(Headers.Length)]).Append("\r\n");
         text.Append("\r\n{}");

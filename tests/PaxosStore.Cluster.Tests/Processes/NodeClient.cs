@@ -15,10 +15,15 @@ internal sealed class NodeClient : IDisposable
     private static readonly byte[] FromFirstKey = [0];
     private readonly GrpcChannel _channel;
 
-    public NodeClient(string name, string url, SslClientAuthenticationOptions? tls = null, Func<string?>? token = null)
+    public NodeClient(
+        string name,
+        string url,
+        SslClientAuthenticationOptions? tls = null,
+        Func<string?>? token = null,
+        TimeSpan? connectTimeout = null)
     {
         Name = name;
-        var handler = new SocketsHttpHandler { EnableMultipleHttp2Connections = false, ConnectTimeout = TimeSpan.FromSeconds(2) };
+        var handler = new SocketsHttpHandler { EnableMultipleHttp2Connections = false, ConnectTimeout = connectTimeout ?? TimeSpan.FromSeconds(2) };
         if (tls is not null)
             handler.SslOptions = tls;
         _channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions

@@ -3,7 +3,7 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Testing;
 
 /// <summary>Random requests of one run, below a root of its own. Few names and short trees make them collide; any field may be invalid.</summary>
-internal sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota)
+public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota)
 {
     private readonly List<string> _created = [];
     private readonly Dictionary<(int Client, string Path), ZkWatchType> _watchKinds = [];
@@ -13,7 +13,7 @@ internal sealed class ZooKeeperGenerator(Random random, string root, bool hasQuo
     private bool Faulty => Chance(_faultPercent);
 
     /// <summary>What the administrator does before the run.</summary>
-    internal IEnumerable<ZkRequest> Begin()
+    public IEnumerable<ZkRequest> Begin()
     {
         yield return new ZkRequest(ZkOp.WhoAmI);
         yield return Create(root);
@@ -28,10 +28,10 @@ internal sealed class ZooKeeperGenerator(Random random, string root, bool hasQuo
     }
 
     /// <summary>Remembers the paths that a reply reports as created, so that later requests meet sequential nodes too.</summary>
-    internal void Learn(ZkReply reply) => _created.AddRange((reply.Results ?? [reply]).Where(r => r.Op != ZkOp.Sync).Select(r => r.Path).OfType<string>());
+    public void Learn(ZkReply reply) => _created.AddRange((reply.Results ?? [reply]).Where(r => r.Op != ZkOp.Sync).Select(r => r.Path).OfType<string>());
 
     /// <summary>Requests that a client sends in one write.</summary>
-    internal List<ZkRequest> Burst(int client)
+    public IReadOnlyList<ZkRequest> Burst(int client)
     {
         // ZooKeeper lets an auth overtake the requests before it, and checks quotas and ACLs without the writes that are under way.
         List<ZkRequest> burst = Chance(8) ? [Chance(90) ? Auth(Credentials()) : Auth("10.0.0.1", "ip")] : [];
@@ -48,7 +48,7 @@ internal sealed class ZooKeeperGenerator(Random random, string root, bool hasQuo
     }
 
     /// <summary>A setWatches or setWatches2 for the last zxid that the client has seen, which differs between the servers.</summary>
-    internal Func<long, ZkRequest> Rewatch(int client)
+    public Func<long, ZkRequest> Rewatch(int client)
     {
         string[] Paths(ZkWatchType kind) => [.. Times(random.Next(5), Known).Distinct().Where(path => WatchKind(client, path) == kind)];
         var (data, exist, child) = (Paths(ZkWatchType.Any), Paths(ZkWatchType.Any), Paths(ZkWatchType.Any));

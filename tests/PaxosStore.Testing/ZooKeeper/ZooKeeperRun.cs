@@ -94,11 +94,11 @@ public sealed class ZooKeeperRun : IDisposable
                 _connected.Remove(client);
                 break;
             case (true, < 10):
-                await CloseAsync(client, _generator.Burst(client));
+                await CloseAsync(client, _generator.Burst(client).ToList());
                 await ConnectAsync(client, resume: false);
                 break;
             default:
-                var burst = _generator.Burst(client);
+                var burst = _generator.Burst(client).ToList();
                 await SendAsync(client, _ => burst);
                 break;
         }
