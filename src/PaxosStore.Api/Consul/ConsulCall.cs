@@ -148,12 +148,23 @@ internal sealed class ConsulCall
             var reader = new Utf8JsonReader(body, isFinalBlock: true, new JsonReaderState());
             reader.Read();
             reader.Skip();
+            RequireValidStrings(body.AsSpan(0, (int)reader.BytesConsumed));
             using var document = JsonDocument.Parse(body.AsMemory(0, (int)reader.BytesConsumed), Lenient);
             return document.RootElement.Clone();
         }
-        catch (JsonException e)
+        catch (Exception e) when (e is JsonException or InvalidOperationException)
         {
             throw ConsulException.BadRequest(errorPrefix + e.Message);
+        }
+    }
+
+    // The parser accepts invalid UTF-8 and lone surrogates. Only reading the string throws.
+    private static void RequireValidStrings(ReadOnlySpan<byte> json)
+    {
+        var reader = new Utf8JsonReader(json);
+        while (reader.Read())
+        {
+            if (reader.TokenType is JsonTokenType.String or JsonTokenType.PropertyName) _ = reader.GetString();
         }
     }
 

@@ -129,7 +129,7 @@ internal sealed class FilterParser(string text, JsonElement example)
         {
             if (quote == '"' && content.Contains('\\', StringComparison.Ordinal)) content = JsonDocument.Parse($"\"{content}\"").RootElement.GetString()!;
         }
-        catch (JsonException)
+        catch (Exception e) when (e is JsonException or InvalidOperationException)
         {
             throw Wrong("the text in quotes can't be read");
         }

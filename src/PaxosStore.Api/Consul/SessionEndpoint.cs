@@ -124,7 +124,7 @@ internal sealed class SessionEndpoint(ConsulReads reads, ClientNodes nodes) : IC
         var delay = body.Field("LockDelay") switch
         {
             null => UsualLockDelay,
-            { ValueKind: JsonValueKind.Number } number when number.TryGetDouble(out var value) => value < 1000 ? TimeSpan.FromSeconds(value) : new TimeSpan((long)(value / 100)),
+            { ValueKind: JsonValueKind.Number } number when number.TryGetDouble(out var value) => value < 1000 ? TimeSpan.FromSeconds(Math.Max(value, 0)) : new TimeSpan((long)(value / 100)),
             { ValueKind: JsonValueKind.String } text => Durations.Parse(text.GetString()!) ?? throw ConsulException.BadRequest($"Request decode failed: time: invalid duration \"{text}\""),
             _ => throw ConsulJson.WrongType("LockDelay"),
         };
