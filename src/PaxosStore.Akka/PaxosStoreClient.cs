@@ -181,9 +181,9 @@ public sealed class PaxosStoreClient : IAsyncDisposable
     }
 
     /// <summary>Runs a command that does no harm when it happens twice.</summary>
-    internal async Task<KvResult> ExecuteRepeatableAsync(KvCommand command, TimeSpan patience, CancellationToken cancellationToken)
+    internal async Task<KvResult> ExecuteRepeatableAsync(KvCommand command, TimeSpan maxWait, CancellationToken cancellationToken)
     {
-        var attempt = patience < Options.AttemptTimeout ? patience : Options.AttemptTimeout;
+        var attempt = maxWait < Options.AttemptTimeout ? maxWait : Options.AttemptTimeout;
         return (await RunAsync(Request(command), attempt, cancellationToken).ConfigureAwait(false)).Result;
     }
 

@@ -61,8 +61,8 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
             var answered = false;
             while (_open is not null && _asked)
             {
-                var patience = answered ? _client.Options.WatchKeepAlive : _client.Options.AttemptTimeout;
-                var reply = await ReceiveAsync(replies, patience, cancellationToken).ConfigureAwait(false);
+                var maxWait = answered ? _client.Options.WatchKeepAlive : _client.Options.AttemptTimeout;
+                var reply = await ReceiveAsync(replies, maxWait, cancellationToken).ConfigureAwait(false);
                 if (reply is null)
                 {
                     // After an answer, silence only means that nothing happens, so a sign of life is due. Without an answer the member is lost.

@@ -42,16 +42,16 @@ public sealed class Acceptor
     /// Version of the configuration in <paramref name="start"/> if a member told it; null for a founder. A node that joined is never admitted merely because
     /// it knows no other voter.
     /// </param>
-    /// <param name="life">Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.</param>
-    public Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong incarnation, bool forgetful = false, long? joinedAt = null, ulong life = 0)
-        : this(self, start, options, incarnation, forgetful, joinedAt, life, SafetyRules.Paxos)
+    /// <param name="nonce">Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.</param>
+    public Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong incarnation, bool forgetful = false, long? joinedAt = null, ulong nonce = 0)
+        : this(self, start, options, incarnation, forgetful, joinedAt, nonce, SafetyRules.Paxos)
     {
     }
 
-    internal Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong incarnation, bool forgetful, long? joinedAt, ulong life, SafetyRules rules)
+    internal Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong incarnation, bool forgetful, long? joinedAt, ulong nonce, SafetyRules rules)
     {
         (_self, _joinedAt, _options, _rules) = (self, joinedAt, options, rules);
-        _admission = new Admission(self, incarnation, forgetful, joinedAt is not null, start.Founders, life, options.Listening, rules);
+        _admission = new Admission(self, incarnation, forgetful, joinedAt is not null, start.Founders, nonce, options.Listening, rules);
         _log = new AcceptorLog(start, options, rules);
     }
 
@@ -139,7 +139,7 @@ public sealed class Acceptor
         _effects.Clear();
         switch (message)
         {
-            case var m when ShowsMissedLife(from, m): if (_admission.NoteMissedLife(now)) _effects.Stop = StopReason.JournalLost; break;
+            case var m when ShowsMissedHistory(from, m): if (_admission.NoteMissedHistory(now)) _effects.Stop = StopReason.JournalLost; break;
             case Prepare m: if (_rules.TakesPart(Admitted)) OnPrepare(from, m); break;
             case Accept m: if (_rules.TakesPart(Admitted)) OnAccept(from, m, now); break;
             case Confirm m: OnConfirm(from, m, now); break;
@@ -166,9 +166,9 @@ public sealed class Acceptor
     /// Whether a message, even one from an unknown node, shows that the cluster has changed its members without this founder, which may have lost its
     /// journal.
     /// </summary>
-    public bool ShowsMissedLife(NodeId from, Message message) =>
+    public bool ShowsMissedHistory(NodeId from, Message message) =>
         message is Probe or Prepare or Accept or Confirm && _admission.WasFoundedWithout(from) && _log.Newest.Version == 0
-        && _admission.HasMissedItsLife(_log.HasUndecidedChange);
+        && _admission.HasMissedHistory(_log.HasUndecidedChange);
 
     /// <summary>
     /// Whether to drop a message while the disk is behind, because its answer would have to wait. The sender repeats it. The acceptor notes how far its own

@@ -30,10 +30,10 @@ namespace PaxosStore.Consensus;
 /// </para>
 /// </summary>
 internal sealed class Admission(
-    NodeId self, ulong incarnation, bool forgetful, bool joined, ImmutableArray<NodeId> founders, ulong life, TimeSpan listening, SafetyRules rules)
+    NodeId self, ulong incarnation, bool forgetful, bool joined, ImmutableArray<NodeId> founders, ulong nonce, TimeSpan listening, SafetyRules rules)
 {
     // Election time-outs that a founder which missed changes waits for another founder to remember it. The other one may be cut off for a while.
-    private const int PatienceInElections = 10;
+    private const int TimeoutInElections = 10;
 
     // Invariant: an entry never changes.
     private readonly SortedDictionary<NodeId, MetRecord> _met = [];
@@ -90,12 +90,12 @@ internal sealed class Admission(
         _helloAt = now;
         foreach (var voter in voters)
         {
-            if (voter != self) effects.Send(voter, Role.Acceptor, new Hello(incarnation, forgetful, Life, _void));
+            if (voter != self) effects.Send(voter, Role.Acceptor, new Hello(incarnation, forgetful, Nonce, _void));
         }
     }
 
     /// <summary>Identifies the current question; the answers repeat it.</summary>
-    private ulong Life => unchecked(life + (_round << 32));
+    private ulong Nonce => unchecked(nonce + (_round << 32));
 
     /// <summary>A node that lost records asks a second time, once all others have answered the first.</summary>
     public void AskAgain(ImmutableArray<Governing> governing)
@@ -140,10 +140,10 @@ internal sealed class Admission(
     /// node knows of no change. One that founded the cluster alone has lost its journal, for no node is added without its vote. Others may only be late.
     /// </summary>
     /// <param name="changeAccepted">Whether a change of the members was accepted here that is not known to be chosen.</param>
-    public bool HasMissedItsLife(bool changeAccepted) => !forgetful && (founders is [_] ? !changeAccepted : !Recorded && !_remembered);
+    public bool HasMissedHistory(bool changeAccepted) => !forgetful && (founders is [_] ? !changeAccepted : !Recorded && !_remembered);
 
     /// <summary>Notes that the cluster has changed without this founder. Returns true when this proves that the journal was lost.</summary>
-    public bool NoteMissedLife(TimeSpan now)
+    public bool NoteMissedHistory(TimeSpan now)
     {
         _missedSince ??= now;
         return founders is [_];
@@ -156,7 +156,7 @@ internal sealed class Admission(
     private bool MayHaveForgotten => _missedSince is not null && !_remembered;
 
     /// <summary>Whether this founder has waited so long to be remembered that it must count as one that lost its journal.</summary>
-    public bool HasWaitedInVain(TimeSpan now, TimeSpan electionTimeout) => !Recorded && MayHaveForgotten && now - _missedSince >= PatienceInElections * electionTimeout;
+    public bool HasWaitedInVain(TimeSpan now, TimeSpan electionTimeout) => !Recorded && MayHaveForgotten && now - _missedSince >= TimeoutInElections * electionTimeout;
 
     private bool Enough(IEnumerable<NodeId> heard, ImmutableArray<NodeId> voters, bool founds) =>
         rules.EnoughVouch(heard.Count(h => voters.Contains(h)), voters.Count(v => v != self), forgetful, founds);
@@ -182,12 +182,12 @@ internal sealed class Admission(
             effects.Records.Add(known);
         }
 
-        effects.AfterDurable.Add(new Outgoing(from, Role.Acceptor, new Welcome(known.Incarnation, promised, last, vouches ? newest : known.Configuration, m.Life)));
+        effects.AfterDurable.Add(new Outgoing(from, Role.Acceptor, new Welcome(known.Incarnation, promised, last, vouches ? newest : known.Configuration, m.Nonce)));
     }
 
     public void OnWelcome(NodeId from, Welcome m, Effects effects)
     {
-        if (Admitted || !rules.IsAnswer(Life, m.Life)) return;
+        if (Admitted || !rules.IsAnswer(Nonce, m.Nonce)) return;
         if (!rules.IsSame(m.Incarnation, incarnation))
         {
             effects.Stop = StopReason.JournalLost;

@@ -9,7 +9,7 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class Leadership
 {
-    private const int MostVotesLate = 3;
+    private const int MaxVotesLate = 3;
 
     private readonly NodeId _self;
     private readonly PaxosOptions _options;
@@ -304,7 +304,7 @@ internal sealed class Leadership
     /// Learners are told of votes only while all voters vote. A read must see every slot that learners were told of, so it would wait for a slot that gets no
     /// quorum, for example because a disk is full.
     /// </summary>
-    private bool AllVote(Configuration configuration) => configuration.Voters.All(v => HasVoted(v, _chosen + -MostVotesLate));
+    private bool AllVote(Configuration configuration) => configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVotesLate));
 
     private void Track(Value value, Instant now)
     {

@@ -244,8 +244,8 @@ public sealed class Learner
             return;
         }
 
-        var patience = _known - _delivered > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
-        if (!_fetching && !_snapshot.IsUnderWay && now - _behindSince >= patience) Fetch(now);
+        var maxWait = _known - _delivered > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
+        if (!_fetching && !_snapshot.IsUnderWay && now - _behindSince >= maxWait) Fetch(now);
         ThrowUnless(_votes.Count <= _options.LearnerWindow, "a learner holds more slots than its window");
     }
 

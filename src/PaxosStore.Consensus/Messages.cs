@@ -134,9 +134,9 @@ public sealed record SnapshotGone(Slot Slot) : Message;
 /// <summary>A node that may not vote yet introduces itself.</summary>
 /// <param name="Incarnation">Drawn when the node's journal was made.</param>
 /// <param name="Forgetful">True when the node kept its identity but lost records of its journal. Only admitted nodes answer it.</param>
-/// <param name="Life">Drawn when the node started, and changed when it asks again. The answer repeats it.</param>
+/// <param name="Nonce">Drawn when the node started, and changed when it asks again. The answer repeats it.</param>
 /// <param name="Void">No ballot below this one may get a vote any more: the node may have led under one and forgotten its own votes.</param>
-public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Life = 0, Ballot Void = default) : Message;
+public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Nonce = 0, Ballot Void = default) : Message;
 
 /// <summary>Answer to <see cref="Hello"/>. It leaves once the record behind it is on disk.</summary>
 /// <param name="Incarnation">The incarnation under which the sender knows the asking node.</param>
@@ -145,8 +145,8 @@ public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Life = 0, Ba
 /// <param name="Configuration">
 /// Version of the configuration in which the sender vouches that the asking node has no earlier votes; or <see cref="OfNone"/>.
 /// </param>
-/// <param name="Life">Repeated from the <see cref="Hello"/> that this answers.</param>
-public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Life = 0) : Message
+/// <param name="Nonce">Repeated from the <see cref="Hello"/> that this answers.</param>
+public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Nonce = 0) : Message
 {
     /// <summary>The sender tells what it knows, but does not vouch.</summary>
     public const long OfNone = -1;

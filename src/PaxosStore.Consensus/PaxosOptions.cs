@@ -18,7 +18,7 @@ public sealed record PaxosOptions
     /// <summary>α: most slots in flight.</summary>
     public int PipelineWindow { get; init; } = 64;
 
-    /// <summary>Most bytes in flight.</summary>
+    /// <summary>Maximum number of bytes in flight.</summary>
     public int PipelineBytes { get; init; } = 8 << 20;
 
     /// <summary>While this many slots are in flight, further commands gather into the next batch (group commit).</summary>
@@ -39,13 +39,13 @@ public sealed record PaxosOptions
     /// <summary>A batch this large is proposed without waiting for the slots in flight.</summary>
     public int BatchBytes { get; init; } = 256 << 10;
 
-    /// <summary>Most bytes of one batch, unless a single command is larger.</summary>
+    /// <summary>Maximum number of bytes of one batch, unless a single command is larger.</summary>
     public int MaxBatchBytes { get; init; } = 1 << 20;
 
-    /// <summary>Most commands waiting behind the window.</summary>
+    /// <summary>Maximum number of commands waiting behind the window.</summary>
     public int QueueCommands { get; init; } = 20_000;
 
-    /// <summary>Most bytes waiting behind the window.</summary>
+    /// <summary>Maximum number of bytes waiting behind the window.</summary>
     public int QueueBytes { get; init; } = 32 << 20;
 
     /// <summary>Most read barriers waiting.</summary>
@@ -54,7 +54,7 @@ public sealed record PaxosOptions
     /// <summary>Read confirmation rounds in flight before further reads share the next one.</summary>
     public int ReadRounds { get; init; } = 2;
 
-    /// <summary>Most bytes of entries in one message (parts of promises, catch-up).</summary>
+    /// <summary>Maximum number of bytes of entries in one message (parts of promises, catch-up).</summary>
     public int MessageBytes { get; init; } = 1 << 20;
 
     /// <summary>
@@ -63,7 +63,7 @@ public sealed record PaxosOptions
     /// </summary>
     public int BacklogBytes { get; init; } = 64 << 20;
 
-    /// <summary>Most slots that a learner holds before it can deliver them.</summary>
+    /// <summary>Maximum number of slots that a learner holds before it can deliver them.</summary>
     public int LearnerWindow { get; init; } = 4096;
 
     /// <summary>Pause after each fetched piece of a snapshot. Together with the size of the pieces it bounds the network load of a transfer.</summary>

@@ -36,7 +36,7 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     public bool FoundsAlone { get; init; }
 
     /// <summary>Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.</summary>
-    public ulong Life { get; init; }
+    public ulong Nonce { get; init; }
 
     /// <summary>Drawn at every start, so that waits differ between nodes.</summary>
     public ulong Seed { get; init; }
@@ -77,7 +77,7 @@ public sealed class Replica
         var log = isNew && snapshot is not null ? snapshot : start.Log;
         JournalRecord[] records = [.. start.Journal.SelectMany(w => w.Records)];
         var joinedAt = records.OfType<BaseRecord>().LastOrDefault() is { } last ? last.JoinedAt : start.JoinedAt;
-        Acceptor = new Acceptor(_self, log, options, start.Incarnation, start.IsForgetful, joinedAt, start.Life, rules);
+        Acceptor = new Acceptor(_self, log, options, start.Incarnation, start.IsForgetful, joinedAt, start.Nonce, rules);
         Acceptor.Recover(records);
         if (isNew) _journal.Add([new BaseRecord(log, Ballot.None, log.Through, [], joinedAt)], []);
         if (start.FoundsAlone)
@@ -140,7 +140,7 @@ public sealed class Replica
         switch (role)
         {
             case Role.Proposer:
-                return Carry(ready, Proposer.Step(from, message, now));
+                return Dispatch(ready, Proposer.Step(from, message, now));
             case Role.Acceptor:
                 return _diskIsBehind && Acceptor.DropsWhileBehind(from, message) ? ready : Persist(ready, Acceptor.Step(from, message, now.Elapsed));
             case Role.Learner when message is SnapshotRequest request:
@@ -166,7 +166,7 @@ public sealed class Replica
         if (_stopped) return ready;
         return role switch
         {
-            Role.Proposer => Volatile.Read(ref _applied) < _stateNeeded.Number ? ready : Carry(ready, Proposer.Tick(now)),
+            Role.Proposer => Volatile.Read(ref _applied) < _stateNeeded.Number ? ready : Dispatch(ready, Proposer.Tick(now)),
             Role.Acceptor => Persist(ready, Acceptor.Tick(now.Elapsed)),
             _ => Learn(ready, Learner.Tick(now.Elapsed)),
         };
@@ -200,7 +200,7 @@ public sealed class Replica
         return ready;
     }
 
-    private Ready Carry(Ready ready, Effects effects)
+    private Ready Dispatch(Ready ready, Effects effects)
     {
         ready.Apply = effects.Deliver;
         ready.Stop = effects.Stop;
@@ -213,7 +213,7 @@ public sealed class Replica
 
     private Ready Persist(Ready ready, Effects effects)
     {
-        if (Carry(ready, effects).Stop != StopReason.None) return ready;
+        if (Dispatch(ready, effects).Stop != StopReason.None) return ready;
         _journal.Add(effects.Records, effects.AfterDurable);
         return GoOn(ready, effects.Now);
     }
@@ -230,7 +230,7 @@ public sealed class Replica
     {
         Volatile.Write(ref _applied, Learner.Delivered.Number);
         if (_diskIsBehind) effects.Now.RemoveAll(o => IsTooMuch(o.To, o.Message));
-        return Carry(ready, effects);
+        return Dispatch(ready, effects);
     }
 
     /// <summary>Entries of peers make this node write. It neither asks for them nor takes them while its disk is behind, and asks again later.</summary>

@@ -182,7 +182,7 @@ internal class SafetyRules
     public virtual bool KeepsBallot(bool admitted) => admitted;
 
     /// <summary>Only answers to the current question count. A node that lost records again needs to hear what the others know since then.</summary>
-    public virtual bool IsAnswer(ulong life, ulong answered) => answered == life;
+    public virtual bool IsAnswer(ulong nonce, ulong answered) => answered == nonce;
 
     /// <summary>Another incarnation under this node's id means that this node has lost its journal.</summary>
     public virtual bool IsSame(ulong known, ulong own) => known == own;

@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
-    private const int MostPatience = 16;
+    private const int MaxTimeout = 16;
 
     private NodeId _from;
     private Slot _above;
@@ -16,7 +16,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private bool _asked;
     private bool _storing;
     private TimeSpan _dueAt;
-    private TimeSpan _patience = options.ElectionTimeout;
+    private TimeSpan _maxWait = options.ElectionTimeout;
 
     /// <summary>A peer has been chosen and not left.</summary>
     public bool IsUnderWay { get; private set; }
@@ -65,7 +65,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         {
             // The stored pieces stay: another peer with the same snapshot continues from there.
             (IsUnderWay, _asked) = (false, false);
-            _patience = Min(_patience * 2, options.ElectionTimeout * MostPatience);
+            _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeout);
             return true;
         }
 
@@ -77,7 +77,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     public void Installed()
     {
         End();
-        _patience = options.ElectionTimeout;
+        _maxWait = options.ElectionTimeout;
     }
 
     /// <summary>Ends the transfer and forgets its pieces.</summary>
@@ -90,7 +90,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     private void Ask(TimeSpan now, Effects effects)
     {
-        (IsUnderWay, _asked, _dueAt) = (true, true, now + _patience);
+        (IsUnderWay, _asked, _dueAt) = (true, true, now + _maxWait);
         effects.Send(_from, Role.Learner, new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, _next));
     }
 }

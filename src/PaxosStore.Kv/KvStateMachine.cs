@@ -6,8 +6,8 @@ namespace PaxosStore.Kv;
 /// </summary>
 public sealed class KvStateMachine
 {
-    /// <summary>Most key leases that end at the start of one batch. The rest end with the next batches.</summary>
-    public const int MostLeaseExpiriesPerBatch = 1_000;
+    /// <summary>Maximum number of key leases that end at the start of one batch. The rest end with the next batches.</summary>
+    public const int MaxLeaseExpiriesPerBatch = 1_000;
 
     /// <summary>A pin may hold this much compacted history, or as much as the quota if that is more.</summary>
     private const long MinPinnedBytes = 1L << 30;
@@ -120,7 +120,7 @@ public sealed class KvStateMachine
 
         // Compaction comes first, so that every revision of this batch is readable on its view.
         _state.Quota.CompactUnderPressure();
-        for (var i = 0; i < MostLeaseExpiriesPerBatch && _store.Leases.FirstDue(_state.LogTime) is { } due; i++) _state.EndLease(due);
+        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FirstDue(_state.LogTime) is { } due; i++) _state.EndLease(due);
         _state.Quota.Reevaluate();
     }
 

@@ -8,8 +8,8 @@ namespace PaxosStore.Node;
 /// idle (Akka's own dedicated threads spin) and ends after a while.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>
-/// <param name="patience">The thread ends after this idle time.</param>
-internal sealed class DiskThread(string id, TimeSpan patience) : ExecutorService(id)
+/// <param name="idleTimeout">The thread ends after this idle time.</param>
+internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorService(id)
 {
     // Holds each actor at most once, however many messages it has.
     private readonly Queue<IRunnable> _runs = new();
@@ -43,7 +43,7 @@ internal sealed class DiskThread(string id, TimeSpan patience) : ExecutorService
         {
             while (_runs.Count == 0)
             {
-                if (Monitor.Wait(_runs, patience) || _runs.Count > 0) continue;
+                if (Monitor.Wait(_runs, idleTimeout) || _runs.Count > 0) continue;
                 _alive = false;
                 return null;
             }

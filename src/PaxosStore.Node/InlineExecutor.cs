@@ -11,10 +11,10 @@ namespace PaxosStore.Node;
 internal sealed class InlineExecutor(string id) : ExecutorService(id)
 {
     /// <summary>
-    /// Most actors that may run within each other. An actor with more messages than its share schedules itself again while it runs. Without this bound, a busy
+    /// Maximum number of actors that may run within each other. An actor with more messages than its share schedules itself again while it runs. Without this bound, a busy
     /// actor would fill the stack and hold up the sender.
     /// </summary>
-    internal const int MostNested = 8;
+    internal const int MaxNested = 8;
 
     [ThreadStatic]
     private static int _nested;
@@ -22,7 +22,7 @@ internal sealed class InlineExecutor(string id) : ExecutorService(id)
     /// <inheritdoc/>
     public override void Execute(IRunnable run)
     {
-        if (_nested == MostNested)
+        if (_nested == MaxNested)
         {
             ThreadPool.UnsafeQueueUserWorkItem(static later => later.Executor.Execute(later.Run), (Executor: this, Run: run), preferLocal: true);
             return;

@@ -82,10 +82,10 @@ public sealed record NodeSettings
     /// <summary>Whether a node without a journal forms a cluster or joins one.</summary>
     public required ClusterState ClusterState { get; init; }
 
-    /// <summary>Most non-voting members.</summary>
+    /// <summary>Maximum number of non-voting members.</summary>
     public required int MaxNonVoting { get; init; }
 
-    /// <summary>Most bytes of data; above it the store refuses writes that add data. 0 = no bound.</summary>
+    /// <summary>Maximum number of bytes of data; above it the store refuses writes that add data. 0 = no bound.</summary>
     public required long QuotaBytes { get; init; }
 
     /// <summary>The highest feature level that this member understands.</summary>
@@ -106,7 +106,7 @@ public sealed record NodeSettings
     /// <summary>Longest time a request waits for a decision.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
-    /// <summary>Most writes, and most reads, that wait on this node. It refuses more as overloaded.</summary>
+    /// <summary>Maximum number of writes, and of reads, that wait on this node. It refuses more as overloaded.</summary>
     public required int MaxPendingRequests { get; init; }
 
     /// <summary>Settings of the protocol.</summary>

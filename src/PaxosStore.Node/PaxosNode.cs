@@ -118,7 +118,7 @@ public sealed class PaxosNode : IAsyncDisposable
         var parts = new NodeParts(
             _state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, parts)), AkkaNames.RootActor);
-        system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new News(TimeProvider.System))), "peer-links");
+        system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
         return system;
     }

@@ -35,7 +35,7 @@ internal sealed class BlackboxCampaign(Options options)
     /// <summary>The options of each run.</summary>
     public static RunOptions Settings(Options options) => new()
     {
-        LeastRate = options.LeastRate,
+        MinRate = options.MinRate,
         KeepAll = options.Keep,
         Failures = Path.Combine(Results.Folder, "failures"),
     };
@@ -55,7 +55,7 @@ internal sealed class BlackboxCampaign(Options options)
             yield return BlackboxRun.PlanOf(first + i);
     }
 
-    private string Lacking(RunOutcome run) => run.Verdict == RunVerdict.Invalid ? $" (needs {Settings(options).LeastRateOf(run.Plan):F0})" : "";
+    private string Lacking(RunOutcome run) => run.Verdict == RunVerdict.Invalid ? $" (needs {Settings(options).MinRateOf(run.Plan):F0})" : "";
 
     private string Line(RunOutcome run, BlackboxTally tally) =>
         $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, {run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{Lacking(run)}, {run.WatchEvents} events, "

@@ -17,7 +17,7 @@ internal sealed record Options
 
     public string? Name { get; init; }
 
-    public double LeastRate { get; init; } = 100;
+    public double MinRate { get; init; } = 100;
 
     public bool Keep { get; init; }
 
@@ -41,7 +41,7 @@ internal sealed record Options
                 "--seed" => options with { Seed = (int)Number(Value()) },
                 "--runs" => options with { Runs = (int)Number(Value()) },
                 "--plan" => options with { Plan = Value() },
-                "--least-rate" => options with { LeastRate = Number(Value()) },
+                "--least-rate" => options with { MinRate = Number(Value()) },
                 "--keep" => options with { Keep = true },
                 "--from" => options with { From = Number(Value()) },
                 "--seeds" => options with { Seeds = Number(Value()) },

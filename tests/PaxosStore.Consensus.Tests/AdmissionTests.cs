@@ -87,11 +87,11 @@ public class AdmissionTests
     [Fact]
     public void A_node_that_forgot_votes_again_once_the_others_have_answered_twice()
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration([Self, new NodeId(2)])), new PaxosOptions(), incarnation: 10, forgetful: true, life: 5);
+        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration([Self, new NodeId(2)])), new PaxosOptions(), incarnation: 10, forgetful: true, nonce: 5);
         Effects Answer()
         {
             var hello = Assert.IsType<Hello>(Assert.Single(acceptor.Tick(TimeSpan.Zero).Now).Message);
-            return acceptor.Step(new NodeId(2), new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.OfNone, hello.Life), TimeSpan.Zero);
+            return acceptor.Step(new NodeId(2), new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.OfNone, hello.Nonce), TimeSpan.Zero);
         }
 
         Assert.Empty(Answer().Records);
@@ -168,9 +168,9 @@ public class AdmissionTests
     public void Members_that_came_later_are_news_only_to_a_founder_that_never_voted()
     {
         var (known, later, probe) = (new NodeId(2), new NodeId(3), new Probe(1));
-        Assert.True(Founder(2).ShowsMissedLife(later, probe));
-        Assert.False(Founder(2).ShowsMissedLife(known, probe));
-        Assert.False(Founder(2, new AdmittedRecord()).ShowsMissedLife(later, probe));
+        Assert.True(Founder(2).ShowsMissedHistory(later, probe));
+        Assert.False(Founder(2).ShowsMissedHistory(known, probe));
+        Assert.False(Founder(2, new AdmittedRecord()).ShowsMissedHistory(later, probe));
     }
 
     /// <summary>What it has written since its return does not matter: nobody else could have joined without its vote.</summary>
@@ -181,10 +181,10 @@ public class AdmissionTests
         var joined = new Value(1, TimeSpan.Zero, 0, [], first.With([.. first.Members, new Member(later, MemberKind.Voter)], 1));
         var written = new Value(1, TimeSpan.Zero, 0, [new byte[] { 7 }]);
         var ballot = new Ballot(1, Self);
-        Assert.True(Founder(1).ShowsMissedLife(later, new Probe(1)));
-        Assert.True(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, written)).ShowsMissedLife(later, new Probe(1)));
-        Assert.False(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined)).ShowsMissedLife(later, new Probe(1)));
-        Assert.False(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined), new ChosenRecord(new Slot(1))).ShowsMissedLife(later, new Probe(1)));
+        Assert.True(Founder(1).ShowsMissedHistory(later, new Probe(1)));
+        Assert.True(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, written)).ShowsMissedHistory(later, new Probe(1)));
+        Assert.False(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined)).ShowsMissedHistory(later, new Probe(1)));
+        Assert.False(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined), new ChosenRecord(new Slot(1))).ShowsMissedHistory(later, new Probe(1)));
     }
 
     /// <summary>Meanwhile, members that went on without it can contact it.</summary>
@@ -236,11 +236,11 @@ public class AdmissionTests
     [Fact]
     public void An_answer_to_an_earlier_start_does_not_count()
     {
-        var admission = Node(forgetful: true, life: 2);
+        var admission = Node(forgetful: true, nonce: 2);
         var governing = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter));
-        bool Hears(ulong life)
+        bool Hears(ulong nonce)
         {
-            admission.OnWelcome(new NodeId(2), new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone, life), new Effects());
+            admission.OnWelcome(new NodeId(2), new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone, nonce), new Effects());
             admission.AskAgain(governing);
             return admission.MayAdmit(governing, Slot.Zero);
         }
@@ -249,7 +249,7 @@ public class AdmissionTests
         {
             var effects = new Effects();
             admission.Tick([new NodeId(2)], TimeSpan.Zero, TimeSpan.FromMilliseconds(1), effects);
-            return Assert.IsType<Hello>(Assert.Single(effects.Now).Message).Life;
+            return Assert.IsType<Hello>(Assert.Single(effects.Now).Message).Nonce;
         }
 
         Assert.False(Hears(1));
@@ -382,8 +382,8 @@ public class AdmissionTests
         return others;
     }
 
-    private static Admission Node(ulong incarnation = 10, bool forgetful = false, bool joined = false, int founders = 1, ulong life = 0) =>
-        new(Self, incarnation, forgetful, joined, [.. Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i))], life, TimeSpan.Zero, SafetyRules.Paxos);
+    private static Admission Node(ulong incarnation = 10, bool forgetful = false, bool joined = false, int founders = 1, ulong nonce = 0) =>
+        new(Self, incarnation, forgetful, joined, [.. Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i))], nonce, TimeSpan.Zero, SafetyRules.Paxos);
 
     private static Acceptor Founder(int founders, params JournalRecord[] journal)
     {

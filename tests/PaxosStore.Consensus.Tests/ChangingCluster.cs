@@ -41,7 +41,7 @@ internal sealed class ChangingCluster
     /// </summary>
     public bool Admits(int told)
     {
-        var self = new Acceptor(_stranger, BaseAt(told), new PaxosOptions(), incarnation: 99, forgetful: false, joinedAt: told, life: 0, _rules);
+        var self = new Acceptor(_stranger, BaseAt(told), new PaxosOptions(), incarnation: 99, forgetful: false, joinedAt: told, nonce: 0, _rules);
         var effects = self.Tick(TimeSpan.Zero);
         if (effects.Stop != StopReason.None) return false;
         Outgoing[] hellos = [.. effects.Now];
@@ -91,7 +91,7 @@ internal sealed class ChangingCluster
             // A node that was added later knows the configuration that added it.
             var first = _configurations.FindIndex(c => c.Nodes.Contains(node));
             var knows = first >= Chosen ? Chosen : random.Next(first, Chosen + 1);
-            var acceptor = new Acceptor(node, BaseAt(knows), new PaxosOptions(), incarnation: node.Value, forgetful: false, joinedAt: null, life: 0, _rules);
+            var acceptor = new Acceptor(node, BaseAt(knows), new PaxosOptions(), incarnation: node.Value, forgetful: false, joinedAt: null, nonce: 0, _rules);
             acceptor.Recover([new AdmittedRecord(), .. accepted[node].Where(i => i > knows).Select(i => new AcceptRecord(SlotOf(i), Leader, ValueOf(i)))]);
             _acceptors[node] = acceptor;
         }

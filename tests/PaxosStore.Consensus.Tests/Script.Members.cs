@@ -53,11 +53,11 @@ internal sealed partial class Script
         }
 
         if (ready.Store is not { } piece) return;
-        CarryOut(node, node.Replica.Stored(piece, _now));
+        Perform(node, node.Replica.Stored(piece, _now));
         if (piece.Index + 1 < piece.Count) return;
         node.Snapshot = piece.Base;
         _out.AppendLine($"    n{node.Id} has a snapshot of {piece.Base.Through} and installs it");
-        CarryOut(node, node.Replica.Install(piece.Base, _now));
+        Perform(node, node.Replica.Install(piece.Base, _now));
     }
 
     private static string Text(Value value) => value.IsNoOp ? $"NoOp@{value.Round}"

@@ -86,13 +86,13 @@ internal sealed partial class Script
     private void Start(Node node)
     {
         node.Start(_options);
-        CarryOut(node, node.Replica.Begin());
-        foreach (var ready in node.Replica.BeginLearner(Now)) CarryOut(node, ready);
+        Perform(node, node.Replica.Begin());
+        foreach (var ready in node.Replica.BeginLearner(Now)) Perform(node, ready);
     }
 
     private void Tick(Node node)
     {
-        foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner }) CarryOut(node, node.Replica.Tick(role, Now));
+        foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner }) Perform(node, node.Replica.Tick(role, Now));
     }
 
     private void Deliver(string[] filter)
@@ -141,11 +141,11 @@ internal sealed partial class Script
     private void Into(Node node, NodeId from, Role role, Message message)
     {
         _out.AppendLine($"  n{from} > n{node.Id}.{role} {Text(message)}{(node.Up ? "" : " (down)")}");
-        if (node.Up && role != Role.Client) CarryOut(node, node.Replica.Step(role, from, message, Now));
+        if (node.Up && role != Role.Client) Perform(node, node.Replica.Step(role, from, message, Now));
     }
 
     /// <summary>Writes are durable at once here. The simulator covers faulty disks.</summary>
-    private void CarryOut(Node node, Ready ready)
+    private void Perform(Node node, Ready ready)
     {
         if (!node.Up) return;
         var write = ready.Write;
@@ -167,7 +167,7 @@ internal sealed partial class Script
 
         if (write.IsEmpty) return;
         node.Journal.Add(new JournalWrite(++node.Written, write));
-        CarryOut(node, node.Replica.Written());
+        Perform(node, node.Replica.Written());
     }
 
     private void State()
@@ -199,7 +199,7 @@ internal sealed partial class Script
         {
             Up = true;
             Replica = new Replica(
-                new ReplicaStart(Id, first, _incarnation) { Journal = Journal, Snapshot = Snapshot, JoinedAt = joinedAt, Life = ++_life, Seed = Id.Value }, options);
+                new ReplicaStart(Id, first, _incarnation) { Journal = Journal, Snapshot = Snapshot, JoinedAt = joinedAt, Nonce = ++_life, Seed = Id.Value }, options);
         }
 
         public void Crash() => Up = false;

@@ -106,11 +106,11 @@ public class SnapshotFetchTests
     {
         var (fetch, effects) = Begun();
         var now = Ms(0);
-        foreach (var patience in new[] { 1, 2, 4, 8, 16, 16 })
+        foreach (var maxWait in new[] { 1, 2, 4, 8, 16, 16 })
         {
             fetch.Begin(Peer, new Slot(4), now, effects);
-            Assert.False(fetch.Tick(now + Ms((600 * patience) - 1), effects));
-            now += Ms(600 * patience);
+            Assert.False(fetch.Tick(now + Ms((600 * maxWait) - 1), effects));
+            now += Ms(600 * maxWait);
             Assert.True(fetch.Tick(now, effects));
         }
 

@@ -177,9 +177,9 @@ public class AuthTests
         var auth = AuthState.Initial;
         foreach (var command in (AuthCommand[])[new UserAddCommand("root", "h"), new UserRoleCommand("root", "root", true), new AuthSwitchCommand(true)])
             Assert.Equal(KvErrorCode.None, command.Change(ref auth, default));
-        for (var i = 0; i <= AuthState.MostTokens; i++)
+        for (var i = 0; i <= AuthState.MaxTokens; i++)
             Assert.Equal(KvErrorCode.None, new AuthenticateCommand("root", auth.Revision, $"t{i}", 300).Change(ref auth, TimeSpan.FromMilliseconds(i)));
-        Assert.Equal(AuthState.MostTokens, auth.Tokens.Count);
+        Assert.Equal(AuthState.MaxTokens, auth.Tokens.Count);
         Assert.Null(auth.Token("t0", default));
         Assert.NotNull(auth.Token("t1", default));
     }

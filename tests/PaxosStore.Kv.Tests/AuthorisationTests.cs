@@ -116,17 +116,17 @@ public class AuthorisationTests
     public void Tokens_end_in_the_order_of_their_deadlines_and_a_bounded_number_at_a_time()
     {
         var auth = _machine.View.Auth;
-        for (var i = 1; i <= AuthState.MostExpiriesPerBatch + 5; i++)
+        for (var i = 1; i <= AuthState.MaxExpiriesPerBatch + 5; i++)
             Assert.Equal(KvErrorCode.None, new AuthenticateCommand("ann", auth.Revision, $"t{i}", 300).Change(ref auth, TimeSpan.FromSeconds(i)));
         Assert.Same(auth, auth.Expire(TimeSpan.FromSeconds(300)));
         var without = auth.Expire(TimeSpan.FromSeconds(303));
         Assert.Null(without.Token("t3", default));
         Assert.NotNull(without.Token("t4", default));
-        Assert.Equal(AuthState.MostExpiriesPerBatch + 2, without.Tokens.Count);
+        Assert.Equal(AuthState.MaxExpiriesPerBatch + 2, without.Tokens.Count);
 
         without = auth.Expire(TimeSpan.MaxValue);
         Assert.Equal(5, without.Tokens.Count);
-        Assert.NotNull(without.Token($"t{AuthState.MostExpiriesPerBatch + 1}", default));
+        Assert.NotNull(without.Token($"t{AuthState.MaxExpiriesPerBatch + 1}", default));
         Assert.Equal(0, without.Expire(TimeSpan.MaxValue).Tokens.Count);
     }
 

@@ -116,7 +116,7 @@ public class ClientSessionTests
     public void A_batch_ends_a_bounded_number_of_sessions()
     {
         var machine = new Machine();
-        machine.Apply([.. Enumerable.Range(0, ClientSessions.MostExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i))]);
+        machine.Apply([.. Enumerable.Range(0, ClientSessions.MaxExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i))]);
         machine.Tick(3600);
         Assert.Equal(6, machine.View.Sessions.Count);
         Assert.DoesNotContain(100UL, machine.View.Sessions.Keys);
@@ -130,7 +130,7 @@ public class ClientSessionTests
         var machine = new Machine();
         machine.Apply(OpenSession(99));
         machine.Apply(Put(99, 1, 0));
-        for (var number = 2; number <= ClientSession.MostResults + 100; number += 100)
+        for (var number = 2; number <= ClientSession.MaxResults + 100; number += 100)
         {
             var commands = new ReadOnlyMemory<byte>[100];
             for (var i = 0; i < 100; i++) commands[i] = Put(99, number + i, 0);
@@ -138,7 +138,7 @@ public class ClientSessionTests
         }
 
         Assert.True(machine.Apply(Put(99, 1, 0))[0] is { Repeat: true, Result: RefusedResult });
-        Assert.InRange(machine.View.Sessions[99].Results().Count(), ClientSession.MostResults - 1, ClientSession.MostResults);
+        Assert.InRange(machine.View.Sessions[99].Results().Count(), ClientSession.MaxResults - 1, ClientSession.MaxResults);
         machine.Apply(Put(99, 1L << 60, 0));
         Assert.Single(machine.View.Sessions[99].Results());
     }
@@ -147,7 +147,7 @@ public class ClientSessionTests
     public void The_oldest_session_makes_room_when_there_are_too_many()
     {
         var machine = new Machine();
-        for (var client = 100UL; client < 100 + ClientSessions.MostSessions; client += 1000)
+        for (var client = 100UL; client < 100 + ClientSessions.MaxSessions; client += 1000)
         {
             var commands = new ReadOnlyMemory<byte>[1000];
             for (var i = 0; i < commands.Length; i++) commands[i] = OpenSession(client + (ulong)i);
@@ -155,7 +155,7 @@ public class ClientSessionTests
             machine.Apply(commands);
         }
 
-        Assert.Equal(ClientSessions.MostSessions, machine.View.Sessions.Count);
+        Assert.Equal(ClientSessions.MaxSessions, machine.View.Sessions.Count);
         Assert.False(machine.View.Sessions.ContainsKey(Machine.Client));
         Assert.True(machine.View.Sessions.ContainsKey(100));
     }

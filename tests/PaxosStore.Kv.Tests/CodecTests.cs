@@ -146,7 +146,7 @@ public class CodecTests
     {
         TxnOp Around(KvOp? op) => new([], op is not null && success ? [op] : [], op is not null && !success ? [op] : []);
         KvOp op = Around(null);
-        for (var i = 1; i < CommandCodec.MostNesting; i++) op = Around(op);
+        for (var i = 1; i < CommandCodec.MaxNesting; i++) op = Around(op);
         var deepest = CommandCodec.Encode(op.Write);
         Assert.IsType<TxnOp>(CommandCodec.Decode(deepest, CommandTable.ReadOp));
         Assert.Throws<ArgumentException>(() => CommandCodec.Encode(Around(op).Write));
@@ -162,7 +162,7 @@ public class CodecTests
     public void Deep_nesting_of_results_is_refused_on_both_sides()
     {
         KvOpResult result = new TxnResult(true, []);
-        for (var i = 1; i < CommandCodec.MostNesting; i++) result = new TxnResult(true, [result]);
+        for (var i = 1; i < CommandCodec.MaxNesting; i++) result = new TxnResult(true, [result]);
         var deepest = CommandCodec.Encode(result.Write);
         Assert.IsType<TxnResult>(CommandCodec.Decode(deepest, CommandTable.ReadOpResult));
         Assert.Throws<ArgumentException>(() => CommandCodec.Encode(new TxnResult(true, [result]).Write));

@@ -43,9 +43,9 @@ public sealed class FacadeCodecTests
     [Fact]
     public void Of_a_reply_too_large_for_a_message_only_that_is_told()
     {
-        var kv = new KeyValue(Bytes.Of("k"), new byte[FacadeCodec.MostReplyBytes - 100], 2, 2, 1, 0);
+        var kv = new KeyValue(Bytes.Of("k"), new byte[FacadeCodec.MaxReplyBytes - 100], 2, 2, 1, 0);
         Assert.IsType<FacadeResult>(Sent(kv));
-        Assert.Equal(new FacadeFailure(5, KvErrorCode.RequestTooLarge, KvOutcome.Unknown), Sent(kv with { Value = new byte[FacadeCodec.MostReplyBytes] }));
+        Assert.Equal(new FacadeFailure(5, KvErrorCode.RequestTooLarge, KvOutcome.Unknown), Sent(kv with { Value = new byte[FacadeCodec.MaxReplyBytes] }));
 
         static FacadeReply Sent(KeyValue kv) =>
             FacadeCodec.DecodeReply(FacadeCodec.Encode(new FacadeResult(5, new WriteResult(new RangeResult([kv], false, 1)) { Revision = 2, Term = 1 })));

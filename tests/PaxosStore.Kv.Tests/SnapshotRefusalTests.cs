@@ -73,7 +73,7 @@ public class SnapshotRefusalTests
         ["a result twice"] = (d => d.Repeat(SnapshotTag.Result), "results are not in order"),
         ["more than a result"] = (d => d.Records[d.Find(SnapshotTag.Result)] = [.. d.Records[d.Find(SnapshotTag.Result)], 0], "bytes are left over"),
         ["an acknowledged result"] = (d => d.Replace(SnapshotTag.Session, w => Session(w, 100, 0)), "results are not in order"),
-        ["too many results"] = (d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + ClientSession.MostResults)), "remembers too much"),
+        ["too many results"] = (d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + ClientSession.MaxResults)), "remembers too much"),
         ["a member twice"] = (d => d.Repeat(SnapshotTag.Member), "members are not in order"),
         ["a member between"] = (d => d.Records.InsertRange(d.Find(SnapshotTag.Member) + 1, [Member(5), Member(4)]), "members are not in order"),
         ["a member less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Member)), "0 of 1 members"),
@@ -133,9 +133,9 @@ public class SnapshotRefusalTests
     {
         var draft = Draft();
         draft.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks));
-        draft.Records.Insert(draft.Find(SnapshotTag.Member), Result(ClientSession.MostResults - 1));
+        draft.Records.Insert(draft.Find(SnapshotTag.Member), Result(ClientSession.MaxResults - 1));
         var session = Bytes.Restore(draft.ToBytes()).View.Sessions[Machine.Client];
-        Assert.Equal((TimeSpan.FromSeconds(10), Refusal), (session.LastUsed, session.Find(ClientSession.MostResults - 1)));
+        Assert.Equal((TimeSpan.FromSeconds(10), Refusal), (session.LastUsed, session.Find(ClientSession.MaxResults - 1)));
         var empty = new KvSnapshotHeader(0, 1, -1, 0, 0, TimeSpan.Zero, 0);
         Assert.Equal(empty, KvSnapshotHeader.Parse(empty.ToBytes()));
         var full = new KvSnapshotHeader(0, 7, 7, 3, 3, TimeSpan.Zero, 0);

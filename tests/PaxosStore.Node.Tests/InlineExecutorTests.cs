@@ -49,7 +49,7 @@ public sealed class InlineExecutorTests() : TestKit("""
         var actors = Enumerable.Range(0, 40).Select(_ => Sys.ActorOf(Props.Create(() => new Relay(done)).WithDispatcher("inline"))).ToArray();
         for (var i = 0; i < actors.Length; i++) actors[i].Tell(actors[(i + 1) % actors.Length]);
         actors[0].Tell(200_000);
-        Assert.InRange(await done.Task.WaitAsync(Limit), 1, InlineExecutor.MostNested);
+        Assert.InRange(await done.Task.WaitAsync(Limit), 1, InlineExecutor.MaxNested);
     }
 
     [Fact]
@@ -59,12 +59,12 @@ public sealed class InlineExecutorTests() : TestKit("""
         using var depthHere = new ThreadLocal<int>();
         var (deepest, later) = (0, new TaskCompletionSource<int>());
         Nest();
-        Assert.Equal(InlineExecutor.MostNested, deepest);
+        Assert.Equal(InlineExecutor.MaxNested, deepest);
         Assert.Equal(0, await later.Task.WaitAsync(Limit));
 
         void Nest() => executor.Execute(new ActionRunnable(() =>
         {
-            if (deepest == InlineExecutor.MostNested)
+            if (deepest == InlineExecutor.MaxNested)
             {
                 later.SetResult(depthHere.Value);
                 return;

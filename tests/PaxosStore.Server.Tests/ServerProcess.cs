@@ -6,7 +6,7 @@ namespace PaxosStore.Server.Tests;
 /// <summary>The server in a process of its own, stopped with the object.</summary>
 internal sealed class ServerProcess : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
     private readonly Process _process;
     private readonly ConcurrentQueue<string> _log = [];
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -41,7 +41,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>Waits until the server serves clients.</summary>
-    internal Task ReadyAsync() => _ready.Task.WaitAsync(Patience);
+    internal Task ReadyAsync() => _ready.Task.WaitAsync(MaxWait);
 
     /// <summary>Stops the server and returns its exit code.</summary>
     internal async Task<int> StopAsync()
@@ -53,7 +53,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <summary>Waits until the process ends, and returns its exit code.</summary>
     internal async Task<int> EndAsync()
     {
-        await _process.WaitForExitAsync().WaitAsync(Patience);
+        await _process.WaitForExitAsync().WaitAsync(MaxWait);
         return _process.ExitCode;
     }
 

@@ -17,7 +17,7 @@ public sealed class WorkerPaceTests
     public void A_worker_that_stands_still_while_others_wait_gets_help_at_once_and_for_a_second()
     {
         Looks(20, cores: 0.1);
-        Assert.Equal(2, Look(cores: 0.1, completed: 0));
+        Assert.Equal(2, Sample(cores: 0.1, completed: 0));
         Assert.Equal(39, Looks(80, cores: 0.1).Count(workers => workers == 2));
     }
 
@@ -25,7 +25,7 @@ public sealed class WorkerPaceTests
     public void A_worker_at_a_long_piece_of_work_that_nobody_waits_behind_needs_none()
     {
         Looks(20, cores: 0.1);
-        Assert.Equal(1, Look(cores: 0.1, completed: 0, pending: 0));
+        Assert.Equal(1, Sample(cores: 0.1, completed: 0, pending: 0));
     }
 
     [Fact]
@@ -36,13 +36,13 @@ public sealed class WorkerPaceTests
         Assert.Equal(1, Looks(80, cores: 0.5)[^1]);
     }
 
-    private int[] Looks(int count, double cores) => [.. Enumerable.Range(0, count).Select(_ => Look(cores))];
+    private int[] Looks(int count, double cores) => [.. Enumerable.Range(0, count).Select(_ => Sample(cores))];
 
-    private int Look(double cores, int completed = 10, int pending = 3)
+    private int Sample(double cores, int completed = 10, int pending = 3)
     {
         _now += WorkerPace.Period;
         _cpu += WorkerPace.Period * cores;
         _completed += completed;
-        return _pace.Look(_now, _cpu, _completed, pending);
+        return _pace.Sample(_now, _cpu, _completed, pending);
     }
 }

@@ -8,7 +8,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed class Clients : IWorkload
 {
-    private const long Patience = Plan.Heartbeat * 4;
+    private const long MaxWait = Plan.Heartbeat * 4;
 
     private readonly Simulation _simulation;
     private readonly Plan _plan;
@@ -108,7 +108,7 @@ internal sealed class Clients : IWorkload
     {
         var node = _nodes[client.Home];
         (client.Number, client.Barrier, client.HomeIncarnation) = (++_numbers, -1, node.Incarnation);
-        Schedule(client, Patience << Math.Min(client.Attempts++, 3));
+        Schedule(client, MaxWait << Math.Min(client.Attempts++, 3));
         if (!node.Up || node.Paused) return;
         if (node.Proposer.Leader is not { } leader)
         {

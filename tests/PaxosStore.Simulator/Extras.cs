@@ -27,7 +27,7 @@ internal enum Churn
 /// </summary>
 internal sealed record Extras
 {
-    public const int MostNodes = 8;
+    public const int MaxNodes = 8;
 
     public required Churn Churn { get; init; }
 
@@ -83,7 +83,7 @@ internal sealed record Extras
     public static Extras Draw(SplitMix r, int nodes, bool corners)
     {
         var churn = r.Below(4) == 0 && !corners ? (Churn)(1 + r.Below(4)) : Churn.None;
-        var spares = churn == Churn.None ? 0 : Math.Min(MostNodes - nodes, 2 + r.Below(4));
+        var spares = churn == Churn.None ? 0 : Math.Min(MaxNodes - nodes, 2 + r.Below(4));
         var mixed = r.Below(4) == 0;
         return new Extras
         {

@@ -243,6 +243,6 @@ internal sealed partial record Mutant
 
     private sealed class OldWelcome : SafetyRules
     {
-        public override bool IsAnswer(ulong life, ulong answered) => true;
+        public override bool IsAnswer(ulong nonce, ulong answered) => true;
     }
 }

@@ -133,7 +133,7 @@ internal sealed class SimNode
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
         _startedAs = identity.Incarnation;
-        var start = plan.ToReplicaStart(snapshot?.Base) with { Life = (ulong)Incarnation, Seed = _seeds.Next() };
+        var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = (ulong)Incarnation, Seed = _seeds.Next() };
         if (_defects.HidesLoss) start = start with { IsForgetful = false };
 
         // The run begins after its founders have listened for an existing cluster.

@@ -6,7 +6,7 @@ namespace PaxosStore.Simulator;
 /// <summary>Carries out the work that a replica returns, one part at a time, so that the node can die between any two.</summary>
 internal sealed partial class Simulation
 {
-    private void CarryOut(SimNode node, Role role, Ready ready)
+    private void Perform(SimNode node, Role role, Ready ready)
     {
         if (role == Role.Proposer)
         {
@@ -84,7 +84,7 @@ internal sealed partial class Simulation
 
         // The disk completes a write even while the process is paused. The process learns of it later.
         if (node.Paused) node.Held.Enqueue(e);
-        else CarryOut(node, Role.Acceptor, node.Replica.Written());
+        else Perform(node, Role.Acceptor, node.Replica.Written());
     }
 
     /// <summary>Completes the write; false when it failed and the node stopped.</summary>
@@ -149,7 +149,7 @@ internal sealed partial class Simulation
     public void SendFromClient(SimNode node, NodeId leader, Message message) => Send(node, Role.Client, new Outgoing(leader, Role.Proposer, message));
 
     /// <summary>Hands a message to a node's own proposer at once.</summary>
-    public void ProposeHere(SimNode node, Message message) => CarryOut(node, Role.Proposer, node.Replica.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
+    public void ProposeHere(SimNode node, Message message) => Perform(node, Role.Proposer, node.Replica.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
 
     /// <summary>Sends from the client side of one node to that of another.</summary>
     public void SendToClients(SimNode node, NodeId to, Message message) => Send(node, Role.Client, new Outgoing(to, Role.Client, message));

@@ -57,10 +57,10 @@ internal sealed partial class Simulation
         _trace.Note(_now, node.Index, $"starts, promised {node.Acceptor.Promised}, chosen {node.Acceptor.Chosen}, base {node.Acceptor.Base}, applied #{node.State.Applied}");
         _workload.OnStarted(node);
         var life = node.Incarnation;
-        CarryOut(node, Role.Acceptor, node.Replica.Begin());
+        Perform(node, Role.Acceptor, node.Replica.Begin());
         foreach (var ready in node.Replica.BeginLearner(node.Instant(_now)))
         {
-            if (node.Up && node.Incarnation == life) CarryOut(node, Role.Learner, ready);
+            if (node.Up && node.Incarnation == life) Perform(node, Role.Learner, ready);
         }
 
         if (!node.Up || node.Incarnation != life) return;

@@ -34,7 +34,7 @@ internal sealed partial class Simulation
         var acceptor = node.Acceptor;
         if (acceptor.Last <= acceptor.Chosen || _storage.Below(4) > 0) return;
         var unchosen = new Truncate(new LogBase(acceptor.Last, acceptor.LogTime, acceptor.Configurations));
-        CarryOut(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(_now)));
+        Perform(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(_now)));
     }
 
     /// <summary>Stores a durable snapshot and checks it.</summary>
@@ -85,7 +85,7 @@ internal sealed partial class Simulation
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        CarryOut(node, Role.Learner, node.Replica.Stored(piece, node.Elapsed(_now)));
+        Perform(node, Role.Learner, node.Replica.Stored(piece, node.Elapsed(_now)));
         if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !_defects.InstallsPart)) return;
         After(Storing(node, 2), new Event(EventKind.IntakeDone, node.Index, 0, 0, node.Incarnation, 0, null));
     }
@@ -115,7 +115,7 @@ internal sealed partial class Simulation
         }
 
         if (DiesHere(node)) return;
-        CarryOut(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(_now)));
+        Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(_now)));
     }
 
     // Storage faults, never more than the cluster must survive.

@@ -158,16 +158,16 @@ internal sealed partial class Simulation
         if (node.Replica.DiskIsBehind) Counters.TooMuch++;
 
         // A probe from an unknown node may show that this node has lost its journal. The acceptor decides that.
-        var role = e.Role == Role.Proposer && message is Probe && node.Acceptor.ShowsMissedLife(from, message) ? Role.Acceptor : e.Role;
-        CarryOut(node, role, node.Replica.Step(role, from, message, node.Instant(_now)));
+        var role = e.Role == Role.Proposer && message is Probe && node.Acceptor.ShowsMissedHistory(from, message) ? Role.Acceptor : e.Role;
+        Perform(node, role, node.Replica.Step(role, from, message, node.Instant(_now)));
     }
 
     private void Tick(SimNode node, in Event e)
     {
-        CarryOut(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
+        Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
         if (IsStill(node, e)) _workload.OnTick(node);
-        if (IsStill(node, e)) CarryOut(node, Role.Acceptor, node.Replica.Tick(Role.Acceptor, node.Instant(_now)));
-        if (IsStill(node, e)) CarryOut(node, Role.Learner, node.Replica.Tick(Role.Learner, node.Instant(_now)));
+        if (IsStill(node, e)) Perform(node, Role.Acceptor, node.Replica.Tick(Role.Acceptor, node.Instant(_now)));
+        if (IsStill(node, e)) Perform(node, Role.Learner, node.Replica.Tick(Role.Learner, node.Instant(_now)));
         if (node.Up) After(TickInterval + _local.Below((int)TickInterval / 4), e);
     }
 

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Consul;
 /// </summary>
 internal sealed partial class AclRules
 {
-    private const int MostNesting = 8;
+    private const int MaxNesting = 8;
 
     private readonly Queue<string> _words;
     private readonly ImmutableArray<AclRule>.Builder _rules = ImmutableArray.CreateBuilder<AclRule>();
@@ -28,7 +28,7 @@ internal sealed partial class AclRules
 
     private void Item(string[] path, int depth)
     {
-        if (depth > MostNesting) throw Wrong("they nest too deep");
+        if (depth > MaxNesting) throw Wrong("they nest too deep");
         if ((Skip("{") ? "}" : Skip("[") ? "]" : null) is { } end)
         {
             if (path.Length > 1 && Skip(end)) throw Wrong($"{string.Join(' ', path)} has no policy");

@@ -69,7 +69,7 @@ internal sealed class AclTokenEndpoint(ConsulReads reads, TimeProvider time) : I
     {
         var view = await reads.AclAsync(call, Access.Write);
         var known = Find(view, accessor).Record;
-        var description = (await call.JsonAsync(CatalogBodies.MostBytes))?.Text("Description") is { Length: > 0 } given ? given : known.Description;
+        var description = (await call.JsonAsync(CatalogBodies.MaxBytes))?.Text("Description") is { Length: > 0 } given ? given : known.Description;
         var token = known with { Accessor = AclCalls.NewId(), Description = description, CreatedUnixMs = Now };
         await PutAsync(call, AclTokenMode.Create, token, [.. Roles(view, known)], AclCalls.NewId());
     }

@@ -10,20 +10,20 @@ namespace PaxosStore.Api.Consul;
 /// <summary>Reads nodes, services and checks from what clients send.</summary>
 internal static class CatalogBodies
 {
-    internal const int MostBytes = 512 * 1024;
+    internal const int MaxBytes = 512 * 1024;
 
     // Each check holds the names of its node and its service, so these two bounds multiply.
-    private const int MostChecks = 256;
+    private const int MaxChecks = 256;
     private const int LongestName = 1024;
 
-    private const int MostMeta = 64;
+    private const int MaxMeta = 64;
     private const int LongestMetaKey = 128;
     private const int LongestMetaValue = 512;
     private static readonly TimeSpan ShortestDeregistration = TimeSpan.FromMinutes(1);
 
     /// <summary>The JSON object in the body of a request.</summary>
     /// <exception cref="ConsulException">There is none.</exception>
-    internal static async ValueTask<JsonElement> ObjectAsync(ConsulCall call) => await call.JsonAsync(MostBytes) switch
+    internal static async ValueTask<JsonElement> ObjectAsync(ConsulCall call) => await call.JsonAsync(MaxBytes) switch
     {
         null => throw ConsulException.BadRequest("Request decode failed: EOF"),
         { ValueKind: JsonValueKind.Object } body => body,
@@ -118,9 +118,9 @@ internal static class CatalogBodies
 
     /// <summary>The list of checks in a registration.</summary>
     /// <exception cref="ConsulException">It is too long.</exception>
-    internal static JsonElement[] Checks(JsonElement body) => body.Items("Checks").ToArray() is { Length: <= MostChecks } checks
+    internal static JsonElement[] Checks(JsonElement body) => body.Items("Checks").ToArray() is { Length: <= MaxChecks } checks
         ? checks
-        : throw ConsulException.BadRequest($"Too many checks: register at most {MostChecks} in one request");
+        : throw ConsulException.BadRequest($"Too many checks: register at most {MaxChecks} in one request");
 
     private static string Short(string name) =>
         name.Length <= LongestName ? name : throw ConsulException.BadRequest($"Name or ID is too long (limit: {LongestName} characters)");
@@ -169,7 +169,7 @@ internal static class CatalogBodies
 
     private static void CheckMeta(Texts meta)
     {
-        if (meta.Count > MostMeta) throw ConsulException.BadRequest($"Invalid Service Meta: Node metadata cannot contain more than {MostMeta} key/value pairs");
+        if (meta.Count > MaxMeta) throw ConsulException.BadRequest($"Invalid Service Meta: Node metadata cannot contain more than {MaxMeta} key/value pairs");
         foreach (var (key, value) in meta)
         {
             var fault = key.Length == 0 ? "Key cannot be blank"

@@ -16,7 +16,7 @@ internal readonly record struct ProbeResult(CheckStatus Status, string Output);
 /// <summary>Probes services by HTTP, TCP and gRPC, where the <see cref="CheckGuard"/> allows it.</summary>
 internal sealed class CheckProbe : IDisposable
 {
-    private const int MostOutputBytes = 4096;
+    private const int MaxOutputBytes = 4096;
     private static readonly TimeSpan UsualTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LongestTimeout = TimeSpan.FromMinutes(1);
 
@@ -96,16 +96,16 @@ internal sealed class CheckProbe : IDisposable
     private static async Task<string> EndAsync(HttpResponseMessage response, CancellationToken cancellation)
     {
         await using var body = await response.Content.ReadAsStreamAsync(cancellation);
-        var (buffer, kept) = (new byte[2 * MostOutputBytes], 0);
+        var (buffer, kept) = (new byte[2 * MaxOutputBytes], 0);
         for (int read; (read = await body.ReadAsync(buffer.AsMemory(kept), cancellation)) > 0;)
         {
             kept += read;
             if (kept < buffer.Length) continue;
-            buffer.AsSpan(MostOutputBytes).CopyTo(buffer);
-            kept = MostOutputBytes;
+            buffer.AsSpan(MaxOutputBytes).CopyTo(buffer);
+            kept = MaxOutputBytes;
         }
 
-        return Encoding.UTF8.GetString(buffer, Math.Max(0, kept - MostOutputBytes), Math.Min(kept, MostOutputBytes));
+        return Encoding.UTF8.GetString(buffer, Math.Max(0, kept - MaxOutputBytes), Math.Min(kept, MaxOutputBytes));
     }
 
     private async Task<ProbeResult> TcpAsync(string target, string nodeAddress, CancellationToken cancellation)

@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Consul;
 /// </summary>
 internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, IMeterFactory meters, ILogger<CheckRunner> logger) : BackgroundService
 {
-    private const int MostProbes = 1024;
+    private const int MaxProbes = 1024;
 
     // Reading all checks takes at most one part in so many of the time, however often they change.
     private const int RefreshShare = 20;
@@ -109,7 +109,7 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
             // The longest wait goes first, so that slow targets starve no other check.
             var now = Now;
             var due = _runs.Values.Where(run => run.Probing.IsCompleted && run.DueAt <= now).OrderBy(run => run.DueAt);
-            foreach (var run in due.Take(MostProbes - _running.Count)) _running.Add(run.Probing = RunAsync(run, stopping));
+            foreach (var run in due.Take(MaxProbes - _running.Count)) _running.Add(run.Probing = RunAsync(run, stopping));
         }
     }
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Consul;
 /// <summary><c>/v1/event/</c>: clients send short messages to all clients that wait for them.</summary>
 internal sealed class EventEndpoint(ConsulReads reads, ClientNodes nodes) : IConsulEndpoint
 {
-    private const int MostPayloadBytes = 512;
+    private const int MaxPayloadBytes = 512;
 
     public IEnumerable<ConsulRoute> Routes => [new("PUT", "/v1/event/fire/", FireAsync), new("GET", "/v1/event/list", ListAsync)];
 
@@ -18,7 +18,7 @@ internal sealed class EventEndpoint(ConsulReads reads, ClientNodes nodes) : ICon
         GoText.Pattern(node, "Invalid node filter");
         GoText.Pattern(service, "Invalid service filter");
         GoText.Pattern(tag, "Invalid tag filter");
-        var fired = new CatalogEvent(name, await call.BodyAsync(MostPayloadBytes), node, service, tag);
+        var fired = new CatalogEvent(name, await call.BodyAsync(MaxPayloadBytes), node, service, tag);
         var result = await reads.For(call).ExecuteAsync(new FireEventCommand(fired), call.Gone);
         await call.JsonAsync(json => Write(json, fired, result.Revision, time: 0));
     }

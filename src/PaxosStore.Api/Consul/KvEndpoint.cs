@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Consul;
 /// <summary><c>/v1/kv/</c>: keys and the locks on them.</summary>
 internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
 {
-    private const int MostValueBytes = 512 * 1024;
+    private const int MaxValueBytes = 512 * 1024;
 
     public IEnumerable<ConsulRoute> Routes => [new("GET", "/v1/kv/", GetAsync), new("PUT", "/v1/kv/", PutAsync), new("DELETE", "/v1/kv/", DeleteAsync)];
 
@@ -25,7 +25,7 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
         DemandOne(call, "cas", "acquire", "release");
         var key = Key(call);
         var flags = call.Number("flags", NoNumber) ?? 0;
-        var value = await call.BodyAsync(MostValueBytes);
+        var value = await call.BodyAsync(MaxValueBytes);
         var op = new ConsulKvOp(ConsulVerb.Set, key, value, flags);
         if (call.Has("cas")) op = op with { Verb = ConsulVerb.Cas, Index = (long)(call.Number("cas", NoNumber) ?? 0) };
         else if (call.Has("acquire")) op = op with { Verb = ConsulVerb.Lock, Session = Session(call, "acquire") };

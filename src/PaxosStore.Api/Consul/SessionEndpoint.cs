@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Consul;
 /// <summary><c>/v1/session/</c>: what holds locks.</summary>
 internal sealed class SessionEndpoint(ConsulReads reads, ClientNodes nodes) : IConsulEndpoint
 {
-    private const int MostBodyBytes = 512 * 1024;
+    private const int MaxBodyBytes = 512 * 1024;
     private static readonly TimeSpan ShortestTtl = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LongestTtl = TimeSpan.FromHours(24);
     private static readonly TimeSpan UsualLockDelay = TimeSpan.FromSeconds(15);
@@ -25,7 +25,7 @@ internal sealed class SessionEndpoint(ConsulReads reads, ClientNodes nodes) : IC
 
     private async Task CreateAsync(ConsulCall call)
     {
-        var body = await call.JsonAsync(MostBodyBytes) ?? JsonDocument.Parse("{}").RootElement;
+        var body = await call.JsonAsync(MaxBodyBytes) ?? JsonDocument.Parse("{}").RootElement;
         var behavior = body.Text("Behavior");
         if (behavior is not ("" or "release" or "delete")) throw ConsulException.Fault($"Invalid Behavior setting '{behavior}'");
         var (text, ttl) = Ttl(body);

@@ -9,8 +9,8 @@ namespace PaxosStore.Api.Consul;
 /// <summary><c>/v1/txn</c>: several operations on keys, nodes, services and checks, all or none.</summary>
 internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
 {
-    private const int MostBodyBytes = 512 * 1024;
-    private const int MostOps = 128;
+    private const int MaxBodyBytes = 512 * 1024;
+    private const int MaxOps = 128;
 
     private static readonly string[] Kinds = ["KV", "Node", "Service", "Check"];
 
@@ -24,10 +24,10 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
 
     private async Task RunAsync(ConsulCall call)
     {
-        if (await call.JsonAsync(MostBodyBytes, "Failed to parse body: ") is not { ValueKind: JsonValueKind.Array } body)
+        if (await call.JsonAsync(MaxBodyBytes, "Failed to parse body: ") is not { ValueKind: JsonValueKind.Array } body)
             throw ConsulException.BadRequest("Failed to parse body: a list of operations is expected");
         var count = body.GetArrayLength();
-        if (count > MostOps) throw new ConsulException(StatusCodes.Status413PayloadTooLarge, $"Transaction contains too many operations ({count} > {MostOps})");
+        if (count > MaxOps) throw new ConsulException(StatusCodes.Status413PayloadTooLarge, $"Transaction contains too many operations ({count} > {MaxOps})");
         var (ops, errors) = (new List<ConsulOp>(), new List<(long Op, string What)>());
         foreach (var (index, item) in body.EnumerateArray().Index())
         {

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class ClientIdentity
 {
     /// <summary>Every write carries the identities into the log.</summary>
-    private const int MostBytes = 8 << 10;
+    private const int MaxBytes = 8 << 10;
 
     private readonly string? _superDigest;
 
@@ -45,7 +45,7 @@ internal sealed class ClientIdentity
         if (digest == _superDigest) Add(AclId.Super);
         Add(new AclId("digest", digest));
         if (parts is [var user, var password]) Credentials = Credentials with { Login = new Login(user, password) };
-        return Bytes <= MostBytes;
+        return Bytes <= MaxBytes;
     }
 
     /// <summary>Drops a password that the store has refused, so that it is not hashed again for every request.</summary>

@@ -6,7 +6,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class Watcher(long sessionId, ClientIdentity identity)
 {
     /// <summary>Bounds the memory of a connection's watches and waiting events together.</summary>
-    private const long MostBytes = 128 << 20;
+    private const long MaxBytes = 128 << 20;
 
     private readonly Lock _gate = new();
     private readonly HashSet<string> _paths = [];
@@ -83,6 +83,6 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
 
     private void Hold(string path)
     {
-        if ((_bytes += Size(path)) > MostBytes) Fail(KvErrorCode.Overloaded);
+        if ((_bytes += Size(path)) > MaxBytes) Fail(KvErrorCode.Overloaded);
     }
 }

@@ -13,9 +13,9 @@ public sealed class AuthState
     public const string Root = "root";
 
     /// <summary>Most tokens. One more ends the token with the earliest deadline.</summary>
-    public const int MostTokens = 100_000;
+    public const int MaxTokens = 100_000;
 
-    internal const int MostExpiriesPerBatch = 1_000;
+    internal const int MaxExpiriesPerBatch = 1_000;
 
     internal static readonly ImmutableSortedSet<string> NoNames = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
 
@@ -125,7 +125,7 @@ public sealed class AuthState
     }
 
     /// <summary>Removes expired tokens, a bounded number at a time.</summary>
-    internal AuthState Expire(TimeSpan now) => With(Tokens.Expire(now, MostExpiriesPerBatch));
+    internal AuthState Expire(TimeSpan now) => With(Tokens.Expire(now, MaxExpiriesPerBatch));
 
     /// <summary>Switches checking on; or off, which ends all tokens.</summary>
     internal AuthState Switch(bool on) => new(on, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);

@@ -8,7 +8,7 @@ namespace PaxosStore.Kv;
 /// </summary>
 internal sealed class CatalogEdit
 {
-    private const int MostEvents = 256;
+    private const int MaxEvents = 256;
     private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
     private const int MinCachedBytes = 256;
 
@@ -240,7 +240,7 @@ internal sealed class CatalogEdit
     public void Add(CatalogEvent told)
     {
         var known = Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events));
-        foreach (var old in known.Take(known.Count + 1 - MostEvents)) Keys.Delete(old);
+        foreach (var old in known.Take(known.Count + 1 - MaxEvents)) Keys.Delete(old);
         Write(CatalogKeys.Event(Keys.Revision), told.Write);
         Mark(CatalogTopic.Events);
     }

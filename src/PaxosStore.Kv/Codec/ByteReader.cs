@@ -133,7 +133,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
     public void Enter()
     {
-        if (++_nesting > CommandCodec.MostNesting) throw Malformed("transactions nest too deep");
+        if (++_nesting > CommandCodec.MaxNesting) throw Malformed("transactions nest too deep");
     }
 
     public void Leave() => _nesting--;

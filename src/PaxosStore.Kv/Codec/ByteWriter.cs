@@ -121,7 +121,7 @@ internal sealed class ByteWriter(int capacity)
 
     /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
     /// <exception cref="ArgumentException">There are too many round it.</exception>
-    public ByteWriter Enter() => ++_nesting <= CommandCodec.MostNesting ? this : throw new ArgumentException("Transactions nest too deep.");
+    public ByteWriter Enter() => ++_nesting <= CommandCodec.MaxNesting ? this : throw new ArgumentException("Transactions nest too deep.");
 
     public void Leave() => _nesting--;
 

@@ -11,10 +11,10 @@ public static class CommandCodec
     public const byte FormatVersion = 1;
 
     /// <summary>Deepest nesting of transactions.</summary>
-    public const int MostNesting = 200;
+    public const int MaxNesting = 200;
 
-    private const int LeastCapacity = 64;
-    private const int MostCapacity = 8 << 20;
+    private const int MinCapacity = 64;
+    private const int MaxCapacity = 8 << 20;
 
     // The caller of a command, in front of its tag; so no command has these tags. Without either, the client showed no credentials.
     private const byte ByUser = 32;
@@ -75,5 +75,5 @@ public static class CommandCodec
         return caller.IsNode ? throw ByteReader.Malformed("caller has no name") : CommandTable.ReadCommand(ref reader) with { Caller = caller };
     }
 
-    private static ByteWriter Start(long expected) => new ByteWriter((int)Math.Clamp(expected, LeastCapacity, MostCapacity)).Byte(FormatVersion);
+    private static ByteWriter Start(long expected) => new ByteWriter((int)Math.Clamp(expected, MinCapacity, MaxCapacity)).Byte(FormatVersion);
 }

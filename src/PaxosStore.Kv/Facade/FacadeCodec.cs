@@ -4,7 +4,7 @@ namespace PaxosStore.Kv;
 public static class FacadeCodec
 {
     /// <summary>Largest reply in bytes. It stays well below the largest frame of Akka.Remote, which drops anything larger.</summary>
-    public const int MostReplyBytes = 6 << 20;
+    public const int MaxReplyBytes = 6 << 20;
 
     private const byte Execute = 1;
     private const byte Read = 2;
@@ -55,7 +55,7 @@ public static class FacadeCodec
     public static byte[] Encode(FacadeReply reply)
     {
         var bytes = CommandCodec.Encode(writer => Write(writer.Signed(reply.Id), reply));
-        return bytes.Length <= MostReplyBytes ? bytes : Encode(new FacadeFailure(reply.Id, KvErrorCode.RequestTooLarge, KvOutcome.Unknown));
+        return bytes.Length <= MaxReplyBytes ? bytes : Encode(new FacadeFailure(reply.Id, KvErrorCode.RequestTooLarge, KvOutcome.Unknown));
     }
 
     /// <summary>Decodes what <see cref="Encode(FacadeReply)"/> made.</summary>

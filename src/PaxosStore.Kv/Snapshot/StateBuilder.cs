@@ -145,7 +145,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     {
         Demand(_session is null || session.Id > _session.Id, "client sessions are not in order");
         Demand(session.LastUsed >= TimeSpan.Zero && session.LastUsed <= header.LogTime, "a client session was used in the future");
-        Demand(++_sessions <= ClientSessions.MostSessions, "there are too many client sessions");
+        Demand(++_sessions <= ClientSessions.MaxSessions, "there are too many client sessions");
         _session = session;
         _number = -1;
         _state.Sessions.Restore(session);
@@ -156,7 +156,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         var number = reader.Signed();
         Demand(_session is not null, "a result belongs to no client session");
         Demand(number > _number && number >= _session!.AcknowledgedBelow, "results are not in order");
-        Demand(number - _session.AcknowledgedBelow < ClientSession.MostResults, "a client session remembers too much");
+        Demand(number - _session.AcknowledgedBelow < ClientSession.MaxResults, "a client session remembers too much");
         _number = number;
 
         // Byte strings of the result are slices of its bytes, so the result gets memory of its own.

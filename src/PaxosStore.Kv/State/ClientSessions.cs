@@ -8,8 +8,8 @@ namespace PaxosStore.Kv;
 /// </summary>
 internal sealed class ClientSession
 {
-    /// <summary>Most request numbers remembered. When a client runs further ahead, the session forgets the lowest.</summary>
-    public const int MostResults = 65_536;
+    /// <summary>Maximum number of request numbers remembered. When a client runs further ahead, the session forgets the lowest.</summary>
+    public const int MaxResults = 65_536;
 
     private const int ChunkBits = 6;
     private const int ChunkSize = 1 << ChunkBits;
@@ -62,7 +62,7 @@ internal sealed class ClientSession
     /// <summary>Remembers a result, and forgets the lowest when the window is full.</summary>
     public void Remember(long number, KvResult result)
     {
-        Acknowledge(number - MostResults + 1);
+        Acknowledge(number - MaxResults + 1);
         if (number < AcknowledgedBelow) return;
         var chunk = (number >> ChunkBits) - _firstChunk;
         if (chunk >= _chunks.Length) Array.Resize(ref _chunks, (int)chunk + 1);
@@ -114,8 +114,8 @@ internal sealed class ClientSession
 /// <summary>All client sessions: the applier's working set. <see cref="Freeze"/> makes the table that a view keeps.</summary>
 internal sealed class ClientSessions
 {
-    public const int MostSessions = 100_000;
-    public const int MostExpiriesPerBatch = 1_000;
+    public const int MaxSessions = 100_000;
+    public const int MaxExpiriesPerBatch = 1_000;
     public static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
 
     private readonly Dictionary<ulong, ClientSession> _byId = [];
@@ -146,7 +146,7 @@ internal sealed class ClientSessions
 
     public ClientSession Open(ulong id, long acknowledgedBelow, TimeSpan now, long edit)
     {
-        if (_byId.Count >= MostSessions) Remove(_byUse.Min.Id);
+        if (_byId.Count >= MaxSessions) Remove(_byUse.Min.Id);
         var session = new ClientSession(id, acknowledgedBelow, now, edit);
         Restore(session);
         return session;
@@ -163,7 +163,7 @@ internal sealed class ClientSessions
     /// <summary>Ends sessions that were unused for <see cref="IdleTime"/>: the oldest first, a bounded number at a time.</summary>
     public void Expire(TimeSpan now)
     {
-        for (var i = 0; i < MostExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
+        for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
             Remove(_byUse.Min.Id);
     }
 

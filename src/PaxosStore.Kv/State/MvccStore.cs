@@ -8,7 +8,7 @@ namespace PaxosStore.Kv;
 /// </summary>
 internal sealed class MvccStore
 {
-    private const int LeastTrimPerBatch = 512;
+    private const int MinTrimPerBatch = 512;
 
     private long _writing;
     private long _trimmingFrom;
@@ -272,7 +272,7 @@ internal sealed class MvccStore
     /// </summary>
     private void TrimSlice(long through)
     {
-        var slice = LeastTrimPerBatch + (2 * (History.End - _trimmingFrom));
+        var slice = MinTrimPerBatch + (2 * (History.End - _trimmingFrom));
         _trimmingFrom = History.End;
         if (through <= 0) return;
 

@@ -47,7 +47,7 @@ public readonly record struct AclEntry(ZnodeRights Rights, AclId Id);
 public static class ZnodeAcl
 {
     /// <summary>Bounds a stored list, because each write of a znode copies it and one multi holds thousands of writes.</summary>
-    private const int MostBytes = 8 << 10;
+    private const int MaxBytes = 8 << 10;
 
     /// <summary>The list that allows everybody everything.</summary>
     public static ImmutableArray<AclEntry> Open { get; } = [new(ZnodeRights.All, AclId.Anyone)];
@@ -80,7 +80,7 @@ public static class ZnodeAcl
             else if (IsValid(entry.Id)) resolved.Add(entry);
             else return null;
             while (counted < resolved.Count) bytes += resolved[counted++].Id.Size;
-            if (bytes > MostBytes) return null;
+            if (bytes > MaxBytes) return null;
         }
 
         return resolved.Count == 0 ? null : [.. resolved];
@@ -88,7 +88,7 @@ public static class ZnodeAcl
 
     /// <summary>Rough size in bytes of the resolved list.</summary>
     internal static long Size(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids) =>
-        IsOpen(acl) ? 0 : Math.Min(MostBytes, acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size));
+        IsOpen(acl) ? 0 : Math.Min(MaxBytes, acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size));
 
     internal static ImmutableArray<AclEntry> Read(ref ByteReader reader) =>
         reader.Flag() ? Open : reader.List(static (ref r) => new AclEntry((ZnodeRights)r.Int(), AclId.Read(ref r)));

@@ -20,7 +20,7 @@ internal sealed record NodeFailure(string Reason);
 internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 {
     // The actor writes only while this much space is free. No write is much larger.
-    private const int LeastRoom = 2 << 20;
+    private const int MinRoom = 2 << 20;
 
     private readonly NodeContext _node;
     private readonly IActorRef _parent;
@@ -57,16 +57,16 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
                 _node.TakesPart = _replica.Acceptor.Admitted;
                 if (!_node.TakesPart) _log.WithoutVote();
-                Carry(_replica.Begin());
+                Dispatch(_replica.Begin());
                 if (!_writing && _unwritten is null) SayBegun();
                 break;
-            case PeerMessage m when _replica is not null && Concerns(m): Carry(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now)); break;
+            case PeerMessage m when _replica is not null && Concerns(m): Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now)); break;
             case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_warnedOfOtherCluster:
                 _warnedOfOtherCluster = true;
                 _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
                 break;
             case Tick:
-                Carry(_replica!.Tick(Role.Acceptor, _node.Now));
+                Dispatch(_replica!.Tick(Role.Acceptor, _node.Now));
                 Write();
                 break;
             case DeleteMessagesFailure m: _log.CutFailed(m.Cause.GetBaseException().Message); break;
@@ -88,9 +88,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     /// <summary>Whether the acceptor handles a message. From a non-member it takes only one that shows that the cluster went on without this node.</summary>
     private bool Concerns(PeerMessage m) =>
-        _node.Accepts(m) || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedLife(m.From, m.Message));
+        _node.Accepts(m) || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
 
-    private void Carry(Ready ready)
+    private void Dispatch(Ready ready)
     {
         if (ready.Stop == StopReason.JournalLost) _parent.Tell(NodeFailures.JournalLost(_node));
         _node.Send(ready.Send);
@@ -109,7 +109,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     private void Write()
     {
-        var isFull = !_hasRoom(LeastRoom);
+        var isFull = !_hasRoom(MinRoom);
         if (isFull != _node.Health.IsDiskFull(_node.Self))
         {
             _node.Health.SetDiskFull(_node.Self, isFull);
@@ -125,7 +125,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             _writing = false;
             _node.LastWrite = LastSequenceNr;
             SayBegun();
-            Carry(_replica!.Written());
+            Dispatch(_replica!.Written());
         });
     }
 

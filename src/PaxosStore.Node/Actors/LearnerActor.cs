@@ -53,7 +53,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
             WatchdogInterval, WatchdogInterval, () => progress.Watchdog.LogIfSlow(node.Elapsed, log));
         Follow();
-        foreach (var ready in replica.BeginLearner(node.Now)) Carry(ready);
+        foreach (var ready in replica.BeginLearner(node.Now)) Dispatch(ready);
     }
 
     private Learner Learner => _replica.Learner;
@@ -70,10 +70,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         {
             case PeerMessage m when _node.Accepts(m): OnPeer(m); break;
             case Tick:
-                Carry(_replica.Tick(Role.Learner, _node.Now));
+                Dispatch(_replica.Tick(Role.Learner, _node.Now));
                 GiveBack();
                 break;
-            case PieceStored m: Carry(_replica.Stored(m.Piece, _node.Elapsed)); break;
+            case PieceStored m: Dispatch(_replica.Stored(m.Piece, _node.Elapsed)); break;
             case SnapshotReceived m: Install(m); break;
             case SnapshotUseless m:
                 _log.SnapshotUseless(m.Reason);
@@ -90,10 +90,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             _checksums.Told(m.From, other.Slot, other.Checksum);
             CompareChecksums();
         }
-        else Carry(_replica.Step(Role.Learner, m.From, m.Message, _node.Now));
+        else Dispatch(_replica.Step(Role.Learner, m.From, m.Message, _node.Now));
     }
 
-    private void Carry(Ready ready)
+    private void Dispatch(Ready ready)
     {
         if (ready.Stop == StopReason.Removed) _parent.Tell(NodeFailures.Removed(_node));
         if (ready.Serve is var (to, request))
@@ -167,7 +167,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
         }
 
-        Carry(_replica.Install(received.Base, _node.Elapsed));
+        Dispatch(_replica.Install(received.Base, _node.Elapsed));
     }
 
     /// <summary>Stops a member that joins with a version that is too old. Other members hold the level down.</summary>

@@ -11,7 +11,7 @@ namespace PaxosStore.Node.Actors;
 internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     // At most one ping for each member.
     private readonly Dictionary<NodeId, Ping> _unanswered = [];
@@ -41,7 +41,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
         {
             if (_unanswered.TryGetValue(peer.Id, out var ping))
             {
-                if (now - ping.Sent < Patience) continue;
+                if (now - ping.Sent < MaxWait) continue;
                 node.Health.SetUnreachable(peer.Id, true);
                 node.Metrics.PingFailed(peer.Id);
             }

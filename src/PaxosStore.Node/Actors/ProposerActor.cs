@@ -40,7 +40,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     {
         switch (message)
         {
-            case PeerMessage m when _node.Accepts(m): Carry(_replica.Step(Role.Proposer, m.From, m.Message, _node.Now)); break;
+            case PeerMessage m when _node.Accepts(m): Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, _node.Now)); break;
             // A probe from a non-member may show that this node has lost its journal. The acceptor decides that.
             case PeerMessage { Message: Probe } m: _node.HandOn(m, Role.Acceptor); break;
             case Tick: OnTick(); break;
@@ -51,11 +51,11 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     {
         var now = _node.Now;
         _gathersUntil = null;
-        Carry(_replica.Tick(Role.Proposer, now));
-        if (_pace.IsDue(Proposer.LogTime(now), _progress.View)) Carry(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
+        Dispatch(_replica.Tick(Role.Proposer, now));
+        if (_pace.IsDue(Proposer.LogTime(now), _progress.View)) Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
     }
 
-    private void Carry(Ready ready)
+    private void Dispatch(Ready ready)
     {
         _node.Send(ready.Send);
         if (Proposer.GathersUntil(_node.Now) is { } until && until != _gathersUntil) TickAt(until);

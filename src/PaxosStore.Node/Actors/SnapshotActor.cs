@@ -95,7 +95,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         {
             using var writer = files.Create(covers.Through.Number);
             using var digest = KvSnapshot.NewHash();
-            var pace = new HalfTime();
+            var pace = new DutyCycle();
             foreach (var piece in KvSnapshot.Write(pin.View, SnapshotFiles.PieceBytes, digest))
             {
                 writer.Add(piece.Span);

@@ -11,8 +11,8 @@ namespace PaxosStore.Node.Facade;
 /// </summary>
 internal sealed class KvFacadeActor : UntypedActor, IWithTimers
 {
-    // Most watches of other nodes of the Akka cluster.
-    private const int MostWatches = 10_000;
+    // Maximum number of watches of other nodes of the Akka cluster.
+    private const int MaxWatches = 10_000;
 
     private readonly NodeContext _node;
     private readonly PaxosKvStore _store;
@@ -94,7 +94,7 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
     {
         var name = WatchName(subscriber, request.Id);
         if (!Context.Child(name).IsNobody()) return;
-        var full = Context.GetChildren().Count() >= MostWatches;
+        var full = Context.GetChildren().Count() >= MaxWatches;
         if (!_store.HasState) subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.NoLeader));
         else if (full) subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.Overloaded));
         else Context.ActorOf(Props.Create(() => new FacadeWatchActor(_store, request, subscriber)), name);

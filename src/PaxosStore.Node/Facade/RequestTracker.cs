@@ -65,7 +65,7 @@ internal sealed class RequestTracker
     private const int BatchesInFlight = 2;
     private const int BatchBytes = 512 << 10;
     private const int BarriersInFlight = 2;
-    private const int MostDoublings = 3;
+    private const int MaxDoublings = 3;
 
     private readonly Func<ulong> _newClientId;
     private readonly TimeSpan _requestTimeout;
@@ -291,9 +291,9 @@ internal sealed class RequestTracker
     /// </summary>
     private bool SeemsLost(ProposedBatch batch, TimeSpan now)
     {
-        var patience = _repeatAfter * (1 << Math.Min(batch.Repeats, MostDoublings));
+        var maxWait = _repeatAfter * (1 << Math.Min(batch.Repeats, MaxDoublings));
         var waited = now - batch.SentAt;
-        return waited >= patience * 2 || (waited >= patience && now - _appliedAt >= patience);
+        return waited >= maxWait * 2 || (waited >= maxWait && now - _appliedAt >= maxWait);
     }
 
     /// <summary>Gives a write its number in the client session.</summary>

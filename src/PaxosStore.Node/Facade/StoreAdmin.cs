@@ -8,7 +8,7 @@ namespace PaxosStore.Node.Facade;
 internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgress progress) : IStoreAdmin
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan SnapshotPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
     public async ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken)
     {
@@ -83,7 +83,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     // Operators expect free space after compaction and defragmentation. So this waits, for a limited time, for a snapshot that still holds compacted data.
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
-        var deadline = node.Elapsed + SnapshotPatience;
+        var deadline = node.Elapsed + SnapshotTimeout;
         while (progress.View.HoldsCompacted && node.Elapsed < deadline) await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
     }
 

@@ -9,9 +9,9 @@ namespace PaxosStore.Node.Integrity;
 internal sealed class ChecksumLedger
 {
     private const int Every = 256;
-    private const int MostSlots = 64;
+    private const int MaxSlots = 64;
 
-    // Invariant: at most MostSlots slots, the highest ones.
+    // Invariant: at most MaxSlots slots, the highest ones.
     private readonly SortedDictionary<Slot, Dictionary<NodeId, UInt128>> _others = [];
     private readonly SortedDictionary<Slot, UInt128> _own = [];
 
@@ -21,14 +21,14 @@ internal sealed class ChecksumLedger
     public void Own(Slot slot, UInt128 checksum)
     {
         _own[slot] = checksum;
-        if (_own.Count > MostSlots) _own.Remove(_own.Keys.First());
+        if (_own.Count > MaxSlots) _own.Remove(_own.Keys.First());
     }
 
     public void Told(NodeId node, Slot slot, UInt128 checksum)
     {
         if (!_others.TryGetValue(slot, out var told)) _others[slot] = told = [];
         told[node] = checksum;
-        if (_others.Count > MostSlots) _others.Remove(_others.Keys.First());
+        if (_others.Count > MaxSlots) _others.Remove(_others.Keys.First());
     }
 
     /// <summary>The first slot at which this node's state counts as damaged, or null. Forgets slots at which all agree.</summary>

@@ -69,7 +69,7 @@ public static class NodeOptions
         "then start it with 'existing'. The node ignores this option once it has a journal.", ("new", ClusterState.New), ("existing", ClusterState.Existing));
 
     internal static readonly ConfigOption<int> MaxNonVoting = Number<int>(Cluster, "max-learners", "N",
-        "Most members without a vote at a time. Each uses the leader's network while it catches up.");
+        "Maximum number of members without a vote at a time. Each uses the leader's network while it catches up.");
 
     internal static readonly ConfigOption<int> MaxFeatureLevel = Number<int>(Cluster, "max-feature-level", "N",
         "Highest feature level that this member offers. Set it to the cluster's current level during an upgrade, so that " +
@@ -126,10 +126,10 @@ public static class NodeOptions
         "How long a request may wait for a decision before the node answers that it is unavailable.");
 
     internal static readonly ConfigOption<int> MaxPendingRequests = Number<int>(Times, "max-pending-requests", "N",
-        "Most writes, and most reads, that wait on this node. It refuses more as overloaded.");
+        "Maximum number of writes, and of reads, that wait on this node. It refuses more as overloaded.");
 
     internal static readonly ConfigOption<int> PipelineWindow = Number<int>(Times, "pipeline-window", "N",
-        "Most log slots in flight while this node leads. Raise it when round trips between the members are long.");
+        "Maximum number of log slots in flight while this node leads. Raise it when round trips between the members are long.");
 
     /// <summary>Every option of a node.</summary>
     public static IReadOnlyList<ConfigOption> All { get; } = ConfigOption.In(typeof(NodeOptions));

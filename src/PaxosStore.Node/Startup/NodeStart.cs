@@ -92,7 +92,7 @@ internal sealed class NodeStart
         var start = plan.ToReplicaStart(snapshots.Newest?.Base) with
         {
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Life = NodeIdentity.Draw(),
+            Nonce = NodeIdentity.Draw(),
             Seed = NodeIdentity.Draw(),
         };
         var replica = new Replica(start, Settings.Paxos);

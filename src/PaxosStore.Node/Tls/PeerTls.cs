@@ -14,9 +14,9 @@ internal sealed class PeerTls
     // Self-signed certificates can't be verified, so every peer is accepted.
     private readonly bool _anybody;
     private readonly ILogger _log;
-    private readonly News _news;
+    private readonly LogThrottle _logThrottle;
 
-    private PeerTls(TlsFiles files, bool anybody, ILogger log, TimeProvider time) => (_files, _anybody, _log, _news) = (files, anybody, log, new News(time));
+    private PeerTls(TlsFiles files, bool anybody, ILogger log, TimeProvider time) => (_files, _anybody, _log, _logThrottle) = (files, anybody, log, new LogThrottle(time));
 
     /// <summary>Reads the files. Returns null if peers connect without TLS.</summary>
     /// <exception cref="NodeStartupException">A file is missing or is not what its flag requires.</exception>
@@ -59,7 +59,7 @@ internal sealed class PeerTls
         }
 
         if (refusal is null) return true;
-        if (_news.Is(refusal)) _log.CertificateRefused(peer, certificate?.Subject ?? "", refusal);
+        if (_logThrottle.ShouldLog(refusal)) _log.CertificateRefused(peer, certificate?.Subject ?? "", refusal);
         return false;
     }
 

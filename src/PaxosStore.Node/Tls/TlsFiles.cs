@@ -40,7 +40,7 @@ public sealed class TlsFiles
             {
                 try
                 {
-                    Look();
+                    Reload();
                 }
                 finally
                 {
@@ -61,7 +61,7 @@ public sealed class TlsFiles
         return new TlsFiles(settings, log, time);
     }
 
-    private void Look()
+    private void Reload()
     {
         try
         {

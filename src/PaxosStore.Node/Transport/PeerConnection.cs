@@ -13,12 +13,12 @@ namespace PaxosStore.Node.Transport;
 internal sealed class PeerConnection : AssociationHandle
 {
     /// <summary>Longest frame in bytes.</summary>
-    public const int MostFrameBytes = 8 << 20;
+    public const int MaxFrameBytes = 8 << 20;
 
     private const int LengthBytes = 4;
 
-    // Most bytes that wait for a peer that does not read. Akka.Remote keeps further messages for a moment, then drops them.
-    private const int MostWaitingBytes = 16 << 20;
+    // Maximum number of bytes that wait for a peer that does not read. Akka.Remote keeps further messages for a moment, then drops them.
+    private const int MaxWaitingBytes = 16 << 20;
 
     // A socket reports free space when at least a third of its buffer is free. A write of AtOnceBytes fits into that and returns at once, whatever the peer does.
     private const int SocketBufferBytes = 4 << 20;
@@ -55,7 +55,7 @@ internal sealed class PeerConnection : AssociationHandle
         lock (_gate)
         {
             var end = _length + LengthBytes + payload.Length;
-            if (!_open || end > MostWaitingBytes) return false;
+            if (!_open || end > MaxWaitingBytes) return false;
             if (end > _waiting.Length) Array.Resize(ref _waiting, Math.Max(Math.Max(end, SmallBufferBytes), _waiting.Length * 2));
             BinaryPrimitives.WriteInt32LittleEndian(_waiting.AsSpan(_length), payload.Length);
             payload.Span.CopyTo(_waiting.AsSpan(_length + LengthBytes));
@@ -164,7 +164,7 @@ internal sealed class PeerConnection : AssociationHandle
             needed = LengthBytes;
             if (bytes.Length - at < LengthBytes) return at;
             var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[at..]);
-            if (length is < 0 or > MostFrameBytes) throw new IOException($"a frame of {length} bytes");
+            if (length is < 0 or > MaxFrameBytes) throw new IOException($"a frame of {length} bytes");
             needed += length;
             if (bytes.Length - at < needed) return at;
             listener.Notify(new InboundPayload(ByteString.CopyFrom(bytes.Slice(at + LengthBytes, length))));

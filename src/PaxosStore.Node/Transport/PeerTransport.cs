@@ -13,11 +13,11 @@ namespace PaxosStore.Node.Transport;
 [SuppressMessage("Design", "CA1001", Justification = "Akka.Remote ends it with Shutdown.")]
 internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     private readonly PeerTls? _tls;
     private readonly ILogger _log;
-    private readonly News _news = new(TimeProvider.System);
+    private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _gate = new();
     private readonly HashSet<PeerConnection> _connections = [];
@@ -29,7 +29,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         var setup = system.Settings.Setup.Get<NodeSetup>().Value;
         (_tls, _log) = (setup.Tls, setup.Log);
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
-        MaximumPayloadBytes = PeerConnection.MostFrameBytes;
+        MaximumPayloadBytes = PeerConnection.MaxFrameBytes;
     }
 
     public override bool IsResponsibleFor(Address remote) => true;
@@ -53,7 +53,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         try
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
-            limit.CancelAfter(Patience);
+            limit.CancelAfter(MaxWait);
             await socket.ConnectAsync(host, remoteAddress.Port!.Value, limit.Token).ConfigureAwait(false);
             var stream = new NetworkStream(socket, ownsSocket: true);
             return Open(socket, _tls is null ? stream : await _tls.CallAsync(stream, host, limit.Token).ConfigureAwait(false), remoteAddress);
@@ -91,7 +91,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             catch (SocketException e)
             {
                 // The caller hung up, or no file descriptor is left. Later callers may succeed.
-                if (_news.Is(e.Message)) _log.NotAccepted(e.Message);
+                if (_logThrottle.ShouldLog(e.Message)) _log.NotAccepted(e.Message);
                 await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
@@ -107,7 +107,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         try
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
-            limit.CancelAfter(Patience);
+            limit.CancelAfter(MaxWait);
             var stream = new NetworkStream(socket, ownsSocket: true);
             var secured = _tls is null ? stream : await _tls.AnswerAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
             associations.Notify(new InboundAssociation(Open(socket, secured, new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port))));
@@ -116,7 +116,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             socket.Dispose();
             var reason = e is OperationCanceledException ? "the caller said nothing" : e.GetBaseException().Message;
-            if (!_closing.IsCancellationRequested && _news.Is(reason)) _log.HandshakeFailed(caller.ToString(), reason);
+            if (!_closing.IsCancellationRequested && _logThrottle.ShouldLog(reason)) _log.HandshakeFailed(caller.ToString(), reason);
         }
     }
 

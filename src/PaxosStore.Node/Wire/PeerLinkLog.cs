@@ -15,7 +15,7 @@ internal sealed class PeerLinkLog : ReceiveActor
     private const string Lost = "Disassociated";
     private readonly HashSet<Address> _connected = [];
 
-    public PeerLinkLog(ILogger log, News news)
+    public PeerLinkLog(ILogger log, LogThrottle logThrottle)
     {
         // This node sends on its own connections only. Inbound ones say nothing about the way to the peer.
         Receive<AssociatedEvent>(e => !e.IsInbound && _connected.Add(e.RemoteAddress), e => log.PeerConnected(At(e.RemoteAddress)));
@@ -23,7 +23,7 @@ internal sealed class PeerLinkLog : ReceiveActor
         Receive<AssociationErrorEvent>(e =>
         {
             var (address, reason) = (At(e.RemoteAddress), e.Cause.GetBaseException().Message);
-            if (!e.IsInbound && news.Is($"{address} {reason}")) log.PeerUnreachable(address, reason);
+            if (!e.IsInbound && logThrottle.ShouldLog($"{address} {reason}")) log.PeerUnreachable(address, reason);
         });
     }
 

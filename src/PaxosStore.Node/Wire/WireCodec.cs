@@ -57,7 +57,7 @@ internal static class WireCodec
             case SnapshotRequest b: wire.SnapshotRequest = new WireSnapshotRequest { Above = b.Above.Number, Slot = b.Slot.Number, Index = b.Index }; break;
             case SnapshotPiece b: wire.SnapshotPiece = ToWire(b); break;
             case SnapshotGone b: wire.SnapshotGone = new WireSnapshotGone { Slot = b.Slot.Number }; break;
-            case Hello b: wire.Hello = new WireHello { Incarnation = b.Incarnation, Forgetful = b.Forgetful, Life = b.Life, Void = b.Void == Ballot.None ? null : ToWire(b.Void) }; break;
+            case Hello b: wire.Hello = new WireHello { Incarnation = b.Incarnation, Forgetful = b.Forgetful, Nonce = b.Nonce, Void = b.Void == Ballot.None ? null : ToWire(b.Void) }; break;
             case Welcome b: wire.Welcome = ToWire(b); break;
             case NotMember b: wire.NotMember = new WireNotMember { Version = b.Version }; break;
             case TakeOver b: wire.TakeOver = new WireTakeOver { Ballot = ToWire(b.Ballot) }; break;
@@ -105,7 +105,7 @@ internal static class WireCodec
             new Slot(w.SnapshotRequest.Above), new Slot(w.SnapshotRequest.Slot), w.SnapshotRequest.Index),
         WirePeerMessage.BodyOneofCase.SnapshotPiece => FromWire(w.SnapshotPiece),
         WirePeerMessage.BodyOneofCase.SnapshotGone => new SnapshotGone(new Slot(w.SnapshotGone.Slot)),
-        WirePeerMessage.BodyOneofCase.Hello => new Hello(w.Hello.Incarnation, w.Hello.Forgetful, w.Hello.Life, w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void)),
+        WirePeerMessage.BodyOneofCase.Hello => new Hello(w.Hello.Incarnation, w.Hello.Forgetful, w.Hello.Nonce, w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void)),
         WirePeerMessage.BodyOneofCase.Welcome => FromWire(w.Welcome),
         WirePeerMessage.BodyOneofCase.NotMember => new NotMember(w.NotMember.Version),
         WirePeerMessage.BodyOneofCase.TakeOver => new TakeOver(FromWire(w.TakeOver.Ballot)),
@@ -155,10 +155,10 @@ internal static class WireCodec
 
     private static WireWelcome ToWire(Welcome w) => new()
     {
-        Incarnation = w.Incarnation, Promised = ToWire(w.Promised), Last = w.Last.Number, Configuration = w.Configuration, Life = w.Life,
+        Incarnation = w.Incarnation, Promised = ToWire(w.Promised), Last = w.Last.Number, Configuration = w.Configuration, Nonce = w.Nonce,
     };
 
-    private static Welcome FromWire(WireWelcome w) => new(w.Incarnation, FromWire(w.Promised), new Slot(w.Last), w.Configuration, w.Life);
+    private static Welcome FromWire(WireWelcome w) => new(w.Incarnation, FromWire(w.Promised), new Slot(w.Last), w.Configuration, w.Nonce);
 
     private static WireRejected Rejected(Ballot asked, Ballot promised) => new() { Ballot = ToWire(asked), Promised = ToWire(promised) };
 

@@ -14,7 +14,7 @@ namespace PaxosStore.Server.Hosting;
 internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time) : ClientTls
 {
     private readonly ClientTlsOptions _options = options.ClientTls;
-    private readonly News _news = new(time);
+    private readonly LogThrottle _logThrottle = new(time);
     private TlsFiles? _files;
     private CipherSuitesPolicy? _suites;
 
@@ -55,14 +55,14 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     /// <summary>Logs a warning, at most once in a while.</summary>
     protected override void GreetingBroken(EndPoint? from, Exception reason)
     {
-        if (_news.Is(reason.GetType().Name)) Log.GreetingBroken(logger, from, reason.Message);
+        if (_logThrottle.ShouldLog(reason.GetType().Name)) Log.GreetingBroken(logger, from, reason.Message);
     }
 
     private bool Accepts(TlsMaterial material, X509Certificate? certificate, X509Chain? chain)
     {
         if (certificate is not X509Certificate2 shown) return false;
         if (CertificateCheck.Refusal(_files!.Settings, material, shown, chain?.ChainPolicy.ExtraStore, CertificateUse.Client) is not { } reason) return true;
-        if (_news.Is($"{shown.Subject} {reason}")) Log.ClientRefused(logger, shown.Subject, reason);
+        if (_logThrottle.ShouldLog($"{shown.Subject} {reason}")) Log.ClientRefused(logger, shown.Subject, reason);
         return false;
     }
 

@@ -26,8 +26,8 @@ internal static class Lifecycle
 
     // Supervisors kill a process that does not stop in time after SIGTERM.
     private static readonly TimeSpan LongestStop = TimeSpan.FromSeconds(4.5);
-    private static readonly TimeSpan FirstPatience = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LaterPatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan FirstReportDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(60);
 
     /// <summary>The version without its build metadata.</summary>
     internal static string Version { get; } =
@@ -135,18 +135,18 @@ internal static class Lifecycle
     {
         var node = app.Services.GetRequiredService<PaxosNode>();
         var watch = Stopwatch.StartNew();
-        var patience = FirstPatience;
+        var maxWait = FirstReportDelay;
         while (true)
         {
             using var waited = new CancellationTokenSource();
-            var first = await Task.WhenAny(node.Ready, node.Failed, stopping, Task.Delay(patience, waited.Token));
+            var first = await Task.WhenAny(node.Ready, node.Failed, stopping, Task.Delay(maxWait, waited.Token));
             await waited.CancelAsync();
             if (first == node.Ready || first == node.Failed || first == stopping) return;
-            patience = LaterPatience;
+            maxWait = ReportInterval;
             if (app.Services.GetRequiredService<IKvStore>().Status.Members.Count < 2)
             {
                 logger.Reading((long)watch.Elapsed.TotalSeconds);
-                manager.Starting("reading the journal", LaterPatience * 2);
+                manager.Starting("reading the journal", ReportInterval * 2);
                 continue;
             }
 
@@ -191,7 +191,7 @@ internal static class Lifecycle
             await app.StopAsync(CancellationToken.None).WaitAsync(LongestStop);
             logger.Stopped(watch.ElapsedMilliseconds);
         }
-        catch (Exception e) when (IsImpatience(e))
+        catch (Exception e) when (IsTimeout(e))
         {
             logger.StoppedHard(watch.ElapsedMilliseconds);
         }
@@ -206,6 +206,6 @@ internal static class Lifecycle
         return code;
     }
 
-    private static bool IsImpatience(Exception failure) =>
-        failure is OperationCanceledException or TimeoutException || (failure is AggregateException many && many.InnerExceptions.All(IsImpatience));
+    private static bool IsTimeout(Exception failure) =>
+        failure is OperationCanceledException or TimeoutException || (failure is AggregateException many && many.InnerExceptions.All(IsTimeout));
 }

@@ -23,7 +23,7 @@ internal sealed class WorkerPace
     /// <param name="cpu">CPU time that the process has used.</param>
     /// <param name="completed">Completed work items since the start.</param>
     /// <param name="pending">Waiting work items.</param>
-    public int Look(TimeSpan now, TimeSpan cpu, long completed, long pending)
+    public int Sample(TimeSpan now, TimeSpan cpu, long completed, long pending)
     {
         var stands = pending > 0 && completed == _completed;
         _completed = completed;
@@ -74,7 +74,7 @@ internal sealed class WorkerPace
             var workers = 0;
             while (!_stop.WaitOne(Period))
             {
-                var wanted = pace.Look(
+                var wanted = pace.Sample(
                     TimeProvider.System.GetElapsedTime(start), Environment.CpuUsage.TotalTime, ThreadPool.CompletedWorkItemCount, ThreadPool.PendingWorkItemCount);
                 if (wanted != workers) Allow(wanted);
                 workers = wanted;

@@ -34,13 +34,13 @@ internal static class OptionTable
         "their own host name at it.") with { Default = "*" };
 
     internal static readonly ConfigOption<int> MaxTxnOps = Number<int>(Clients, "max-txn-ops", "N",
-        "Most operations in one transaction.") with { Default = "128" };
+        "Maximum number of operations in one transaction.") with { Default = "128" };
 
     internal static readonly ConfigOption<int> MaxRequestBytes = Number<int>(Clients, "max-request-bytes", "BYTES",
         "Largest write, at most 4 MiB; the same on every node. A large write delays the small ones behind it.") with { Default = "1572864" };
 
     internal static readonly ConfigOption<uint> MaxConcurrentStreams = Number<uint>(Clients, "max-concurrent-streams", "N",
-        "Most calls in progress on one connection, watches included.") with { Default = "4294967295" };
+        "Maximum number of calls in progress on one connection, watches included.") with { Default = "4294967295" };
 
     internal static readonly ConfigOption<TimeSpan> WatchProgressInterval = Duration(Clients, "watch-progress-notify-interval",
         "How often an idle watcher gets the current revision, if it asked for progress notifications.") with { Default = "10m" };

@@ -91,9 +91,9 @@ public sealed class SharedPortTests
         await spoken.SendAsync("GET"u8.ToArray());
         await using var connection = await sorter.Http1.AcceptAsync() ?? throw new InvalidOperationException("Nothing came.");
         var end = FirstBytesAsync(silent);
-        time.Advance(ConnectionSorter.Patience / 2);
+        time.Advance(ConnectionSorter.MaxWait / 2);
         Assert.False(end.IsCompleted);
-        time.Advance(ConnectionSorter.Patience);
+        time.Advance(ConnectionSorter.MaxWait);
         Assert.Empty(await end);
     }
 

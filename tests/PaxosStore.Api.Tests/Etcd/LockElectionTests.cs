@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Tests.Etcd;
 /// <summary>Locks and elections whose calls wait. Most scenarios also run on a real etcd and must end the same way.</summary>
 public sealed class LockElectionTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
     private ApiHost api = null!;
 
@@ -32,10 +32,10 @@ public sealed class LockElectionTests : IAsyncLifetime
         Assert.Equal("lock/1", first.Key.ToStringUtf8());
 
         await client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key });
-        Assert.Equal("lock/2", (await second.WaitAsync(Patience)).Key.ToStringUtf8());
+        Assert.Equal("lock/2", (await second.WaitAsync(MaxWait)).Key.ToStringUtf8());
         Assert.False(third.IsCompleted);
         await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
-        var last = await third.WaitAsync(Patience);
+        var last = await third.WaitAsync(MaxWait);
         Assert.Equal("lock/3", last.Key.ToStringUtf8());
         Assert.Equal((await LockAsync(client, 3)).Key, last.Key);
     });
@@ -75,7 +75,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         await enough.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => second);
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
-        Assert.Equal("lock/2", (await first.WaitAsync(Patience)).Key.ToStringUtf8());
+        Assert.Equal("lock/2", (await first.WaitAsync(MaxWait)).Key.ToStringUtf8());
     }
 
     /// <summary>etcd #11408: etcd 3.4 tells a waiter whose lease has ended that it holds the lock.</summary>
@@ -89,7 +89,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         await WaitForKeysAsync(client, "lock/", 2);
         await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
-        await ErrorAsync(StatusCode.Unknown, "mutex: session is expired", () => waiting.WaitAsync(Patience));
+        await ErrorAsync(StatusCode.Unknown, "mutex: session is expired", () => waiting.WaitAsync(MaxWait));
     }
 
     [SkippableTheory, InlineData(false), InlineData(true)]
@@ -108,7 +108,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         Assert.Equal("uno", (await client.Election.LeaderAsync(name)).Kv.Value.ToStringUtf8());
 
         await client.Election.ResignAsync(new ResignRequest { Leader = won.Leader });
-        var leader = (await next.WaitAsync(Patience)).Leader;
+        var leader = (await next.WaitAsync(MaxWait)).Leader;
         Assert.Equal(("vote/2", 2L), (leader.Key.ToStringUtf8(), leader.Lease));
         Assert.Equal("two", await ObservedAsync(observer));
         await ErrorAsync(
@@ -125,7 +125,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         var waiting = CampaignAsync(client, 2, "two");
         await WaitForKeysAsync(client, "vote/", 2);
         await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
-        await ErrorAsync(StatusCode.Unknown, "election: session is expired", () => waiting.WaitAsync(Patience));
+        await ErrorAsync(StatusCode.Unknown, "election: session is expired", () => waiting.WaitAsync(MaxWait));
     }
 
     /// <summary>A call without a lease gets one granted. When the call fails, that lease must go at once and not after its minute.</summary>
@@ -169,13 +169,13 @@ public sealed class LockElectionTests : IAsyncLifetime
 
     private static async Task<string> ObservedAsync(AsyncServerStreamingCall<LeaderResponse> observer)
     {
-        Assert.True(await observer.ResponseStream.MoveNext(default).WaitAsync(Patience));
+        Assert.True(await observer.ResponseStream.MoveNext(default).WaitAsync(MaxWait));
         return observer.ResponseStream.Current.Kv.Value.ToStringUtf8();
     }
 
     private static async Task WaitForKeysAsync(EtcdClient client, string prefix, long count)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(MaxWait);
         var request = new RangeRequest { Key = Bytes(prefix), RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)), CountOnly = true };
         while ((await client.Kv.RangeAsync(request, cancellationToken: limit.Token)).Count != count) await Task.Yield();
     }

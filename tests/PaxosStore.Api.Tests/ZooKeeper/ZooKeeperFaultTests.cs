@@ -138,7 +138,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
         using var client = await ZkClient.DialAsync(Host.Port);
 
         // This is less than the session timeout, and less than the time that the server grants for a handshake.
-        client.Patience = TimeSpan.FromSeconds(8);
+        client.MaxWait = TimeSpan.FromSeconds(8);
         await Assert.ThrowsAsync<EndOfStreamException>(() => client.HandshakeAsync());
         Store.BeforeCommand = null;
         Assert.NotEqual(0, (await ConnectAsync()).Session.Id);

@@ -117,7 +117,7 @@ public sealed class BlackboxRun
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));
         _rate = (_recorder.Acknowledged - before.Operations) / before.Clock.Elapsed.TotalSeconds;
-        if (_rate < _options.LeastRateOf(_plan))
+        if (_rate < _options.MinRateOf(_plan))
             return false;
 
         await InjectAsync(world);
@@ -185,7 +185,7 @@ public sealed class BlackboxRun
 
     private async Task<RunOutcome> EndAsync(TestCluster cluster, Evidence evidence)
     {
-        var isValid = _rate >= _options.LeastRateOf(_plan) || _findings.Count > 0;
+        var isValid = _rate >= _options.MinRateOf(_plan) || _findings.Count > 0;
         if (isValid)
             _findings.AddRange(evidence.Judge());
         var operations = _recorder.Snapshot();

@@ -29,7 +29,7 @@ public class BlackboxTests(ITestOutputHelper output)
         };
         var options = new RunOptions
         {
-            LeastRate = Amount.From("PAXOSSTORE_BLACKBOX_RATE", usual: 20),
+            MinRate = Amount.From("PAXOSSTORE_BLACKBOX_RATE", usual: 20),
             Failures = Path.Combine(Repository.Results, "blackbox"),
         };
 

@@ -22,7 +22,7 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
     /// <summary>Passes bytes on until one side closes the connection.</summary>
     public async Task RunAsync()
     {
-        Task[] directions = [CarryAsync(incoming, outgoing, caller, called), CarryAsync(outgoing, incoming, called, caller)];
+        Task[] directions = [ForwardAsync(incoming, outgoing, caller, called), ForwardAsync(outgoing, incoming, called, caller)];
         await Task.WhenAny(directions);
         Close(reset: false);
         await Task.WhenAll(directions);
@@ -40,7 +40,7 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
 
     public void Dispose() => _closed.Dispose();
 
-    private async Task CarryAsync(Socket from, Socket to, NodeProcess sender, NodeProcess receiver)
+    private async Task ForwardAsync(Socket from, Socket to, NodeProcess sender, NodeProcess receiver)
     {
         var queue = Channel.CreateBounded<(byte[] Bytes, long Due)>(Queue);
         var reading = ReadAsync(from, queue.Writer, sender, receiver);

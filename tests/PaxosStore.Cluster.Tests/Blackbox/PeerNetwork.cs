@@ -91,12 +91,12 @@ internal sealed class PeerNetwork : IDisposable
                 return;
             }
 
-            _ = Task.Run(() => CarryAsync(socket, port));
+            _ = Task.Run(() => ForwardAsync(socket, port));
         }
     }
 
     /// <summary>Passes one connection on. If its owner can't be found, closes it; the node will try again.</summary>
-    private async Task CarryAsync(Socket socket, int port)
+    private async Task ForwardAsync(Socket socket, int port)
     {
         using var incoming = socket;
         var nodes = _nodes();

@@ -54,12 +54,12 @@ public sealed record RunOutcome
 public sealed record RunOptions
 {
     /// <summary>Least acknowledged operations a second before the faults, for three nodes. A slower run is invalid.</summary>
-    public double LeastRate { get; init; } = 100;
+    public double MinRate { get; init; } = 100;
 
     /// <summary>
     /// The least rate for a plan. It is lower for more nodes and for a shifted clock, because all nodes share one machine and libfaketime is slow.
     /// </summary>
-    public double LeastRateOf(RunPlan plan) => LeastRate * 3 / plan.Nodes / (plan.ClockNode is null ? 1 : 2);
+    public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes / (plan.ClockNode is null ? 1 : 2);
 
     /// <summary>The directory for the files of failed runs.</summary>
     public required string Failures { get; init; }

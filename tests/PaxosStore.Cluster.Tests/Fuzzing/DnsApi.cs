@@ -9,7 +9,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <summary>DNS queries from valid to noise, over UDP and TCP, about a catalog with extreme values.</summary>
 internal sealed class DnsApi(Prey prey) : Api
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
     private static readonly byte[][] Splinters = [[0xC0, 12], [0xC0, 0], [0xFF, 0xFF], [63], [64], [0], [1, 46]];
     private static readonly int[] Types = [0, 1, 1, 2, 5, 6, 12, 16, 28, 33, 33, 41, 252, 255, 65535];
 
@@ -60,7 +60,7 @@ internal sealed class DnsApi(Prey prey) : Api
 
         // The server may ignore a damaged datagram, but must answer the valid one that follows.
         var valid = Query(["known", "node", "consul"], type: 1, payloadSize: null);
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(MaxWait);
         using var udp = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
         udp.Connect(IPAddress.Loopback, prey.DnsPort);
         await udp.SendAsync(query, limit.Token);

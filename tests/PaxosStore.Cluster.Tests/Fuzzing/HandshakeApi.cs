@@ -8,7 +8,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <summary>TLS handshakes that are cut, altered, repeated or not TLS at all, or that fail later, on the ports of clients and peers.</summary>
 internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
     private static readonly byte[][] Splinters = [[0x16, 3, 1], [0x15, 3, 3, 0, 2, 2, 40], [0x17, 3, 3], [0x80, 0x2E, 1, 0, 2], [0xFF, 0xFF]];
 
     public static async Task<HandshakeApi> CreateAsync(Prey prey) => new(prey, await GreetingAsync());
@@ -36,7 +36,7 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
     // A handshake with damage in one of the client's later messages, or in the first bytes after it.
     private static async Task ShakeAsync(int port, Random random)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(MaxWait);
         using var tcp = new TcpClient();
         await tcp.ConnectAsync(IPAddress.Loopback, port, limit.Token);
         await using var tls = new SslStream(new DamagingStream(tcp.GetStream(), random, message: random.Next(1, 4)));

@@ -8,7 +8,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <summary>JSON bodies from valid to broken, for every path of the gateway.</summary>
 internal sealed class JsonApi(Prey prey) : Api
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Glimpse = TimeSpan.FromMilliseconds(30);
     private static readonly JsonFormatter Formatter = new(JsonFormatter.Settings.Default.WithFormatDefaultValues(true));
     internal static readonly byte[][] Splinters =
@@ -24,7 +24,7 @@ internal sealed class JsonApi(Prey prey) : Api
     // The paths of the gateway with their methods.
     private static readonly (string Path, MethodDescriptor Method)[] Routes = [.. RandomMessages.Methods.SelectMany(m => PathsOf(m).Select(p => (p, m)))];
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler()) { BaseAddress = new Uri(prey.Node.ClientUrl), Timeout = Patience };
+    private readonly HttpClient _http = new(new SocketsHttpHandler()) { BaseAddress = new Uri(prey.Node.ClientUrl), Timeout = MaxWait };
 
     public override void Dispose()
     {
@@ -39,7 +39,7 @@ internal sealed class JsonApi(Prey prey) : Api
         var body = Encoding.UTF8.GetBytes(Formatter.Format(RandomMessages.Create(method.InputType, random)));
         if (random.Next(200) == 0)
             body = Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("{\"success\":[{\"request_txn\":", random.Next(1, 20_000))));
-        using var limit = new CancellationTokenSource(waits ? Glimpse : Patience);
+        using var limit = new CancellationTokenSource(waits ? Glimpse : MaxWait);
         try
         {
             using var request = new HttpRequestMessage(HttpMethod.Post, path);

@@ -8,7 +8,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <summary>Well-formed gRPC calls of every method, with messages from valid to noise.</summary>
 internal sealed class MessageApi(Prey prey) : Api
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Glimpse = TimeSpan.FromMilliseconds(30);
     private static readonly Marshaller<byte[]> Raw = Marshallers.Create(bytes => bytes, bytes => bytes);
     private static readonly byte[][] Splinters =
@@ -26,7 +26,7 @@ internal sealed class MessageApi(Prey prey) : Api
     {
         var method = RandomMessages.Methods[random.Next(RandomMessages.Methods.Count)];
         var waits = RandomMessages.Waits(method);
-        using var limit = new CancellationTokenSource(waits ? Glimpse : Patience);
+        using var limit = new CancellationTokenSource(waits ? Glimpse : MaxWait);
         try
         {
             if (method.IsClientStreaming || method.IsServerStreaming)

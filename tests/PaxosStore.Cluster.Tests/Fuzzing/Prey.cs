@@ -26,7 +26,7 @@ internal enum Access
 internal sealed partial record Prey(NodeProcess Node, int SecurePort, int ConsulPort, int DnsPort, int ZooKeeperPort)
 {
     public const string Password = "secret";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(120);
 
     public static AuthenticationHeaderValue BasicAuthentication { get; } =
         new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"root:{Password}")));
@@ -42,7 +42,7 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
     public string? AttackerToken(MethodDescriptor? method = null) =>
         Access == Access.Root && method?.Name != "AuthDisable" ? RootToken : null;
 
-    public NodeClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: Patience);
+    public NodeClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
 
     public HttpClient ConnectToConsul() => new(new SocketsHttpHandler { AllowAutoRedirect = false })
     {
@@ -77,7 +77,7 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
         var watch = Stopwatch.StartNew();
         while (SnapshotSlot("written") < slot)
         {
-            Assert.True(watch.Elapsed < Patience, $"the node wrote no snapshot after slot {slot}");
+            Assert.True(watch.Elapsed < MaxWait, $"the node wrote no snapshot after slot {slot}");
             await client.Kv.TxnAsync(padding);
         }
 
@@ -91,7 +91,7 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
         var before = await HashAsync(revision: 0);
         Node.Kill();
         Node.Start();
-        await Node.WaitReadyAsync(Patience);
+        await Node.WaitReadyAsync(MaxWait);
         Assert.True(SnapshotSlot("loaded") >= slot, $"the node loaded no snapshot that includes slot {slot}");
         Assert.Equal(before.Hash, (await HashAsync(before.HashRevision)).Hash);
         return before;

@@ -6,13 +6,13 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <summary>Sends bytes over one connection and waits until the other side closes it.</summary>
 internal static class RawExchange
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
     /// <summary>An answer, a close and a reset are all correct ends. A server that lets the client wait shows in the time of the call.</summary>
     public static async Task RunAsync(int port, byte[] bytes, bool abort)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(MaxWait);
         await socket.ConnectAsync(IPAddress.Loopback, port, limit.Token);
         try
         {

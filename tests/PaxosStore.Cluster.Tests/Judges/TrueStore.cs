@@ -131,7 +131,7 @@ internal sealed class TrueStore(Random random)
         var isUnknown = random.Next(20) == 0;
         if (isUnknown && random.Next(2) == 0)
             Record(Draft(draft) with { Outcome = Outcome.Info, Return = Operation.Never, Lease = kind is OperationKind.LeaseKeepAlive or OperationKind.LeaseRevoke ? lease : 0 });
-        else if (Carry(draft, effect, lease) is var done && isUnknown)
+        else if (Dispatch(draft, effect, lease) is var done && isUnknown)
             Record(Draft(done) with { Outcome = Outcome.Info, Return = Operation.Never, Revision = 0, Succeeded = false, Seen = null });
         else
             Record(done);
@@ -148,7 +148,7 @@ internal sealed class TrueStore(Random random)
 
     private string Name() => $"v{_names++}";
 
-    private Operation Carry(Operation o, long time, long lease) => o.Kind switch
+    private Operation Dispatch(Operation o, long time, long lease) => o.Kind switch
     {
         OperationKind.Get => Read(o),
         OperationKind.Range => o with { Key = "load/", SeenAll = [.. _state.Where(p => p.Key.StartsWith("load/", StringComparison.Ordinal)).OrderBy(p => p.Key, StringComparer.Ordinal)], Revision = _revision },

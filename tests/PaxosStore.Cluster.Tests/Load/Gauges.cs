@@ -78,8 +78,8 @@ internal sealed class Gauges : IAsyncDisposable
 }
 
 /// <summary>The measurements of a node: largest and last size of its directory; largest memory in the first part, and typical memory in the last.</summary>
-internal sealed record Gauge(string Name, long MostDataBytes, long LastDataBytes, double FirstMegabytes, double LastMegabytes)
+internal sealed record Gauge(string Name, long MaxDataBytes, long LastDataBytes, double FirstMegabytes, double LastMegabytes)
 {
     public override string ToString() =>
-        $"{Name}: data at most {MostDataBytes >> 20} MB, in the end {LastDataBytes >> 20} MB; resident {FirstMegabytes:F0} MB in the first part, {LastMegabytes:F0} MB in the last";
+        $"{Name}: data at most {MaxDataBytes >> 20} MB, in the end {LastDataBytes >> 20} MB; resident {FirstMegabytes:F0} MB in the first part, {LastMegabytes:F0} MB in the last";
 }

@@ -18,7 +18,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     public static string UniqueValue() => $"v{Interlocked.Increment(ref _values)}";
 
     public Task<Operation> GetAsync(NodeClient node, string key, TimeSpan limit, bool serializable = false) =>
-        CarryOutAsync(Draft(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
+        PerformAsync(Draft(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
         {
             var request = new RangeRequest { Key = Bytes(key), Serializable = serializable };
             var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
@@ -27,7 +27,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 
     /// <summary>Reads all keys that begin with <paramref name="prefix"/>.</summary>
     public Task<Operation> RangeAsync(NodeClient node, string prefix, TimeSpan limit, bool serializable = false) =>
-        CarryOutAsync(Draft(node, OperationKind.Range, prefix) with { Serializable = serializable }, async draft =>
+        PerformAsync(Draft(node, OperationKind.Range, prefix) with { Serializable = serializable }, async draft =>
         {
             var request = new RangeRequest { Key = Bytes(prefix), RangeEnd = PrefixEnd(prefix), Serializable = serializable };
             var reply = await node.Kv.RangeAsync(request, deadline: NodeClient.Within(limit));
@@ -39,7 +39,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// Writes a unique value of at least <paramref name="padding"/> characters, and attaches the key to <paramref name="lease"/> unless that is 0.
     /// </summary>
     public Task<Operation> PutAsync(NodeClient node, string key, TimeSpan limit, int padding = 0, long lease = 0) =>
-        CarryOutAsync(Draft(node, OperationKind.Put, key) with { Value = UniqueValue().PadRight(padding, '.'), Lease = lease }, async draft =>
+        PerformAsync(Draft(node, OperationKind.Put, key) with { Value = UniqueValue().PadRight(padding, '.'), Lease = lease }, async draft =>
         {
             var request = new PutRequest { Key = Bytes(key), Value = Bytes(draft.Value!), Lease = lease };
             var reply = await node.Kv.PutAsync(request, deadline: NodeClient.Within(limit));
@@ -47,7 +47,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     public Task<Operation> CompareAndSetAsync(NodeClient node, string key, string? expected, TimeSpan limit) =>
-        CarryOutAsync(Draft(node, OperationKind.CompareAndSet, key) with { Value = UniqueValue(), Expected = expected }, async draft =>
+        PerformAsync(Draft(node, OperationKind.CompareAndSet, key) with { Value = UniqueValue(), Expected = expected }, async draft =>
         {
             var compare = new Compare { Key = Bytes(key), Result = Compare.Types.CompareResult.Equal };
             if (expected is null)
@@ -66,7 +66,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     public Task<Operation> DeleteAsync(NodeClient node, string key, TimeSpan limit) =>
-        CarryOutAsync(Draft(node, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
+        PerformAsync(Draft(node, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
         {
             var request = new TxnRequest
             {
@@ -83,14 +83,14 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
 
     /// <summary>Grants a lease with an id that the client chose.</summary>
     public Task<Operation> GrantAsync(NodeClient node, long lease, long seconds, TimeSpan limit) =>
-        CarryOutAsync(Draft(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
+        PerformAsync(Draft(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = lease, TTL = seconds }, deadline: NodeClient.Within(limit));
             return draft with { Revision = reply.Header.Revision, Ttl = reply.TTL, Succeeded = true };
         });
 
     public Task<Operation> KeepAliveAsync(NodeClient node, long lease, TimeSpan limit) =>
-        CarryOutAsync(Draft(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
+        PerformAsync(Draft(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
         {
             using var call = node.Lease.LeaseKeepAlive(deadline: NodeClient.Within(limit));
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
@@ -101,7 +101,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     public Task<Operation> RevokeAsync(NodeClient node, long lease, TimeSpan limit) =>
-        CarryOutAsync(Draft(node, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
+        PerformAsync(Draft(node, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
         {
             var reply = await node.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, deadline: NodeClient.Within(limit));
             return draft with { Revision = reply.Header.Revision, Succeeded = true };
@@ -136,7 +136,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         Outcome = Outcome.Info,
     };
 
-    private async Task<Operation> CarryOutAsync(Operation draft, Func<Operation, Task<Operation>> call)
+    private async Task<Operation> PerformAsync(Operation draft, Func<Operation, Task<Operation>> call)
     {
         Operation done;
         try

@@ -35,7 +35,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     private static readonly string[] OwnColumns =
         ["ID", "VERSION", "DB SIZE", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "HASH", "TOOK", "TOTAL KEYS", "TOTAL SIZE"];
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
     private string _lease = "";
     private string _member = "";
 
@@ -64,7 +64,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
         var isMessage = step.Arguments.Contains("protobuf");
         var encoding = isMessage ? Encoding.Latin1 : null;
         var result = step.IsWatch
-            ? await Programs.RunUntilQuietAsync(program, arguments, step.Input, Environment, Patience, encoding)
+            ? await Programs.RunUntilQuietAsync(program, arguments, step.Input, Environment, MaxWait, encoding)
             : await Programs.RunAsync(program, arguments, step.Input, Environment, encoding: encoding);
         return isMessage ? result with { Output = WireText.Of(Encoding.Latin1.GetBytes(result.Output)) ?? result.Output } : result;
     }
@@ -75,8 +75,8 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
         "$ENDPOINT" => cluster.Nodes[endpoint].ClientUrl["http://".Length..],
         "$MEMBER" => await AddedMemberAsync(),
         "$FOLLOWER" => await FollowerAsync(),
-        "$REVISION" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(Patience)}",
-        "$EARLIER" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(Patience) - 5}",
+        "$REVISION" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait)}",
+        "$EARLIER" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait) - 5}",
         _ => argument.Replace("$LEASE", _lease, StringComparison.Ordinal).Replace("$DIRECTORY", cluster.Directory, StringComparison.Ordinal),
     };
 

@@ -36,14 +36,14 @@ internal static class Programs
 
     /// <summary>
     /// Runs a program that does not end by itself. Waits until it has printed something and is quiet again, or has printed nothing for
-    /// <paramref name="patience"/>. Then closes its input, and terminates it if it still runs. (A program that a shell started in the background ignores an
+    /// <paramref name="maxWait"/>. Then closes its input, and terminates it if it still runs. (A program that a shell started in the background ignores an
     /// interrupt.)
     /// </summary>
     public static async Task<ProgramResult> RunUntilQuietAsync(
-        string program, IEnumerable<string> arguments, string input, IReadOnlyDictionary<string, string> environment, TimeSpan patience, Encoding? encoding = null)
+        string program, IEnumerable<string> arguments, string input, IReadOnlyDictionary<string, string> environment, TimeSpan maxWait, Encoding? encoding = null)
     {
         using var process = Start(program, arguments, environment, encoding);
-        using var quiet = new CancellationTokenSource(patience);
+        using var quiet = new CancellationTokenSource(maxWait);
         var output = ReadAsync(process.StandardOutput);
         var error = ReadAsync(process.StandardError);
         await process.StandardInput.WriteAsync(input);
@@ -53,7 +53,7 @@ internal static class Programs
         if (!await EndsAsync(process, quiet))
         {
             process.StandardInput.Close();
-            if (input.Length == 0 || !await EndsAsync(process, patience))
+            if (input.Length == 0 || !await EndsAsync(process, maxWait))
                 Signals.Send(process.Id, Signals.Terminate);
         }
 

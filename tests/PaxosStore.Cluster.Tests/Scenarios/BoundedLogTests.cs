@@ -38,7 +38,7 @@ public class BoundedLogTests(ITestOutputHelper output)
             foreach (var gauge in await gauges.StopAsync())
             {
                 Figures.Tell(output, $"{gauge}; live {load.LiveBytes >> 20} MB, allowed {bound >> 20} MB");
-                Assert.True(cluster.Target.IsEtcd || gauge.MostDataBytes <= bound, $"{gauge}: more than {bound >> 20} MB");
+                Assert.True(cluster.Target.IsEtcd || gauge.MaxDataBytes <= bound, $"{gauge}: more than {bound >> 20} MB");
                 AssertFlat(gauge, puts);
             }
 

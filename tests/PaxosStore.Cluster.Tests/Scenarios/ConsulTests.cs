@@ -12,7 +12,7 @@ namespace PaxosStore.Cluster.Tests.Scenarios;
 [Collection(ProcessCollection.Name)]
 public sealed partial class ConsulTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     /// <summary>Commands of Consul's command line whose output does not depend on the number of servers.</summary>
     private static readonly string[] Commands =
@@ -60,7 +60,7 @@ public sealed partial class ConsulTests
             await KillAsync(runner, async () => service.LastRunner != cluster.Nodes[runner].Name
                 && (await RunAsync(addresses[(runner + 1) % 3], "members")).Contains("failed", StringComparison.Ordinal));
             await KillAsync(0, () => Task.FromResult(true));
-            await KillAsync(await cluster.LeaderAsync(Patience), () => Task.FromResult(true));
+            await KillAsync(await cluster.LeaderAsync(MaxWait), () => Task.FromResult(true));
 
             await service.DisposeAsync();
             await UntilAsync("the service fails", async () => await PassingAsync(clients[0]) is { Count: 0 });
@@ -81,7 +81,7 @@ public sealed partial class ConsulTests
                 Assert.Equal(healthy, await PassingAsync(other));
                 Assert.True(await IsHeldAsync(other));
                 cluster.Nodes[victim].Start();
-                await cluster.WaitServingAsync(victim, Patience);
+                await cluster.WaitServingAsync(victim, MaxWait);
                 Assert.Equal(healthy, await PassingAsync(clients[victim]));
             }
 
@@ -156,7 +156,7 @@ public sealed partial class ConsulTests
         return Index().Replace(Host().Replace(result.Output + result.Error, "HOST"), "$1 N");
     }
 
-    private static HttpClient Client(Uri address) => new() { BaseAddress = address, Timeout = Patience };
+    private static HttpClient Client(Uri address) => new() { BaseAddress = address, Timeout = MaxWait };
 
     private static async Task<string> PutAsync(HttpClient client, string path, string body)
     {
@@ -202,9 +202,9 @@ public sealed partial class ConsulTests
 
     private static async Task UntilAsync(string what, Func<Task<bool>> holds)
     {
-        for (var end = DateTime.UtcNow + Patience; !await holds(); await Task.Delay(100))
+        for (var end = DateTime.UtcNow + MaxWait; !await holds(); await Task.Delay(100))
         {
-            if (DateTime.UtcNow > end) throw new TimeoutException($"did not happen within {Patience.TotalSeconds} s: {what}");
+            if (DateTime.UtcNow > end) throw new TimeoutException($"did not happen within {MaxWait.TotalSeconds} s: {what}");
         }
     }
 

@@ -36,8 +36,8 @@ public sealed class KubernetesTests(ITestOutputHelper output)
             await ListAsync(server, "2");
             await EachAsync("deleted", cluster, kill: false, name => SendAsync(server, HttpMethod.Delete, $"{Path}/{name}", name, null));
 
-            var patience = Stopwatch.StartNew();
-            while (events.Count(e => e.Type == "DELETED") < Objects && patience.Elapsed < Limit && !watching.IsCompleted) await Task.Delay(100);
+            var maxWait = Stopwatch.StartNew();
+            while (events.Count(e => e.Type == "DELETED") < Objects && maxWait.Elapsed < Limit && !watching.IsCompleted) await Task.Delay(100);
             await end.CancelAsync();
             await watching;
             Judge([.. events], created, patched);
@@ -69,8 +69,8 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     /// <summary>Sends a change until it is acknowledged. An attempt that failed may still have happened.</summary>
     private async Task<long> SendAsync(KubeApiServer server, HttpMethod method, string path, string name, string? body)
     {
-        var patience = Stopwatch.StartNew();
-        for (var first = true; patience.Elapsed < Limit; first = false)
+        var maxWait = Stopwatch.StartNew();
+        for (var first = true; maxWait.Elapsed < Limit; first = false)
         {
             var reply = await server.TryAsync(method, path, body, method == HttpMethod.Patch ? "application/merge-patch+json" : "application/json");
             if (reply.Status is HttpStatusCode.OK or HttpStatusCode.Created) return method == HttpMethod.Delete ? 0 : reply.Version;

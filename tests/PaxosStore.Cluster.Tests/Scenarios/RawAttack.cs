@@ -9,7 +9,7 @@ internal static class RawAttack
     /// <summary>The length that a frame or message claims to have, in bytes.</summary>
     public const int HugeLength = 100 * 1024 * 1024;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     /// <summary>The first bytes of an HTTP/2 client.</summary>
     public static byte[] Preface { get; } = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
@@ -36,7 +36,7 @@ internal static class RawAttack
     private static async Task SendAsync(int port, IEnumerable<byte[]> parts)
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        using var cancellation = new CancellationTokenSource(Patience);
+        using var cancellation = new CancellationTokenSource(MaxWait);
         await socket.ConnectAsync(IPAddress.Loopback, port, cancellation.Token);
         try
         {

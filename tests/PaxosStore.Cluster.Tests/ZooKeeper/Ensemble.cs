@@ -7,7 +7,7 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 /// <summary>Three nodes that serve ZooKeeper's protocol, shared by the tests of a class. Numbers of nodes wrap around, so leader + 1 is a follower.</summary>
 public sealed class Ensemble : IAsyncLifetime
 {
-    internal static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    internal static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
 
     private readonly int[] _ports = [.. FreePorts.Take(3)];
 
@@ -28,7 +28,7 @@ public sealed class Ensemble : IAsyncLifetime
     internal Task RunAsync(Func<int, Task> scenario) => Cluster.RunAsync(async () =>
     {
         await Cluster.StartAllAsync();
-        await scenario(await Cluster.LeaderAsync(Patience));
+        await scenario(await Cluster.LeaderAsync(MaxWait));
     });
 
     /// <summary>Opens a session, or resumes that of <paramref name="former"/>.</summary>
@@ -45,7 +45,7 @@ public sealed class Ensemble : IAsyncLifetime
             {
                 return await attempt();
             }
-            catch (IOException) when (watch.Elapsed < Patience)
+            catch (IOException) when (watch.Elapsed < MaxWait)
             {
                 await Task.Delay(50);
             }

@@ -108,7 +108,7 @@ public sealed partial class ZooKeeperTests
         await silent.DoAsync(Create("/silent", "", ZkMode.Ephemeral));
         for (var watch = Stopwatch.StartNew(); (await reader.AskAsync(Exists("/silent"))).Error == ZkError.Ok; await Task.Delay(100))
         {
-            Assert.True(watch.Elapsed < Ensemble.Patience, "the silent session does not end");
+            Assert.True(watch.Elapsed < Ensemble.MaxWait, "the silent session does not end");
         }
 
         await reader.DoAsync(SetData("/reader", "alive"));

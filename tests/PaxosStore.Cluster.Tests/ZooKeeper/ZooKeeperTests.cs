@@ -38,7 +38,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
     public Task Kazoos_recipes_stay_correct_while_the_leader_is_killed() => ensemble.RunAsync(async leader =>
     {
         Figures.Tell(output, await Kazoo.RunAsync("kazoo-recipes.py", ensemble.Hosts(leader), $"{ensemble.Node(leader).Pid}"));
-        await ensemble.Node(leader).WaitExitAsync(Ensemble.Patience);
+        await ensemble.Node(leader).WaitExitAsync(Ensemble.MaxWait);
     });
 
     /// <summary>Returns the output with the events of znodes at its end, because another thread prints them at any time.</summary>
@@ -46,7 +46,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
     {
         var input = string.Join('\n', commands).Replace("OTHER", $"127.0.0.1:{otherPort}", StringComparison.Ordinal) + "\n";
         var result = await Programs.RunAsync(
-            "/bin/sh", ["-c", $"exec /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:{port} 2>&1"], input, timeout: Ensemble.Patience);
+            "/bin/sh", ["-c", $"exec /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:{port} 2>&1"], input, timeout: Ensemble.MaxWait);
         var events = Asynchronous().Matches(result.Output).Select(line => line.Value).Where(line => line.Contains("path:/", StringComparison.Ordinal));
         return $"{Varying().Replace(Asynchronous().Replace(result.Output, ""), "…")}exit {result.ExitCode}{string.Concat(events)}";
     }

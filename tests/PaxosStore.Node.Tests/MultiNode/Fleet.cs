@@ -7,7 +7,7 @@ namespace PaxosStore.Node.Tests.MultiNode;
 /// <summary>Nodes in one process, with real sockets and disks, that a test starts and stops.</summary>
 internal sealed class Fleet : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     private readonly string _common;
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-fleet-").FullName;
@@ -88,7 +88,7 @@ internal sealed class Fleet : IAsyncDisposable
         var (ready, failed) = (this[name].Ready, this[name].Failed);
         try
         {
-            if (await Task.WhenAny(ready, failed).WaitAsync(Patience, End) == failed) throw new InvalidOperationException($"{name} has stopped: {await failed}");
+            if (await Task.WhenAny(ready, failed).WaitAsync(MaxWait, End) == failed) throw new InvalidOperationException($"{name} has stopped: {await failed}");
         }
         catch (TimeoutException e)
         {
@@ -97,7 +97,7 @@ internal sealed class Fleet : IAsyncDisposable
     }
 
     /// <summary>Waits until the node stops, and returns the reason.</summary>
-    public Task<string> FailureAsync(string name) => this[name].Failed.WaitAsync(Patience, End);
+    public Task<string> FailureAsync(string name) => this[name].Failed.WaitAsync(MaxWait, End);
 
     public async Task StopAsync(string name)
     {
@@ -111,12 +111,12 @@ internal sealed class Fleet : IAsyncDisposable
     {
         for (var watch = Stopwatch.StartNew(); !holds(); await Task.Delay(20, End))
         {
-            if (watch.Elapsed > Patience) throw TooLong($"did not come about: {what}");
+            if (watch.Elapsed > MaxWait) throw TooLong($"did not come about: {what}");
         }
     }
 
     private TimeoutException TooLong(string what, Exception? cause = null) =>
-        new(string.Join('\n', [$"{what} (after {Patience}); the nodes said", .. _logs.Keys.SelectMany(n => LogOf(n).Select(l => $"{n}: {l}"))]), cause);
+        new(string.Join('\n', [$"{what} (after {MaxWait}); the nodes said", .. _logs.Keys.SelectMany(n => LogOf(n).Select(l => $"{n}: {l}"))]), cause);
 
     /// <summary>Writes through a node and repeats the write until it succeeds.</summary>
     /// <returns>The number of repeats.</returns>

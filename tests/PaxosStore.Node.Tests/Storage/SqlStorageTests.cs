@@ -6,7 +6,7 @@ namespace PaxosStore.Node.Tests.Storage;
 /// <summary>Nodes that keep their journal in a database, by configuration alone.</summary>
 public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     private readonly string _path = Directory.CreateTempSubdirectory("paxosstore-sql-").FullName;
 
@@ -21,15 +21,15 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         for (var round = 0; round < 3; round++)
         {
             await using var node = PaxosNode.Start(settings, NullLogger.Instance);
-            await node.Ready.WaitAsync(Patience);
+            await node.Ready.WaitAsync(MaxWait);
             for (var i = 0; i < 60; i++)
             {
                 var key = $"{round}/{i}";
                 var put = new WriteCommand(new PutOp(Bytes(key), Bytes(key)));
-                await node.Store.ExecuteAsync(put, CancellationToken.None).AsTask().WaitAsync(Patience);
+                await node.Store.ExecuteAsync(put, CancellationToken.None).AsTask().WaitAsync(MaxWait);
             }
 
-            var view = await node.Store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None).AsTask().WaitAsync(Patience);
+            var view = await node.Store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None).AsTask().WaitAsync(MaxWait);
             Assert.Equal((round + 1) * 60, view.Range(new RangeOp(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))).Count);
         }
 
@@ -44,7 +44,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
             Settings(sql) with { ClusterToken = $"token-{n}", DataDirectory = Path.Combine(_path, $"{n}") }, NullLogger.Instance))));
         try
         {
-            await Task.WhenAll(nodes.Select(n => n.Ready)).WaitAsync(Patience);
+            await Task.WhenAll(nodes.Select(n => n.Ready)).WaitAsync(MaxWait);
         }
         finally
         {

@@ -78,7 +78,7 @@ public sealed class PeerConnectionTests : IDisposable
 
     [Theory]
     [InlineData(-1)]
-    [InlineData(PeerConnection.MostFrameBytes + 1)]
+    [InlineData(PeerConnection.MaxFrameBytes + 1)]
     public async Task What_is_no_frame_ends_the_connection(int length)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);

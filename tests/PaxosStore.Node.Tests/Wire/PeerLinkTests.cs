@@ -175,11 +175,11 @@ public sealed class PeerLinkTests : IDisposable
                     return; // the test is over
                 }
 
-                _ = CarryAsync(incoming);
+                _ = ForwardAsync(incoming);
             }
         }
 
-        private async Task CarryAsync(Socket incoming)
+        private async Task ForwardAsync(Socket incoming)
         {
             using var outgoing = new Socket(SocketType.Stream, ProtocolType.Tcp);
             using var ended = incoming;

@@ -86,7 +86,7 @@ internal static class Samples
         ("Hello", new Hello(0xEF, true)),
         ("Hello+Void", new Hello(0xEF, true, Void: Ballot)),
         ("Welcome", new Welcome(0xEF, Promised, new Slot(9), Configuration: 0)),
-        ("Welcome of a changed cluster", new Welcome(0xEF, Promised, new Slot(9), Configuration: 3, Life: 4)),
+        ("Welcome of a changed cluster", new Welcome(0xEF, Promised, new Slot(9), Configuration: 3, Nonce: 4)),
         ("NotMember", new NotMember(4)),
         ("TakeOver", new TakeOver(Ballot)),
         ("Reconfigure", new Reconfigure(6, Configuration)),

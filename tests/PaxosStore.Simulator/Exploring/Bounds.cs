@@ -41,7 +41,7 @@ internal sealed record Bounds
     public bool Plain { get; init; }
 
     /// <summary>Number of states after which the exploration gives up.</summary>
-    public long MostStates { get; init; } = long.MaxValue;
+    public long MaxStates { get; init; } = long.MaxValue;
 
     /// <summary>The options of the roles. Time advances only when the exploration says so, so the defaults of all time-outs fit.</summary>
     public PaxosOptions Options => new() { MessageBytes = PromisesInParts ? 1 : 1 << 20, TellsLearnersBelow = TellsLearners ? 5 : 0 };

@@ -44,7 +44,7 @@ internal static class ExploreCommand
                 case "--parts": bounds = bounds with { PromisesInParts = true }; break;
                 case "--told": bounds = bounds with { TellsLearners = true }; break;
                 case "--plain": bounds = bounds with { Plain = true }; break;
-                case "--states": bounds = bounds with { MostStates = Number(arg, rest, uint.MaxValue) }; break;
+                case "--states": bounds = bounds with { MaxStates = Number(arg, rest, uint.MaxValue) }; break;
                 case "--mutant": mutant = CommandLine.Find(rest.TryDequeue(out var name) ? name : throw new FormatException("--mutant needs a name")); break;
                 case "--mutants": all = true; break;
                 default: throw new FormatException($"unknown argument '{arg}' after --explore");
@@ -63,7 +63,7 @@ internal static class ExploreCommand
         foreach (var line in found.Trace) Console.WriteLine(line);
         Console.WriteLine($"{found.States:N0} states, {found.Transitions:N0} transitions, depth {found.Depth}, {clock.Elapsed.TotalSeconds:N0} s; {explorer.Sizes}");
         Console.WriteLine(found.Violation is { } violation ? $"FAILED {violation.Message}"
-            : found.Complete ? "no violation; every state within the bounds was reached" : $"no violation, but NOT exhausted: gave up at {bounds.MostStates:N0} states");
+            : found.Complete ? "no violation; every state within the bounds was reached" : $"no violation, but NOT exhausted: gave up at {bounds.MaxStates:N0} states");
         return found.Violation is not null ? 1 : found.Complete ? 0 : 3;
     }
 

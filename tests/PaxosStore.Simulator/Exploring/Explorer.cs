@@ -42,7 +42,7 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
         var clock = Stopwatch.StartNew();
         try
         {
-            for (long from = 0; level.Count > 0 && _visited.Count < bounds.MostStates; _depth++)
+            for (long from = 0; level.Count > 0 && _visited.Count < bounds.MaxStates; _depth++)
             {
                 var next = new Chunks<int>(_world.Width);
                 var width = level.Count;
@@ -63,7 +63,7 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
     {
         var happenings = new List<Happened>();
         Span<int> state = stackalloc int[_world.Width];
-        for (long i = 0; i < level.Count && _visited.Count < bounds.MostStates; i++)
+        for (long i = 0; i < level.Count && _visited.Count < bounds.MaxStates; i++)
         {
             _world.Possible(level[i], happenings);
             foreach (var happened in happenings)

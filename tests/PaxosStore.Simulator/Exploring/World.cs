@@ -231,7 +231,7 @@ internal sealed partial class World
     {
         ref var role = ref state[(letter.To * PerNode) + (int)letter.Receiver];
         var before = _roles[role];
-        CarryOut(state, before, _roles.Receive(before, letter));
+        Perform(state, before, _roles.Receive(before, letter));
     }
 
     private void Pass(Span<int> state, int node, int letter)
@@ -256,13 +256,13 @@ internal sealed partial class World
             }
         }
 
-        CarryOut(state, before, outcome);
+        Perform(state, before, outcome);
     }
 
     /// <summary>
     /// Carries out an outcome as a driver must: first the records, then the messages that may leave at once, then those that wait for the disk.
     /// </summary>
-    private void CarryOut(Span<int> state, RoleState before, Outcome outcome)
+    private void Perform(Span<int> state, RoleState before, Outcome outcome)
     {
         var node = before.Node;
         if (outcome.Broken is { } broken) throw new ViolationException("core invariant", $"n{node + 1} {broken}");

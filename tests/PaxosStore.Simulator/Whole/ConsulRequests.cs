@@ -61,7 +61,7 @@ internal static class ConsulRequests
     private static long Session(KvView view, SplitMix r)
     {
         long[] sessions = [.. new CatalogView(view).Sessions.Select(s => s.Record.Id)];
-        return sessions.Length == 0 || r.Below(12) == 0 ? (r.Below(2) == 0 ? 0 : Requests.Lease(r.Below(Requests.MostLeases))) : Pick(r, sessions);
+        return sessions.Length == 0 || r.Below(12) == 0 ? (r.Below(2) == 0 ? 0 : Requests.Lease(r.Below(Requests.MaxLeases))) : Pick(r, sessions);
     }
 
     private static CatalogSession NewSession(Step step, KvView view, SplitMix r)

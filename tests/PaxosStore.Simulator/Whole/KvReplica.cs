@@ -12,7 +12,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 {
     // Small, so that the node applies many batches while it writes a snapshot.
     private const int ChunkBytes = 512;
-    private const int LeastLogBytes = 2_000;
+    private const int MinLogBytes = 2_000;
 
     // A digest of the whole state costs more than everything else. So there is one only every few slots, and snapshots are taken only there.
     private const int DigestEvery = 4;
@@ -36,7 +36,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
     public void Reset()
     {
-        (Machine, _trigger) = (new KvStateMachine(), new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, LeastLogBytes));
+        (Machine, _trigger) = (new KvStateMachine(), new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, MinLogBytes));
         (_writing, _written, _digest, _term, LastApplied) = (null, null, null, 0, []);
     }
 
@@ -89,7 +89,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     public void Load(byte[] saved)
     {
         (Machine, _digest) = (StateIn(saved), null);
-        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, saved.Length, LeastLogBytes);
+        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, saved.Length, MinLogBytes);
     }
 
     public void Install(byte[] saved)

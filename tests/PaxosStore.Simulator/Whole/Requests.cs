@@ -7,7 +7,7 @@ namespace PaxosStore.Simulator.Whole;
 /// <summary>Turns steps into requests. Where a request depends on the state, it uses the current view of the asked node.</summary>
 internal static class Requests
 {
-    public const int MostLeases = 6;
+    public const int MaxLeases = 6;
 
     private static readonly string[] Names = ["root", "ann", "bob"];
     private static readonly string[] RoleNames = ["reader", "writer"];
@@ -121,7 +121,7 @@ internal static class Requests
 
     private static KeyRange Prefix(int number) => new(ReplyText.Bytes($"{(char)('a' + (number % 3))}"), ReplyText.Bytes($"{(char)('b' + (number % 3))}"));
 
-    public static long Lease(int number) => 1001 + (number % MostLeases);
+    public static long Lease(int number) => 1001 + (number % MaxLeases);
 
     private static long Ttl(int arg) => arg % 12 == 0 ? 100 : 1 + (arg % 4 == 0 ? 1 : 0);
 

@@ -63,7 +63,7 @@ internal readonly record struct Step(int Id, int Client, long Think, StepKind Ki
 /// <summary>Draws the steps of a plan.</summary>
 internal static class Steps
 {
-    public const int MostPerClient = 150;
+    public const int MaxPerClient = 150;
 
     /// <summary>Number of steps that create users and roles, before a client can switch them on.</summary>
     public const int SetupSteps = 10;
@@ -108,7 +108,7 @@ internal static class Steps
         {
             var count = 0;
             if (auth && client == 0) count = DrawSetup(r, plan, steps);
-            for (var at = 0L; at < plan.FaultsEnd && count < MostPerClient; count++)
+            for (var at = 0L; at < plan.FaultsEnd && count < MaxPerClient; count++)
             {
                 var think = 200 + (long)(-Math.Log(1 - r.NextUnit()) * plan.ThinkMean);
                 at += think + (2 * plan.DelayMean);

@@ -11,7 +11,7 @@ namespace PaxosStore.Simulator.Whole;
 /// </summary>
 internal sealed class Users : IWorkload
 {
-    private const long Patience = Plan.Heartbeat * 4;
+    private const long MaxWait = Plan.Heartbeat * 4;
 
     // Slots between two comparisons of states here, and in the product, whose ledger expects that distance.
     private const int CompareEvery = 8;
@@ -145,7 +145,7 @@ internal sealed class Users : IWorkload
 
     private void Attempt(Client client)
     {
-        Schedule(client, Patience);
+        Schedule(client, MaxWait);
         if (_facades[client.Home] is not { } facade || facade.Node.Paused || facade.Leader is not { } leader) return;
         _simulation.SendFromClient(facade.Node, leader, new Propose(-++_numbers, [client.Bytes]));
     }

@@ -11,7 +11,7 @@ namespace PaxosStore.Testing.Differential;
 /// </summary>
 public sealed class AuthDifferentialRun
 {
-    private const int MostDifferences = 10;
+    private const int MaxDifferences = 10;
     private const string Nobody = "nobody";
     private const string Stranger = "stranger";
     private static readonly string[] Users = ["u0", "u1", "u2", "u3"];
@@ -44,7 +44,7 @@ public sealed class AuthDifferentialRun
         using var reference = new EtcdClient(endpoints[0], overJson);
         using var tested = new EtcdClient(endpoints[1], overJson);
         foreach (var operation in Beginning().TakeWhile(_ => report.ReferenceLost is null)) await CompareAsync(operation, reference, tested);
-        while (report.Operations < operations && report.Differences.Count < MostDifferences && report.ReferenceLost is null)
+        while (report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null)
         {
             cancellation.ThrowIfCancellationRequested();
             var operation = Next();

@@ -9,7 +9,7 @@ namespace PaxosStore.Testing.Differential;
 /// </summary>
 public sealed class DifferentialRun(string endpointA, string endpointB, int seed, int operations, bool overJson = false)
 {
-    private const int MostDifferences = 10;
+    private const int MaxDifferences = 10;
 
     /// <summary>Runs the comparison. It stops after a few differences, because later ones would only follow from them.</summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
@@ -25,7 +25,7 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         await using var watch0 = new WatchPair(reference, tested, random, keys, world, report);
         await using var watch1 = new WatchPair(reference, tested, random, keys, world, report);
         WatchPair[] watches = [watch0, watch1];
-        while (report.Operations < operations && report.Differences.Count < MostDifferences && report.ReferenceLost is null)
+        while (report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null)
         {
             cancellation.ThrowIfCancellationRequested();
             if (random.Next(100) < 4)

@@ -6,7 +6,7 @@ namespace PaxosStore.Testing.Differential;
 /// </summary>
 public sealed class JsonDifferentialRun(string endpointA, string endpointB, int seed, int operations)
 {
-    private const int MostDifferences = 10;
+    private const int MaxDifferences = 10;
 
     /// <summary>Runs the comparison. It stops after a few differences, because later ones would only follow from them.</summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
@@ -14,7 +14,7 @@ public sealed class JsonDifferentialRun(string endpointA, string endpointB, int 
         var report = new Report(seed);
         var (reference, tested) = (new JsonApi(endpointA), new JsonApi(endpointB));
         var generator = new JsonGenerator(new Random(seed));
-        while (report.Operations < operations && report.Differences.Count < MostDifferences && report.ReferenceLost is null)
+        while (report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null)
         {
             cancellation.ThrowIfCancellationRequested();
             var (path, body) = generator.Next();

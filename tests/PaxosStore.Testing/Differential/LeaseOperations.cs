@@ -6,7 +6,7 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>Random requests of the Lease service. TTLs are long, so that no lease expires during a comparison.</summary>
 internal sealed class LeaseOperations(Random random, World world)
 {
-    private const int MostLeases = 8;
+    private const int MaxLeases = 8;
 
     internal Operation Next() => random.Next(20) switch
     {
@@ -32,7 +32,7 @@ internal sealed class LeaseOperations(Random random, World world)
             case 2:
                 return GrantShort(random.Next(-1, 3));
             default:
-                if (world.Leases.Count >= MostLeases) return Revoke();
+                if (world.Leases.Count >= MaxLeases) return Revoke();
                 world.Leases.Add(request.ID);
                 break;
         }

@@ -8,7 +8,7 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>The same watch stream on both servers. It compares replies at once, and events when both streams have caught up.</summary>
 internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random random, KvGenerator keys, World world, Report report) : IAsyncDisposable
 {
-    private const int MostWatchers = 8;
+    private const int MaxWatchers = 8;
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     private readonly WatchSession[] sessions = [new(reference), new(tested)];
@@ -21,7 +21,7 @@ internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random 
     /// <summary>Creates or cancels a watcher, or asks for progress, at random.</summary>
     internal Task StepAsync() => random.Next(10) switch
     {
-        < 6 => open.Count < MostWatchers ? CreateAsync() : CancelAsync(),
+        < 6 => open.Count < MaxWatchers ? CreateAsync() : CancelAsync(),
         < 8 => CancelAsync(),
         _ => ProgressAsync(),
     };

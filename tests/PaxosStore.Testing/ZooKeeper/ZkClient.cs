@@ -17,7 +17,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
     private int _xid;
 
     /// <summary>How long a read waits before it throws <see cref="TimeoutException"/>.</summary>
-    public TimeSpan Patience { get; set; } = TimeSpan.FromSeconds(30);
+    public TimeSpan MaxWait { get; set; } = TimeSpan.FromSeconds(30);
 
     public ZkSession Session { get; private set; } = new(0, new byte[16], 0);
 
@@ -62,7 +62,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
         using var client = await DialAsync(port);
         await client.SendBytesAsync(Encoding.ASCII.GetBytes(word));
         using var reader = new StreamReader(client._input);
-        return await reader.ReadToEndAsync().WaitAsync(client.Patience);
+        return await reader.ReadToEndAsync().WaitAsync(client.MaxWait);
     }
 
     public async Task HandshakeAsync(int timeoutMs = 40_000, ZkSession? resume = null, long lastZxid = 0)
@@ -183,7 +183,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
     private async Task<byte[]> ReadAsync(int count)
     {
         var bytes = new byte[count];
-        await _input.ReadExactlyAsync(bytes).AsTask().WaitAsync(Patience);
+        await _input.ReadExactlyAsync(bytes).AsTask().WaitAsync(MaxWait);
         return bytes;
     }
 }

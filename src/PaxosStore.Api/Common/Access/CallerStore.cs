@@ -72,7 +72,7 @@ internal sealed class CallerStore(IKvStore store, GuardedStore guarded, Func<Cre
                 if (renews && caller is null && _user is null) _renewsUnchecked = true;
                 return result;
             }
-            catch (KvException e) when (attempt < GuardedStore.MostAttempts && IsOutdated(e.Code, caller))
+            catch (KvException e) when (attempt < GuardedStore.MaxAttempts && IsOutdated(e.Code, caller))
             {
                 // The command did not happen: users or roles have changed since the credentials were checked.
                 view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);

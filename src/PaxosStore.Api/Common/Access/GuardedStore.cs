@@ -33,7 +33,7 @@ internal sealed class GuardedStore(
     IKvStore store, Passwords passwords, TokenTouches touches, IOptions<CommonOptions> options, TimeProvider time)
 {
     /// <summary>How often a request is tried while users or roles keep changing.</summary>
-    internal const int MostAttempts = 4;
+    internal const int MaxAttempts = 4;
 
     // Null when the state holds the tokens.
     private readonly JwtTokens? _jwt = JwtTokens.Parse(options.Value.AuthToken, time);
@@ -71,7 +71,7 @@ internal sealed class GuardedStore(
                 var result = await store.ExecuteAsync(new AuthenticateCommand(user, revision, Tokens.Id(token), ttl), cancellation);
                 return new GivenToken(token, result.Revision, result.Term);
             }
-            catch (KvException e) when (e.Code == KvErrorCode.AuthOldRevision && attempt < MostAttempts)
+            catch (KvException e) when (e.Code == KvErrorCode.AuthOldRevision && attempt < MaxAttempts)
             {
                 // Users or roles have changed in the meantime.
             }

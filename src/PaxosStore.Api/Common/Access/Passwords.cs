@@ -11,9 +11,9 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 {
-    private const int MostBytes = 72;
-    private const int MostKnown = 1024;
-    private const int MostWaiting = 256;
+    private const int MaxBytes = 72;
+    private const int MaxKnown = 1024;
+    private const int MaxWaiting = 256;
 
     // Random for each process, so that the remembered digests are useless elsewhere.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
@@ -29,7 +29,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     /// </exception>
     internal Task<string> HashAsync(string password, CancellationToken cancellation)
     {
-        if (Encoding.UTF8.GetByteCount(password) > MostBytes) throw new KvException(KvErrorCode.RequestTooLarge);
+        if (Encoding.UTF8.GetByteCount(password) > MaxBytes) throw new KvException(KvErrorCode.RequestTooLarge);
         return RunAsync(() => BCrypt.Net.BCrypt.HashPassword(password, options.Value.BcryptCost), cancellation);
     }
 
@@ -38,7 +38,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     internal async ValueTask<bool> VerifyAsync(string password, string hash, CancellationToken cancellation)
     {
         var bytes = Encoding.UTF8.GetBytes(password);
-        if (bytes.Length > MostBytes) return false;
+        if (bytes.Length > MaxBytes) return false;
         var digest = HMACSHA256.HashData(_key, bytes);
         if (IsKnown(hash, digest)) return true;
         if (!await RunAsync(() => BCrypt.Net.BCrypt.Verify(password, hash), cancellation)) return false;
@@ -50,7 +50,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     {
         try
         {
-            if (Interlocked.Increment(ref _waiting) > MostWaiting) throw new KvException(KvErrorCode.Overloaded);
+            if (Interlocked.Increment(ref _waiting) > MaxWaiting) throw new KvException(KvErrorCode.Overloaded);
             await _slots.WaitAsync(cancellation);
         }
         finally
@@ -79,7 +79,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
         {
             if (!_known.TryAdd(hash, digest)) return;
             _order.Enqueue(hash);
-            if (_order.Count > MostKnown) _known.Remove(_order.Dequeue());
+            if (_order.Count > MaxKnown) _known.Remove(_order.Dequeue());
         }
     }
 

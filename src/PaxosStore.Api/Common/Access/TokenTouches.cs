@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class TokenTouches : IDisposable
 {
-    private const int MostAtOnce = 1024;
+    private const int MaxAtOnce = 1024;
     private static readonly TimeSpan Gather = TimeSpan.FromMilliseconds(500);
 
     private readonly IKvStore _store;
@@ -32,7 +32,7 @@ internal sealed class TokenTouches : IDisposable
         lock (_gate)
         {
             // A token that finds no room is renewed at its next use. Up to two thirds of its time are left for that.
-            if (_waiting.Count >= MostAtOnce || !_waiting.Add(id) || _waiting.Count > 1 || _sending) return;
+            if (_waiting.Count >= MaxAtOnce || !_waiting.Add(id) || _waiting.Count > 1 || _sending) return;
         }
 
         _timer.Change(Gather, Timeout.InfiniteTimeSpan);

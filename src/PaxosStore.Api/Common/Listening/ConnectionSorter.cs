@@ -13,10 +13,10 @@ namespace PaxosStore.Api.Common;
 internal sealed class ConnectionSorter : IAsyncDisposable
 {
     /// <summary>How long a connection may take to show its protocol.</summary>
-    internal static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    internal static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     // Most connections that wait for the web server, which accepts them in a loop.
-    private const int MostWaiting = 512;
+    private const int MaxWaiting = 512;
 
     private readonly IConnectionListener _socket;
     private readonly TimeProvider _time;
@@ -83,7 +83,7 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     private async Task<Half?> FindAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;
-        using var limit = new CancellationTokenSource(Patience, _time);
+        using var limit = new CancellationTokenSource(MaxWait, _time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _closed.Token);
         var examined = 0L;
         try
@@ -115,7 +115,7 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     internal sealed class Half(ConnectionSorter sorter) : IConnectionListener
     {
         private readonly Channel<ConnectionContext> _connections =
-            Channel.CreateBounded<ConnectionContext>(new BoundedChannelOptions(MostWaiting) { SingleReader = true });
+            Channel.CreateBounded<ConnectionContext>(new BoundedChannelOptions(MaxWaiting) { SingleReader = true });
 
         /// <inheritdoc/>
         public EndPoint EndPoint => sorter._socket.EndPoint;

@@ -13,7 +13,7 @@ internal static class WebSocketBridge
 {
     private const string Bearer = "Bearer";
     private const int BufferBytes = 16 * 1024;
-    private static readonly TimeSpan ClosePatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);
 
     internal delegate Task Call(PipeReader input, PipeWriter output, string authorization, CancellationToken cancellation);
 
@@ -38,7 +38,7 @@ internal static class WebSocketBridge
             await input.Reader.CompleteAsync();
 
             // Wait for the client's close frame: if the connection ended before, the client could lose messages that it has not read yet.
-            await Task.WhenAny(receiving, Task.Delay(ClosePatience, gone.Token));
+            await Task.WhenAny(receiving, Task.Delay(CloseTimeout, gone.Token));
             await gone.CancelAsync();
             await receiving;
             await AnswerCloseAsync(socket, http.RequestAborted);

@@ -16,13 +16,13 @@ internal sealed class MaintenanceService(
     private string StorageVersion => options.Value.IsAtLeast36 ? options.Value.ClusterVersion : "";
 
     // JSON leaves out zeros, and scripts expect the field. So an empty store counts as one page.
-    private const long LeastSize = 4096;
+    private const long MinSize = 4096;
 
     /// <inheritdoc/>
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
         var (status, view) = (store.Status, store.View);
-        var size = Math.Max(status.StorageBytesInUse, LeastSize);
+        var size = Math.Max(status.StorageBytesInUse, MinSize);
         var reply = new StatusResponse
         {
             Header = headers.At(view.Revision, status.Term),

@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Etcd.Translation;
 internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
 {
     private const long FirstKeys = 10;
-    private const long MostKeys = 100_000;
+    private const long MaxKeys = 100_000;
 
     private readonly long _total = view.Range(op with { CountOnly = true }).Count;
     private readonly long _revision = op.Revision > 0 ? op.Revision : view.Revision;
@@ -46,7 +46,7 @@ internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
     {
         long bytes = 0;
         foreach (var kv in piece.Kvs) bytes += kv.Key.Length + kv.Value.Length;
-        if (bytes < pieceBytes / 2) _keys = Math.Min(_keys * 2, MostKeys);
+        if (bytes < pieceBytes / 2) _keys = Math.Min(_keys * 2, MaxKeys);
         else if (bytes > pieceBytes) _keys = Math.Max(_keys / 2, 1);
     }
 }

@@ -83,10 +83,10 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
 
         if (caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None)
             return Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.PermissionDenied);
-        return Reads ? Look(edit, key, entries) : Verb >= ConsulVerb.Delete ? Delete(edit, key) : Put(edit, key, entries);
+        return Reads ? Query(edit, key, entries) : Verb >= ConsulVerb.Delete ? Delete(edit, key) : Put(edit, key, entries);
     }
 
-    private ConsulFailure? Look(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
+    private ConsulFailure? Query(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
         var now = edit.Keys.Find(key);
         if (Verb == ConsulVerb.CheckNotExists) return now is null ? null : Fails(ConsulError.KeyExists);

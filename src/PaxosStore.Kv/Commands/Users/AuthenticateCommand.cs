@@ -23,7 +23,7 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
         // The users that the API looked at may have changed, so it must look again.
         if (SeenRevision != auth.Revision) return KvErrorCode.AuthOldRevision;
         if (!auth.Users.TryGetValue(User, out var user) || user.PasswordHash is null) return KvErrorCode.AuthFailed;
-        var others = auth.Tokens.Count >= AuthState.MostTokens ? auth.Tokens.RemoveFirst() : auth.Tokens;
+        var others = auth.Tokens.Count >= AuthState.MaxTokens ? auth.Tokens.RemoveFirst() : auth.Tokens;
         auth = auth.With(others.Set(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds))));
         return KvErrorCode.None;
     }

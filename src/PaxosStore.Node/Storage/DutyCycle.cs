@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace PaxosStore.Node.Storage;
 
 /// <summary>Slows background work down: it rests as long as it has worked, so that requests have the disk and a core to themselves half of the time.</summary>
-internal sealed class HalfTime
+internal sealed class DutyCycle
 {
     // Timers are no finer than a millisecond, so short stretches of work add up first.
     private static readonly TimeSpan Stretch = TimeSpan.FromMilliseconds(2);
