@@ -90,7 +90,14 @@ Task("TestPublished")
         serverUnderTest = MakeAbsolute(published + File("PaxosStore.Server.dll"));
     });
 
+Task("CheckFormat").Does(() =>
+{
+    var exit = StartProcess("dotnet", "csharpier check .");
+    tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = ["the format check: run 'dotnet csharpier format .'"] });
+});
+
 Task("Ci")
+    .IsDependentOn("CheckFormat")
     .IsDependentOn("TestPublished")
     .IsDependentOn("RunTests")
     .IsDependentOn("RunSimulator")

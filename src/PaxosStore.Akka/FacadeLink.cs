@@ -3,7 +3,9 @@ using Akka.Actor;
 
 namespace PaxosStore.AkkaNet;
 
-/// <summary>Sends facade requests to members and passes each reply to the listener for its id. Other replies are dropped.</summary>
+/// <summary>
+/// Sends facade requests to members and passes each reply to the listener for its id. Other replies are dropped.
+/// </summary>
 internal sealed class FacadeLink : IDisposable
 {
     private readonly ActorSystem _system;
@@ -17,9 +19,13 @@ internal sealed class FacadeLink : IDisposable
 
     public FacadeLink(ActorSystem system, TimeProvider time)
     {
-        (_system, _time) = (system, time);
+        _system = system;
+        _time = time;
         var waiting = _waiting;
-        _receiver = ((ExtendedActorSystem)system).SystemActorOf(Props.Create(() => new Receiver(waiting)), $"paxosstore-client-{Guid.NewGuid():n}");
+        _receiver = ((ExtendedActorSystem)system).SystemActorOf(
+            Props.Create(() => new Receiver(waiting)),
+            $"paxosstore-client-{Guid.NewGuid():n}"
+        );
     }
 
     public long NewId() => Interlocked.Increment(ref _lastId);
@@ -28,10 +34,16 @@ internal sealed class FacadeLink : IDisposable
 
     public void Forget(long id) => _waiting.TryRemove(id, out _);
 
-    public void Send(Address member, FacadeRequest request) => _members.GetOrAdd(member, Select).Tell(request, _receiver);
+    public void Send(Address member, FacadeRequest request) =>
+        _members.GetOrAdd(member, Select).Tell(request, _receiver);
 
     /// <summary>Sends one request under a new id and returns its reply; null when none came in time.</summary>
-    public async Task<FacadeReply?> AskAsync(Address member, FacadeRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<FacadeReply?> AskAsync(
+        Address member,
+        FacadeRequest request,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         var id = NewId();
         var reply = new TaskCompletionSource<FacadeReply>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -64,7 +76,10 @@ internal sealed class FacadeLink : IDisposable
     {
         protected override void OnReceive(object message)
         {
-            if (message is FacadeReply reply && waiting.TryGetValue(reply.Id, out var take)) take(reply);
+            if (message is FacadeReply reply && waiting.TryGetValue(reply.Id, out var take))
+            {
+                take(reply);
+            }
         }
     }
 }

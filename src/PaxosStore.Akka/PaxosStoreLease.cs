@@ -1,9 +1,9 @@
 namespace PaxosStore.AkkaNet;
 
 /// <summary>
-/// A key lease that is kept alive, made by <see cref="PaxosStoreClient.GrantLeaseAsync"/>. The store ends the lease when no renewal has reached it for the
-/// TTL. The holder gives it up earlier: it counts from before it sent the last successful renewal, and subtracts a tenth for clock drift. Disposing revokes
-/// the lease.
+/// A key lease that is kept alive, made by <see cref="PaxosStoreClient.GrantLeaseAsync"/>. The store ends the lease
+/// when no renewal has reached it for the TTL. The holder gives it up earlier: it counts from before it sent the last
+/// successful renewal, and subtracts a tenth for clock drift. Disposing revokes the lease.
 /// </summary>
 public sealed class PaxosStoreLease : IAsyncDisposable
 {
@@ -17,7 +17,10 @@ public sealed class PaxosStoreLease : IAsyncDisposable
 
     internal PaxosStoreLease(PaxosStoreClient client, LeaseGrantResult granted, long sentAt)
     {
-        (_client, Id, Ttl, _renewedAt) = (client, granted.Id, TimeSpan.FromSeconds(granted.TtlSeconds), sentAt);
+        _client = client;
+        Id = granted.Id;
+        Ttl = TimeSpan.FromSeconds(granted.TtlSeconds);
+        _renewedAt = sentAt;
         _hold = Ttl * 0.9;
         _lost = new CancellationTokenSource(Left(), client.Time);
         Lost = _lost.Token;
@@ -31,23 +34,34 @@ public sealed class PaxosStoreLease : IAsyncDisposable
     public TimeSpan Ttl { get; }
 
     /// <summary>
-    /// Fires when the lease is gone or may be gone. It runs on a timer, so check <see cref="IsHeld"/> before any action that needs the lease.
+    /// Fires when the lease is gone or may be gone. It runs on a timer, so check <see cref="IsHeld"/> before any action
+    /// that needs the lease.
     /// </summary>
     public CancellationToken Lost { get; }
 
     /// <summary>Whether the lease is certainly held at this moment, judged by the local clock alone.</summary>
     public bool IsHeld => !Lost.IsCancellationRequested && Left() > TimeSpan.Zero;
 
-    /// <summary>Stops renewing and revokes the lease, which deletes its keys. When no member can be reached, the lease ends by its TTL.</summary>
+    /// <summary>
+    /// Stops renewing and revokes the lease, which deletes its keys. When no member can be reached, the lease ends by
+    /// its TTL.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _disposed, 1) != 0) return;
+        if (Interlocked.Exchange(ref _disposed, 1) != 0)
+        {
+            return;
+        }
+
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _keeping.ConfigureAwait(false);
         try
         {
             var revoke = new LeaseRevokeCommand(Id);
-            if (!_lost.IsCancellationRequested) await _client.ExecuteRepeatableAsync(revoke, Ttl, CancellationToken.None).ConfigureAwait(false);
+            if (!_lost.IsCancellationRequested)
+            {
+                await _client.ExecuteRepeatableAsync(revoke, Ttl, CancellationToken.None).ConfigureAwait(false);
+            }
         }
         catch (KvException)
         {
@@ -72,7 +86,8 @@ public sealed class PaxosStoreLease : IAsyncDisposable
         {
             while (true)
             {
-                var (pause, left) = (Ttl / 4, Left() / 2);
+                var pause = Ttl / 4;
+                var left = Left() / 2;
                 await Task.Delay(pause < left ? pause : left, _client.Time, end.Token).ConfigureAwait(false);
                 if (!await RenewAsync(end.Token).ConfigureAwait(false))
                 {
@@ -88,11 +103,19 @@ public sealed class PaxosStoreLease : IAsyncDisposable
     }
 
     /// <summary>
-    /// Renews any lease. Returns false when the store says that the lease is gone. An attempt waits at most a quarter of the TTL for a member.
+    /// Renews any lease. Returns false when the store says that the lease is gone. An attempt waits at most a quarter
+    /// of the TTL for a member.
     /// </summary>
-    internal static async Task<bool> RenewAsync(PaxosStoreClient client, long id, TimeSpan ttl, CancellationToken cancellationToken)
+    internal static async Task<bool> RenewAsync(
+        PaxosStoreClient client,
+        long id,
+        TimeSpan ttl,
+        CancellationToken cancellationToken
+    )
     {
-        var result = await client.ExecuteRepeatableAsync(new LeaseKeepAliveCommand([id]), ttl / 4, cancellationToken).ConfigureAwait(false);
+        var result = await client
+            .ExecuteRepeatableAsync(new LeaseKeepAliveCommand([id]), ttl / 4, cancellationToken)
+            .ConfigureAwait(false);
         return ((LeaseKeepAliveResult)result).TtlSeconds[0] > 0;
     }
 
@@ -102,7 +125,11 @@ public sealed class PaxosStoreLease : IAsyncDisposable
         var before = _client.Time.GetTimestamp();
         try
         {
-            if (!await RenewAsync(_client, Id, Ttl, cancellationToken).ConfigureAwait(false)) return false;
+            if (!await RenewAsync(_client, Id, Ttl, cancellationToken).ConfigureAwait(false))
+            {
+                return false;
+            }
+
             Volatile.Write(ref _renewedAt, before);
             _lost.CancelAfter(Left());
             return true;

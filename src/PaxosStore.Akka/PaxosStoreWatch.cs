@@ -9,13 +9,14 @@ namespace PaxosStore.AkkaNet;
 public sealed record KvEventBatch(long Revision, IReadOnlyList<KvEvent> Events);
 
 /// <summary>
-/// One watch through the facade, made by <see cref="PaxosStoreClient.OpenWatchAsync"/>. It moves to another member when its own fails. For one consumer at a
-/// time. The member sends the next batch only when it is asked. If a consumer is away so long that the member forgets the watch, the client opens a new one
-/// at the revision reached.
+/// One watch through the facade, made by <see cref="PaxosStoreClient.OpenWatchAsync"/>. It moves to another member when
+/// its own fails. For one consumer at a time. The member sends the next batch only when it is asked. If a consumer is
+/// away so long that the member forgets the watch, the client opens a new one at the revision reached.
 /// </summary>
 public sealed class PaxosStoreWatch : IAsyncDisposable
 {
-    // A member sends one batch per request, and one more when a keep-alive crosses it. A batch that does not fit shows as a gap.
+    // A member sends one batch per request, and one more when a keep-alive crosses it. A batch that does not fit shows
+    // as a gap.
     private const int Capacity = 4;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
@@ -25,17 +26,24 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
     private (long Id, Address Member, ChannelReader<FacadeReply> Replies)? _open;
     private bool _asked;
 
-    internal PaxosStoreWatch(PaxosStoreClient client, WatchSpec spec, PaxosStoreClient.Place place) =>
-        (_client, _spec, _place) = (client, spec, place);
+    internal PaxosStoreWatch(PaxosStoreClient client, WatchSpec spec, PaxosStoreClient.Place place)
+    {
+        _client = client;
+        _spec = spec;
+        _place = place;
+    }
 
-    /// <summary>Everything up to this revision has been delivered. At first it is the revision after which the watch starts.</summary>
+    /// <summary>
+    /// Everything up to this revision has been delivered. At first it is the revision after which the watch starts.
+    /// </summary>
     public long Revision { get; private set; }
 
     internal bool HasBuffered => _open is { Replies.Count: > 0 };
 
     /// <summary>Waits for the next events. Continues when members fail, even while none can be reached.</summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/>: the next revision is compacted. <see cref="KvErrorCode.RequestTooLarge"/>: it does not fit a message.
+    /// <see cref="KvErrorCode.Compacted"/>: the next revision is compacted. <see cref="KvErrorCode.RequestTooLarge"/>:
+    /// it does not fit a message.
     /// </exception>
     public async Task<KvEventBatch> NextAsync(CancellationToken cancellationToken = default)
     {
@@ -43,17 +51,28 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (_open is null) await OpenAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+            if (_open is null)
+            {
+                await OpenAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+            }
+
             var (id, member, replies) = _open!.Value;
             if (!_asked)
             {
                 // A batch that an extra keep-alive brought comes first.
                 while (_open is not null && replies.TryRead(out var early))
                 {
-                    if (Take(early) is { } batch) return batch;
+                    if (Take(early) is { } batch)
+                    {
+                        return batch;
+                    }
                 }
 
-                if (_open is null) continue;
+                if (_open is null)
+                {
+                    continue;
+                }
+
                 _asked = true;
                 _client.Link.Send(member, new FacadeWatchNext(id));
             }
@@ -65,9 +84,16 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
                 var reply = await ReceiveAsync(replies, maxWait, cancellationToken).ConfigureAwait(false);
                 if (reply is null)
                 {
-                    // After an answer, silence only means that nothing happens, so a sign of life is due. Without an answer the member is lost.
-                    if (answered) _asked = false;
-                    else Abandon(suspect: true);
+                    // After an answer, silence only means that nothing happens, so a sign of life is due. Without an
+                    // answer the member is lost.
+                    if (answered)
+                    {
+                        _asked = false;
+                    }
+                    else
+                    {
+                        Abandon(suspect: true);
+                    }
                 }
                 else if (Take(reply) is { } events)
                 {
@@ -92,7 +118,14 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
         var start = _client.Time.GetTimestamp();
         while (limit == Timeout.InfiniteTimeSpan || _client.Time.GetElapsedTime(start) < limit)
         {
-            if (_client.ChooseMember() is { } member && await TryOpenAsync(member, cancellationToken).ConfigureAwait(false)) return;
+            if (
+                _client.ChooseMember() is { } member
+                && await TryOpenAsync(member, cancellationToken).ConfigureAwait(false)
+            )
+            {
+                return;
+            }
+
             await Task.Delay(Pause, _client.Time, cancellationToken).ConfigureAwait(false);
         }
 
@@ -106,7 +139,9 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
         _client.Link.Listen(id, reply => replies.Writer.TryWrite(reply));
         _open = (id, member, replies.Reader);
         _client.Link.Send(member, new FacadeWatch(id, _spec) { AsNode = _client.Options.AsNode });
-        switch (await ReceiveAsync(replies.Reader, _client.Options.AttemptTimeout, cancellationToken).ConfigureAwait(false))
+        switch (
+            await ReceiveAsync(replies.Reader, _client.Options.AttemptTimeout, cancellationToken).ConfigureAwait(false)
+        )
         {
             case FacadeEvents started:
                 Revision = started.Revision;
@@ -138,7 +173,8 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
                 Abandon(suspect: false);
                 throw f.ToException();
             default:
-                // A message before this one was lost, or the member has forgotten the watch: open a new one at the revision reached.
+                // A message before this one was lost, or the member has forgotten the watch: open a new one at the
+                // revision reached.
                 Abandon(suspect: false);
                 return null;
         }
@@ -146,16 +182,31 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
 
     private void Abandon(bool suspect)
     {
-        if (_open is not { } open) return;
+        if (_open is not { } open)
+        {
+            return;
+        }
+
         _open = null;
         _client.Link.Forget(open.Id);
         _client.Link.Send(open.Member, new FacadeWatchCancel(open.Id));
-        if (suspect) _client.Suspect(open.Member);
+        if (suspect)
+        {
+            _client.Suspect(open.Member);
+        }
     }
 
-    private async Task<FacadeReply?> ReceiveAsync(ChannelReader<FacadeReply> replies, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<FacadeReply?> ReceiveAsync(
+        ChannelReader<FacadeReply> replies,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
-        if (replies.TryRead(out var reply)) return reply;
+        if (replies.TryRead(out var reply))
+        {
+            return reply;
+        }
+
         using var late = new CancellationTokenSource(timeout, _client.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, late.Token);
         try

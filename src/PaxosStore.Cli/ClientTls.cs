@@ -16,16 +16,31 @@ internal static class ClientTls
         {
             var policy = new X509ChainPolicy
             {
-                TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true,
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                RevocationMode = X509RevocationMode.NoCheck,
+                DisableCertificateDownloads = true,
             };
             policy.CustomTrustStore.AddRange(Authorities(authorities));
             options.CertificateChainPolicy = policy;
         }
 
-        var (cert, key) = (session.Option("cert"), session.Option("key"));
-        if (cert is null && key is not null) throw session.Usage("--key is given without --cert: give both");
-        if (cert is not null && key is null) throw session.Usage("--cert is given without --key: give both");
-        if (cert is not null) options.ClientCertificateContext = Identity(cert, key!);
+        var cert = session.Option("cert");
+        var key = session.Option("key");
+        if (cert is null && key is not null)
+        {
+            throw session.Usage("--key is given without --cert: give both");
+        }
+
+        if (cert is not null && key is null)
+        {
+            throw session.Usage("--cert is given without --key: give both");
+        }
+
+        if (cert is not null)
+        {
+            options.ClientCertificateContext = Identity(cert, key!);
+        }
+
         return options;
     }
 
@@ -44,7 +59,8 @@ internal static class ClientTls
         return authorities.Count > 0
             ? authorities
             : throw new CtlException(
-            $"--cacert: {path} holds no certificate in PEM form; one begins with -----BEGIN CERTIFICATE-----");
+                $"--cacert: {path} holds no certificate in PEM form; one begins with -----BEGIN CERTIFICATE-----"
+            );
     }
 
     private static SslStreamCertificateContext Identity(string cert, string key)
@@ -53,12 +69,18 @@ internal static class ClientTls
         {
             var chain = new X509Certificate2Collection();
             chain.ImportFromPemFile(cert);
-            return SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(cert, key), chain, offline: true);
+            return SslStreamCertificateContext.Create(
+                X509Certificate2.CreateFromPemFile(cert, key),
+                chain,
+                offline: true
+            );
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {
             throw new CtlException(
-                $"{cert} (--cert) and {key} (--key) are not a certificate and its private key, both in PEM form and without a passphrase ({e.Message})");
+                $"{cert} (--cert) and {key} (--key) are not a certificate and its private key, both in PEM "
+                    + $"form and without a passphrase ({e.Message})"
+            );
         }
     }
 }

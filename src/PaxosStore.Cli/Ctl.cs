@@ -17,7 +17,11 @@ public static class Ctl
 
     /// <summary>Parses the arguments and runs the command.</summary>
     public static async Task<int> RunAsync(
-        IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment, Terminal terminal, CancellationToken cancellation = default)
+        IReadOnlyList<string> arguments,
+        IReadOnlyDictionary<string, string> environment,
+        Terminal terminal,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(arguments);
         ArgumentNullException.ThrowIfNull(environment);
@@ -32,7 +36,11 @@ public static class Ctl
 
             var invocation = Invocation.Parse(arguments, environment);
             var session = new Session(invocation, terminal, cancellation);
-            if (invocation.Command.Online) await Member.SignInAsync(session);
+            if (invocation.Command.Online)
+            {
+                await Member.SignInAsync(session);
+            }
+
             return await invocation.Command.Run(session);
         }
         catch (UsageException e)
@@ -41,7 +49,10 @@ public static class Ctl
             await terminal.Error.WriteLineAsync($"Run 'paxosctl {e.Help}--help' to see how it is used.");
             return Usage;
         }
-        catch (Exception e) when (cancellation.IsCancellationRequested && e is OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled })
+        catch (Exception e)
+            when (cancellation.IsCancellationRequested
+                && e is OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled }
+            )
         {
             await terminal.Error.WriteLineAsync("error: interrupted");
             return Failure;
@@ -53,12 +64,13 @@ public static class Ctl
         }
     }
 
-    private static string? Reason(Exception failure) => failure switch
-    {
-        CtlException or IOException or UnauthorizedAccessException => failure.Message,
-        RpcException refused => Hints.Explain(refused),
-        _ => null,
-    };
+    private static string? Reason(Exception failure) =>
+        failure switch
+        {
+            CtlException or IOException or UnauthorizedAccessException => failure.Message,
+            RpcException refused => Hints.Explain(refused),
+            _ => null,
+        };
 }
 
 /// <summary>The command failed. The message gives the reason and the next step.</summary>

@@ -9,13 +9,25 @@ internal static class HelpText
     private const int Width = 100;
     private static readonly string[] HelpWords = ["--help", "-h", "help", "-help"];
 
-    /// <summary>The requested help: for one command, for a group, or for all. Null if the arguments request none.</summary>
+    /// <summary>
+    /// The requested help: for one command, for a group, or for all. Null if the arguments request none.
+    /// </summary>
     internal static string? Asked(IReadOnlyList<string> arguments)
     {
-        if (!arguments.Any(a => HelpWords.Contains(a))) return null;
+        if (!arguments.Any(a => HelpWords.Contains(a)))
+        {
+            return null;
+        }
+
         string[] words = [.. arguments.Where(a => !a.StartsWith('-') && !HelpWords.Contains(a))];
-        if (CommandTable.Find(words) is { } command) return Of(command);
-        var group = CommandTable.All.Where(c => words.Length > 0 && c.Words.StartsWith(words[0] + " ", StringComparison.Ordinal)).ToArray();
+        if (CommandTable.Find(words) is { } command)
+        {
+            return Of(command);
+        }
+
+        var group = CommandTable
+            .All.Where(c => words.Length > 0 && c.Words.StartsWith(words[0] + " ", StringComparison.Ordinal))
+            .ToArray();
         return group.Length > 0 ? string.Concat(group.Select(Of)) : All();
     }
 
@@ -36,11 +48,20 @@ internal static class HelpText
 
             Commands:
 
-            """);
+            """
+        );
         var width = CommandTable.All.Max(command => Shown(command).Length);
-        foreach (var command in CommandTable.All) text.Append("  ").Append(Shown(command).PadRight(width + 2)).Append(command.Summary).Append('\n');
+        foreach (var command in CommandTable.All)
+        {
+            text.Append("  ").Append(Shown(command).PadRight(width + 2)).Append(command.Summary).Append('\n');
+        }
+
         text.Append("\nOptions (each command's help lists its own):\n");
-        foreach (var option in CommandTable.Options) AppendOption(text, option);
+        foreach (var option in CommandTable.Options)
+        {
+            AppendOption(text, option);
+        }
+
         text.Append(
             """
 
@@ -50,7 +71,8 @@ internal static class HelpText
             Exit codes: 0 done, 1 failed, 2 wrong arguments.
             More about a command: paxosctl COMMAND --help; about operating a cluster: docs/operations.md
 
-            """);
+            """
+        );
         return text.ToString();
     }
 
@@ -65,8 +87,16 @@ internal static class HelpText
         }
 
         var options = CommandTable.Options.Where(command.Takes).ToArray();
-        if (options.Length > 0) text.Append("\nOptions:\n");
-        foreach (var option in options) AppendOption(text, option);
+        if (options.Length > 0)
+        {
+            text.Append("\nOptions:\n");
+        }
+
+        foreach (var option in options)
+        {
+            AppendOption(text, option);
+        }
+
         return text.Append('\n').ToString();
     }
 
@@ -74,7 +104,9 @@ internal static class HelpText
 
     private static void AppendOption(StringBuilder text, CtlOption option)
     {
-        var flag = $"--{option.Name}{(option.Placeholder is null ? "" : " " + option.Placeholder)}{(option.Short is null ? "" : $", -{option.Short}")}";
+        var flag =
+            $"--{option.Name}{(option.Placeholder is null ? "" : " " + option.Placeholder)}"
+            + $"{(option.Short is null ? "" : $", -{option.Short}")}";
         text.Append("  ").Append(flag.PadRight(28)).Append(' ').Append(option.Help).Append('\n');
     }
 
@@ -89,7 +121,11 @@ internal static class HelpText
                 column = 0;
             }
 
-            if (column > 0) text.Append(' ');
+            if (column > 0)
+            {
+                text.Append(' ');
+            }
+
             text.Append(word);
             column += (column > 0 ? 1 : 0) + word.Length;
         }

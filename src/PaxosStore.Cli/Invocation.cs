@@ -6,7 +6,11 @@ namespace PaxosStore.Cli;
 /// <param name="Command">The command.</param>
 /// <param name="Operands">Its operands, in the right number.</param>
 /// <param name="Options">Values by option name; a switch has the value <c>true</c>.</param>
-internal sealed record Invocation(Command Command, IReadOnlyList<string> Operands, IReadOnlyDictionary<string, string> Options)
+internal sealed record Invocation(
+    Command Command,
+    IReadOnlyList<string> Operands,
+    IReadOnlyDictionary<string, string> Options
+)
 {
     private static readonly string[] FromEnvironment = ["endpoints", "user", "cacert", "cert", "key"];
 
@@ -25,7 +29,11 @@ internal sealed record Invocation(Command Command, IReadOnlyList<string> Operand
 
             var (name, value) = Split(arguments[i]);
             var takesValue = CommandTable.Option(name) is { Placeholder: not null };
-            if (takesValue && value is null && i + 1 < arguments.Count && !IsOption(arguments[i + 1])) value = arguments[++i];
+            if (takesValue && value is null && i + 1 < arguments.Count && !IsOption(arguments[i + 1]))
+            {
+                value = arguments[++i];
+            }
+
             options.Add((name, value));
         }
 
@@ -39,13 +47,17 @@ internal sealed record Invocation(Command Command, IReadOnlyList<string> Operand
         var given = options.ToDictionary(command);
         foreach (var name in FromEnvironment)
         {
-            if (environment.TryGetValue("PAXOSCTL_" + name.ToUpperInvariant(), out var value) && value.Length > 0) given.TryAdd(name, value);
+            if (environment.TryGetValue("PAXOSCTL_" + name.ToUpperInvariant(), out var value) && value.Length > 0)
+            {
+                given.TryAdd(name, value);
+            }
         }
 
         return new Invocation(command, operands, given);
     }
 
-    private static bool IsOption(string argument) => argument.Length > 1 && argument[0] == '-' && !char.IsDigit(argument[1]);
+    private static bool IsOption(string argument) =>
+        argument.Length > 1 && argument[0] == '-' && !char.IsDigit(argument[1]);
 
     private static (string Name, string? Value) Split(string argument)
     {
@@ -54,37 +66,63 @@ internal sealed record Invocation(Command Command, IReadOnlyList<string> Operand
         return equals < 0 ? (name, null) : (name[..equals], name[(equals + 1)..]);
     }
 
-    private static string Expected(Command command) => command.Operands.Count switch
-    {
-        0 => "no operands",
-        1 => $"one operand ({command.Operands[0]})",
-        var count => $"{count} operands ({string.Join(' ', command.Operands)})",
-    };
+    private static string Expected(Command command) =>
+        command.Operands.Count switch
+        {
+            0 => "no operands",
+            1 => $"one operand ({command.Operands[0]})",
+            var count => $"{count} operands ({string.Join(' ', command.Operands)})",
+        };
 
     private static UsageException Unknown(List<string> words)
     {
-        if (words.Count == 0) return new UsageException("say what to do");
-        var group = CommandTable.All.Where(c => c.Words.StartsWith(words[0] + " ", StringComparison.Ordinal)).Select(c => c.Words).ToArray();
-        return new UsageException(group.Length > 0
-            ? $"'{words[0]}' needs one of: {string.Join(", ", group)}"
-            : $"there is no command '{string.Join(' ', words)}'");
+        if (words.Count == 0)
+        {
+            return new UsageException("say what to do");
+        }
+
+        var group = CommandTable
+            .All.Where(c => c.Words.StartsWith(words[0] + " ", StringComparison.Ordinal))
+            .Select(c => c.Words)
+            .ToArray();
+        return new UsageException(
+            group.Length > 0
+                ? $"'{words[0]}' needs one of: {string.Join(", ", group)}"
+                : $"there is no command '{string.Join(' ', words)}'"
+        );
     }
 }
 
 /// <summary>Checks options against their command.</summary>
 internal static class InvocationOptions
 {
-    internal static Dictionary<string, string> ToDictionary(this List<(string Name, string? Value)> options, Command command)
+    internal static Dictionary<string, string> ToDictionary(
+        this List<(string Name, string? Value)> options,
+        Command command
+    )
     {
         var given = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var (name, value) in options)
         {
-            if (CommandTable.Option(name) is not { } option) throw new UsageException($"there is no option --{name}", command);
-            if (!command.Takes(option)) throw new UsageException($"'{command.Words}' has no option --{option.Name}", command);
-            if (option.Placeholder is null && value is not null) throw new UsageException($"--{option.Name} takes no value", command);
-            given[option.Name] = option.Placeholder is null
-                ? "true"
-                : value is { Length: > 0 } ? value : throw new UsageException($"--{option.Name} needs a value: {option.Help}", command);
+            if (CommandTable.Option(name) is not { } option)
+            {
+                throw new UsageException($"there is no option --{name}", command);
+            }
+
+            if (!command.Takes(option))
+            {
+                throw new UsageException($"'{command.Words}' has no option --{option.Name}", command);
+            }
+
+            if (option.Placeholder is null && value is not null)
+            {
+                throw new UsageException($"--{option.Name} takes no value", command);
+            }
+
+            given[option.Name] =
+                option.Placeholder is null ? "true"
+                : value is { Length: > 0 } ? value
+                : throw new UsageException($"--{option.Name} needs a value: {option.Help}", command);
         }
 
         return given;

@@ -16,12 +16,15 @@ internal sealed class Member : IDisposable
     {
         _session = session;
         Url = url;
-        _channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions
-        {
-            MaxReceiveMessageSize = null,
-            HttpHandler = Handler(url, session),
-            DisposeHttpClient = true,
-        });
+        _channel = GrpcChannel.ForAddress(
+            url,
+            new GrpcChannelOptions
+            {
+                MaxReceiveMessageSize = null,
+                HttpHandler = Handler(url, session),
+                DisposeHttpClient = true,
+            }
+        );
         Kv = new KV.KVClient(_channel);
         Cluster = new Cluster.ClusterClient(_channel);
         Maintenance = new Maintenance.MaintenanceClient(_channel);
@@ -32,7 +35,11 @@ internal sealed class Member : IDisposable
     private static SocketsHttpHandler Handler(Uri url, Session session)
     {
         var handler = new SocketsHttpHandler { ConnectTimeout = ConnectTimeout, UseProxy = false };
-        if (url.Scheme == Uri.UriSchemeHttps) handler.SslOptions = session.Tls;
+        if (url.Scheme == Uri.UriSchemeHttps)
+        {
+            handler.SslOptions = session.Tls;
+        }
+
         return handler;
     }
 
@@ -46,7 +53,8 @@ internal sealed class Member : IDisposable
     internal Maintenance.MaintenanceClient Maintenance { get; }
 
     /// <summary>Options of a call with the time-out of <c>--timeout</c>.</summary>
-    internal CallOptions InTime => new(Headers, TimeProvider.System.GetUtcNow().UtcDateTime + _session.Timeout, _session.Cancellation);
+    internal CallOptions InTime =>
+        new(Headers, TimeProvider.System.GetUtcNow().UtcDateTime + _session.Timeout, _session.Cancellation);
 
     /// <summary>Options of a call without a time-out.</summary>
     internal CallOptions Patient => new(Headers, cancellationToken: _session.Cancellation);
@@ -54,8 +62,8 @@ internal sealed class Member : IDisposable
     private Metadata? Headers => _session.Token is { } token ? new Metadata { { "token", token } } : null;
 
     /// <summary>
-    /// Connects to the first member that answers, has a vote and knows a leader, or else to the first that answers. The search only requests statuses, so the
-    /// actual request goes to one member once.
+    /// Connects to the first member that answers, has a vote and knows a leader, or else to the first that answers. The
+    /// search only requests statuses, so the actual request goes to one member once.
     /// </summary>
     /// <exception cref="CtlException">No member answers.</exception>
     internal static async Task<Member> AnyAsync(Session session)
@@ -74,13 +82,23 @@ internal sealed class Member : IDisposable
                     return member;
                 }
 
-                if (second is null) second = member;
-                else member.Dispose();
+                if (second is null)
+                {
+                    second = member;
+                }
+                else
+                {
+                    member.Dispose();
+                }
             }
             catch (RpcException e) when (!session.Cancellation.IsCancellationRequested)
             {
                 member.Dispose();
-                if (!Hints.IsUnreachable(e)) throw;
+                if (!Hints.IsUnreachable(e))
+                {
+                    throw;
+                }
+
                 failures.Add($"{member.Name}: {Hints.Unreachable(e)}");
             }
         }
@@ -90,16 +108,23 @@ internal sealed class Member : IDisposable
 
     /// <summary>The error when no member answers.</summary>
     internal static CtlException Nobody(IEnumerable<string> failures) =>
-        new($"no member answers ({string.Join("; ", failures)}): are they running? Name others with --endpoints or PAXOSCTL_ENDPOINTS");
+        new(
+            $"no member answers ({string.Join("; ", failures)}): are they running? Name others with "
+                + "--endpoints or PAXOSCTL_ENDPOINTS"
+        );
 
     /// <summary>
-    /// Gets a token for the user's password from the first member that answers. The token is valid on every member. A cluster that does not check users needs
-    /// none.
+    /// Gets a token for the user's password from the first member that answers. The token is valid on every member. A
+    /// cluster that does not check users needs none.
     /// </summary>
     /// <exception cref="CtlException">No member answers.</exception>
     internal static async Task SignInAsync(Session session)
     {
-        if (await session.UserAsync() is not { } user) return;
+        if (await session.UserAsync() is not { } user)
+        {
+            return;
+        }
+
         var request = new AuthenticateRequest { Name = user.Name, Password = user.Password };
         var failures = new List<string>();
         foreach (var url in session.Endpoints)
@@ -107,7 +132,9 @@ internal sealed class Member : IDisposable
             using var member = new Member(url, session);
             try
             {
-                session.Token = (await new Auth.AuthClient(member._channel).AuthenticateAsync(request, member.InTime)).Token;
+                session.Token = (
+                    await new Auth.AuthClient(member._channel).AuthenticateAsync(request, member.InTime)
+                ).Token;
                 return;
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.FailedPrecondition)

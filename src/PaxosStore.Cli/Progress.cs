@@ -3,7 +3,9 @@ using System.Globalization;
 
 namespace PaxosStore.Cli;
 
-/// <summary>Shows the progress of long work: on a terminal in one line that changes, otherwise in a new line now and then.</summary>
+/// <summary>
+/// Shows the progress of long work: on a terminal in one line that changes, otherwise in a new line now and then.
+/// </summary>
 internal sealed class Progress(Terminal terminal) : IDisposable
 {
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(200);
@@ -15,22 +17,40 @@ internal sealed class Progress(Terminal terminal) : IDisposable
 
     /// <summary>Shows the bytes of a download.</summary>
     internal void Report(long received, long remaining) =>
-        Report($"{Shown(received)} of about {Shown(received + remaining)}, {Shown((long)(received / _watch.Elapsed.TotalSeconds))}/s");
+        Report(
+            $"{Shown(received)} of about {Shown(received + remaining)}, "
+                + $"{Shown((long)(received / _watch.Elapsed.TotalSeconds))}/s"
+        );
 
     internal void Report(string line)
     {
-        if (_watch.Elapsed - _told < (terminal.Interactive ? Often : NowAndThen)) return;
+        if (_watch.Elapsed - _told < (terminal.Interactive ? Often : NowAndThen))
+        {
+            return;
+        }
+
         _told = _watch.Elapsed;
-        if (terminal.Interactive) terminal.Error.Write($"\r{line,-60}");
-        else terminal.Error.WriteLine(line);
+        if (terminal.Interactive)
+        {
+            terminal.Error.Write($"\r{line, -60}");
+        }
+        else
+        {
+            terminal.Error.WriteLine(line);
+        }
+
         _begun = true;
     }
 
     /// <summary>A number of bytes in MiB.</summary>
-    internal static string Shown(long bytes) => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB");
+    internal static string Shown(long bytes) =>
+        string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB");
 
     public void Dispose()
     {
-        if (_begun && terminal.Interactive) terminal.Error.WriteLine();
+        if (_begun && terminal.Interactive)
+        {
+            terminal.Error.WriteLine();
+        }
     }
 }

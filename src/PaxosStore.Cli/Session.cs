@@ -19,20 +19,26 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     internal TimeSpan Timeout => TimeSpan.FromSeconds(Number("timeout", DefaultTimeoutSeconds, 1, 86_400));
 
     /// <summary>Whether the output is JSON.</summary>
-    internal bool Json => Option("write-out") switch
-    {
-        null or "table" => false,
-        "json" => true,
-        var other => throw Usage($"--write-out: '{other}' is neither table nor json"),
-    };
+    internal bool Json =>
+        Option("write-out") switch
+        {
+            null or "table" => false,
+            "json" => true,
+            var other => throw Usage($"--write-out: '{other}' is neither table nor json"),
+        };
 
     /// <summary>Addresses of the members, in the order to try them.</summary>
     internal IReadOnlyList<Uri> Endpoints
     {
         get
         {
-            var texts = (Option("endpoints") ?? DefaultEndpoint).Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
-            return texts.Length > 0 ? [.. texts.Select(Endpoint)] : throw Usage("--endpoints: name at least one, such as 127.0.0.1:2379");
+            var texts = (Option("endpoints") ?? DefaultEndpoint).Split(
+                ',',
+                StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
+            );
+            return texts.Length > 0
+                ? [.. texts.Select(Endpoint)]
+                : throw Usage("--endpoints: name at least one, such as 127.0.0.1:2379");
         }
     }
 
@@ -42,10 +48,24 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     /// <summary>The user, or null. Asks for a missing password.</summary>
     internal async Task<(string Name, string Password)?> UserAsync()
     {
-        if (Option("user") is not { } text) return null;
+        if (Option("user") is not { } text)
+        {
+            return null;
+        }
+
         var colon = text.IndexOf(':', StringComparison.Ordinal);
-        if (colon >= 0) return (text[..colon], text[(colon + 1)..]);
-        if (!terminal.Interactive) throw Usage("--user: give the password too, as NAME:PASSWORD, or keep it from other users' eyes in PAXOSCTL_USER");
+        if (colon >= 0)
+        {
+            return (text[..colon], text[(colon + 1)..]);
+        }
+
+        if (!terminal.Interactive)
+        {
+            throw Usage(
+                "--user: give the password too, as NAME:PASSWORD, or keep it from other users' eyes in PAXOSCTL_USER"
+            );
+        }
+
         await terminal.Error.WriteAsync($"Password of {text}: ");
         return (text, await terminal.Input.ReadLineAsync(cancellation) ?? "");
     }
@@ -62,23 +82,35 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     /// <summary>A number in an option.</summary>
     internal long Number(string name, long fallback, long least, long most)
     {
-        if (Option(name) is not { } text) return fallback;
-        return Whole(text, least, most) ?? throw Usage($"--{name}: '{text}' is not usable; expected a whole number from {least} to {most}");
+        if (Option(name) is not { } text)
+        {
+            return fallback;
+        }
+
+        return Whole(text, least, most)
+            ?? throw Usage($"--{name}: '{text}' is not usable; expected a whole number from {least} to {most}");
     }
 
     /// <summary>A number in an operand.</summary>
     internal long Number(int index, long least) =>
         Whole(Operand(index), least, long.MaxValue)
-        ?? throw Usage($"{invocation.Command.Operands[index]}: '{Operand(index)}' is not usable; expected a whole number of at least {least}");
+        ?? throw Usage(
+            $"{invocation.Command.Operands[index]}: '{Operand(index)}' is not usable; expected a whole number "
+                + $"of at least {least}"
+        );
 
     /// <summary>A member id in an operand, in hexadecimal form.</summary>
     internal ulong MemberId(int index)
     {
         var text = Operand(index);
         var digits = text.StartsWith("0x", StringComparison.OrdinalIgnoreCase) ? text[2..] : text;
-        return ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) && id != 0
+        return
+            ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) && id != 0
             ? id
-            : throw Usage($"{invocation.Command.Operands[index]}: '{text}' is no member id; expected hexadecimal digits as 'paxosctl member list' shows them");
+            : throw Usage(
+                $"{invocation.Command.Operands[index]}: '{text}' is no member id; expected hexadecimal digits "
+                    + "as 'paxosctl member list' shows them"
+            );
     }
 
     internal UsageException Usage(string message) => new(message, invocation.Command);
@@ -88,12 +120,22 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     internal Task WarnAsync(string line) => terminal.Error.WriteLineAsync(line);
 
     private static long? Whole(string text, long least, long most) =>
-        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) && number >= least && number <= most ? number : null;
+        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+        && number >= least
+        && number <= most
+            ? number
+            : null;
 
     private Uri Endpoint(string text)
     {
         // As in etcdctl, an address without a scheme means http, unless certificates are given.
-        var full = text.Contains("://", StringComparison.Ordinal) ? text : $"{(Has("cacert") || Has("cert") ? "https" : "http")}://{text}";
-        return OptionValue.Url(full.TrimEnd('/')) ?? throw Usage($"--endpoints: '{text}' is not usable; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or https://10.0.0.1:2379");
+        var full = text.Contains("://", StringComparison.Ordinal)
+            ? text
+            : $"{(Has("cacert") || Has("cert") ? "https" : "http")}://{text}";
+        return OptionValue.Url(full.TrimEnd('/'))
+            ?? throw Usage(
+                $"--endpoints: '{text}' is not usable; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 "
+                    + "or https://10.0.0.1:2379"
+            );
     }
 }

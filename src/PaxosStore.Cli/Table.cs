@@ -8,7 +8,11 @@ namespace PaxosStore.Cli;
 /// <summary>Rows of output, as a table or as JSON.</summary>
 internal sealed class Table(params string[] columns)
 {
-    private static readonly JsonWriterOptions JsonOptions = new() { Indented = true, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions JsonOptions = new()
+    {
+        Indented = true,
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
 
     private readonly List<object[]> _rows = [];
 
@@ -26,7 +30,11 @@ internal sealed class Table(params string[] columns)
         foreach (var row in shown)
         {
             text.AppendJoin("  ", row.Select((cell, column) => cell.PadRight(widths[column])));
-            while (text[^1] == ' ') text.Length--;
+            while (text[^1] == ' ')
+            {
+                text.Length--;
+            }
+
             text.Append('\n');
         }
 
@@ -38,9 +46,20 @@ internal sealed class Table(params string[] columns)
         using var bytes = new MemoryStream();
         using (var writer = new Utf8JsonWriter(bytes, JsonOptions))
         {
-            if (!single) writer.WriteStartArray();
-            foreach (var row in _rows) WriteRow(writer, row);
-            if (!single) writer.WriteEndArray();
+            if (!single)
+            {
+                writer.WriteStartArray();
+            }
+
+            foreach (var row in _rows)
+            {
+                WriteRow(writer, row);
+            }
+
+            if (!single)
+            {
+                writer.WriteEndArray();
+            }
         }
 
         return Encoding.UTF8.GetString(bytes.ToArray()) + "\n";
@@ -72,10 +91,11 @@ internal sealed class Table(params string[] columns)
         writer.WriteEndObject();
     }
 
-    private static string Shown(object cell) => cell switch
-    {
-        bool yes => yes ? "yes" : "no",
-        "" => "-",
-        _ => Convert.ToString(cell, CultureInfo.InvariantCulture) ?? "-",
-    };
+    private static string Shown(object cell) =>
+        cell switch
+        {
+            bool yes => yes ? "yes" : "no",
+            "" => "-",
+            _ => Convert.ToString(cell, CultureInfo.InvariantCulture) ?? "-",
+        };
 }

@@ -4,7 +4,8 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The memory of the cluster: promises, votes and chosen values. A promise or a vote leaves the node only once its record is on disk.
+/// The memory of the cluster: promises, votes and chosen values. A promise or a vote leaves the node only once its
+/// record is on disk.
 /// </summary>
 public sealed class Acceptor
 {
@@ -24,34 +25,69 @@ public sealed class Acceptor
     // Highest slot that this node's proposer asked the others to vote for while the disk here was behind.
     private Slot _proposed;
 
-    // The clock of the newest leader that this node has heard of. That leader began with the highest log time that a quorum knew, so its clock replaces what
-    // an older leader told. If a crash made the quorum forget the older time, a later leader that continued from it would shorten all key leases renewed
-    // since.
+    // The clock of the newest leader that this node has heard of. That leader began with the highest log time that a
+    // quorum knew, so its clock replaces what an older leader told. If a crash made the quorum forget the older time, a
+    // later leader that continued from it would shorten all key leases renewed since.
     private (Ballot Leader, TimeSpan Time) _told;
 
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
 
-    /// <summary>Creates an empty acceptor. Replay its journal with <see cref="Recover(IReadOnlyList{JournalRecord})"/> before the first step.</summary>
+    /// <summary>
+    /// Creates an empty acceptor. Replay its journal with <see cref="Recover(IReadOnlyList{JournalRecord})"/> before
+    /// the first step.
+    /// </summary>
     /// <param name="self">This node.</param>
     /// <param name="start">The beginning of the log, unless the journal holds another.</param>
     /// <param name="options">Timing and bounds.</param>
     /// <param name="incarnation">Drawn when the journal was made.</param>
-    /// <param name="forgetful">True when the journal has lost records: the node takes part only after all others have told it what it must know.</param>
-    /// <param name="joinedAt">
-    /// Version of the configuration in <paramref name="start"/> if a member told it; null for a founder. A node that joined is never admitted merely because
-    /// it knows no other voter.
+    /// <param name="forgetful">
+    /// True when the journal has lost records: the node takes part only after all others have told it what it must
+    /// know.
     /// </param>
-    /// <param name="nonce">Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.</param>
-    public Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong incarnation, bool forgetful = false, long? joinedAt = null, ulong nonce = 0)
-        : this(self, start, options, incarnation, forgetful, joinedAt, nonce, SafetyRules.Paxos)
-    {
-    }
+    /// <param name="joinedAt">
+    /// Version of the configuration in <paramref name="start"/> if a member told it; null for a founder. A node that
+    /// joined is never admitted merely because it knows no other voter.
+    /// </param>
+    /// <param name="nonce">
+    /// Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.
+    /// </param>
+    public Acceptor(
+        NodeId self,
+        LogBase start,
+        PaxosOptions options,
+        ulong incarnation,
+        bool forgetful = false,
+        long? joinedAt = null,
+        ulong nonce = 0
+    )
+        : this(self, start, options, incarnation, forgetful, joinedAt, nonce, SafetyRules.Paxos) { }
 
-    internal Acceptor(NodeId self, LogBase start, PaxosOptions options, ulong incarnation, bool forgetful, long? joinedAt, ulong nonce, SafetyRules rules)
+    internal Acceptor(
+        NodeId self,
+        LogBase start,
+        PaxosOptions options,
+        ulong incarnation,
+        bool forgetful,
+        long? joinedAt,
+        ulong nonce,
+        SafetyRules rules
+    )
     {
-        (_self, _joinedAt, _options, _rules) = (self, joinedAt, options, rules);
-        _admission = new Admission(self, incarnation, forgetful, joinedAt is not null, start.Founders, nonce, options.Listening, rules);
+        _self = self;
+        _joinedAt = joinedAt;
+        _options = options;
+        _rules = rules;
+        _admission = new Admission(
+            self,
+            incarnation,
+            forgetful,
+            joinedAt is not null,
+            start.Founders,
+            nonce,
+            options.Listening,
+            rules
+        );
         _log = new AcceptorLog(start, options, rules);
     }
 
@@ -73,7 +109,9 @@ public sealed class Acceptor
     /// <summary>Whether the record of the admission is in the journal, or on its way there.</summary>
     internal bool IsAdmissionRecorded => _admission.Recorded;
 
-    /// <summary>The configurations that govern the slots after <see cref="Chosen"/>, as far as the log up to it decides them.</summary>
+    /// <summary>
+    /// The configurations that govern the slots after <see cref="Chosen"/>, as far as the log up to it decides them.
+    /// </summary>
     public ImmutableArray<Governing> Configurations => _log.Configurations;
 
     /// <summary>The log time as far as this node knows. A leader that gets its promise continues from it.</summary>
@@ -85,12 +123,19 @@ public sealed class Acceptor
         // The last base comes first: votes for slots that were cut later then need no room.
         for (var i = records.Count - 1; i >= 0; i--)
         {
-            if (records[i] is not BaseRecord last) continue;
+            if (records[i] is not BaseRecord last)
+            {
+                continue;
+            }
+
             _log.Rebase(last.Base);
             break;
         }
 
-        foreach (var record in records) Recover(record);
+        foreach (var record in records)
+        {
+            Recover(record);
+        }
     }
 
     private void Recover(JournalRecord record)
@@ -102,10 +147,18 @@ public sealed class Acceptor
                 break;
             case AcceptRecord r:
                 _promised = _rules.PromiseRecovered(r.Ballot, _promised);
-                if (r.Slot > _log.Base) _log.Hold(r.Slot, r.Ballot, r.Value);
+                if (r.Slot > _log.Base)
+                {
+                    _log.Hold(r.Slot, r.Ballot, r.Value);
+                }
+
                 break;
             case LearnRecord r:
-                if (r.Slot > _log.Base) _log.Hold(r.Slot, AcceptorLog.Decided, r.Value);
+                if (r.Slot > _log.Base)
+                {
+                    _log.Hold(r.Slot, AcceptorLog.Decided, r.Value);
+                }
+
                 break;
             case ChosenRecord r:
                 _log.MoveChosen(r.Chosen);
@@ -115,7 +168,11 @@ public sealed class Acceptor
                 _promised = Max(_promised, r.Promised);
                 _log.MoveChosen(r.Chosen);
                 _chosenRecorded = _log.Chosen;
-                foreach (var met in r.Met) _admission.Recover(met);
+                foreach (var met in r.Met)
+                {
+                    _admission.Recover(met);
+                }
+
                 break;
             case MetRecord r:
                 _admission.Recover(r);
@@ -128,7 +185,10 @@ public sealed class Acceptor
         }
     }
 
-    /// <summary>The messages that the node's learner must get after a start, in order, when it holds the state up to <paramref name="learned"/>.</summary>
+    /// <summary>
+    /// The messages that the node's learner must get after a start, in order, when it holds the state up to
+    /// <paramref name="learned"/>.
+    /// </summary>
     /// <exception cref="InvariantViolationException">The journal lacks what it says is chosen.</exception>
     public IEnumerable<Message> RecoveredLog(Slot learned) => _log.After(learned);
 
@@ -139,20 +199,64 @@ public sealed class Acceptor
         _effects.Clear();
         switch (message)
         {
-            case var m when ShowsMissedHistory(from, m): if (_admission.NoteMissedHistory(now)) _effects.Stop = StopReason.JournalLost; break;
-            case Prepare m: if (_rules.TakesPart(Admitted)) OnPrepare(from, m); break;
-            case Accept m: if (_rules.TakesPart(Admitted)) OnAccept(from, m, now); break;
-            case Confirm m: OnConfirm(from, m, now); break;
-            case Fetch m when from == _self: RepeatVotes(m.From); break;
-            case Fetch m: OnFetch(from, m.From); break;
-            case Learned m: OnLearned(m); break;
-            case Truncate m: OnTruncate(m.Base); break;
-            case Installed m: OnInstalled(m.Base); break;
-            case Hello m:
-                if (Admitted) Promise(m.Void);
-                _admission.OnHello(from, m, Configurations, _log.HasUndecidedChange, _promised, Slot.Max(_log.Last, _proposed), _effects);
+            case var m when ShowsMissedHistory(from, m):
+                if (_admission.NoteMissedHistory(now))
+                {
+                    _effects.Stop = StopReason.JournalLost;
+                }
+
                 break;
-            case AdmissionDurable when from == _self: _admission.Admit(); break;
+            case Prepare m:
+                if (_rules.TakesPart(Admitted))
+                {
+                    OnPrepare(from, m);
+                }
+
+                break;
+            case Accept m:
+                if (_rules.TakesPart(Admitted))
+                {
+                    OnAccept(from, m, now);
+                }
+
+                break;
+            case Confirm m:
+                OnConfirm(from, m, now);
+                break;
+            case Fetch m when from == _self:
+                RepeatVotes(m.From);
+                break;
+            case Fetch m:
+                OnFetch(from, m.From);
+                break;
+            case Learned m:
+                OnLearned(m);
+                break;
+            case Truncate m:
+                OnTruncate(m.Base);
+                break;
+            case Installed m:
+                OnInstalled(m.Base);
+                break;
+            case Hello m:
+                if (Admitted)
+                {
+                    Promise(m.Void);
+                }
+
+                _admission.OnHello(
+                    from,
+                    m,
+                    Configurations,
+                    _log.HasUndecidedChange,
+                    _promised,
+                    Slot.Max(_log.Last, _proposed),
+                    _effects
+                );
+                break;
+            case AdmissionDurable when from == _self:
+                _admission.Admit();
+                break;
             case Welcome m:
                 _admission.OnWelcome(from, m, _effects);
                 AdmitIfReady();
@@ -163,20 +267,27 @@ public sealed class Acceptor
     }
 
     /// <summary>
-    /// Whether a message, even one from an unknown node, shows that the cluster has changed its members without this founder, which may have lost its
-    /// journal.
+    /// Whether a message, even one from an unknown node, shows that the cluster has changed its members without this
+    /// founder, which may have lost its journal.
     /// </summary>
     public bool ShowsMissedHistory(NodeId from, Message message) =>
-        message is Probe or Prepare or Accept or Confirm && _admission.WasFoundedWithout(from) && _log.Newest.Version == 0
+        message is Probe or Prepare or Accept or Confirm
+        && _admission.WasFoundedWithout(from)
+        && _log.Newest.Version == 0
         && _admission.HasMissedHistory(_log.HasUndecidedChange);
 
     /// <summary>
-    /// Whether to drop a message while the disk is behind, because its answer would have to wait. The sender repeats it. The acceptor notes how far its own
-    /// proposer has proposed: others may vote for those slots, and a node that comes back and has forgotten its votes must hear of them.
+    /// Whether to drop a message while the disk is behind, because its answer would have to wait. The sender repeats
+    /// it. The acceptor notes how far its own proposer has proposed: others may vote for those slots, and a node that
+    /// comes back and has forgotten its votes must hear of them.
     /// </summary>
     internal bool DropsWhileBehind(NodeId from, Message message)
     {
-        if (from == _self && message is Accept own) _proposed = Slot.Max(_proposed, own.First + (own.Values.Length - 1));
+        if (from == _self && message is Accept own)
+        {
+            _proposed = Slot.Max(_proposed, own.First + (own.Values.Length - 1));
+        }
+
         return message switch
         {
             Prepare or Accept or Hello => true,
@@ -189,10 +300,21 @@ public sealed class Acceptor
     public Effects Tick(TimeSpan now)
     {
         _effects.Clear();
-        if (Admitted) return _effects;
+        if (Admitted)
+        {
+            return _effects;
+        }
+
         _admission.Tick(Configurations.Voters(), now, _options.HeartbeatInterval, _effects);
-        if (_admission.HasWaitedInVain(now, _options.ElectionTimeout)) _effects.Stop = StopReason.JournalLost;
-        else AdmitIfReady();
+        if (_admission.HasWaitedInVain(now, _options.ElectionTimeout))
+        {
+            _effects.Stop = StopReason.JournalLost;
+        }
+        else
+        {
+            AdmitIfReady();
+        }
+
         return _effects;
     }
 
@@ -201,7 +323,11 @@ public sealed class Acceptor
         _admission.AskAgain(Configurations);
         if (!_admission.MayAdmit(Configurations, _log.Chosen))
         {
-            if (_admission.HasLostItsVotes(Configurations)) _effects.Stop = StopReason.JournalLost;
+            if (_admission.HasLostItsVotes(Configurations))
+            {
+                _effects.Stop = StopReason.JournalLost;
+            }
+
             return;
         }
 
@@ -211,11 +337,17 @@ public sealed class Acceptor
 
     private void Promise(Ballot ballot)
     {
-        if (ballot <= _promised) return;
+        if (ballot <= _promised)
+        {
+            return;
+        }
 
         // Raised in memory at once, so that no lower ballot gets in while the record is being written.
         _promised = ballot;
-        if (_rules.PromiseIsRecorded) _effects.Records.Add(new PromiseRecord(ballot));
+        if (_rules.PromiseIsRecorded)
+        {
+            _effects.Records.Add(new PromiseRecord(ballot));
+        }
     }
 
     // The log gets a new beginning.
@@ -223,7 +355,11 @@ public sealed class Acceptor
     /// <summary>A snapshot on this node's disk covers the log up to there.</summary>
     private void OnTruncate(LogBase cut)
     {
-        if (cut.Through <= _log.Base || !_rules.MayTruncate(cut.Through, _log.Chosen)) return;
+        if (cut.Through <= _log.Base || !_rules.MayTruncate(cut.Through, _log.Chosen))
+        {
+            return;
+        }
+
         _log.Rebase(cut);
         RecordBase(cut);
     }
@@ -231,29 +367,45 @@ public sealed class Acceptor
     /// <summary>A snapshot replaces a part of the log that is missing here.</summary>
     private void OnInstalled(LogBase installed)
     {
-        if (installed.Through <= _log.Chosen) return;
+        if (installed.Through <= _log.Chosen)
+        {
+            return;
+        }
+
         _log.Rebase(installed);
         RecordBase(installed);
     }
 
     private void RecordBase(LogBase cut)
     {
-        // The record of the admission stands on both sides of the base. A crash, or a journal that writes in portions, may separate the three records; one of
-        // the two then survives the deletion of what the base replaces.
+        // The record of the admission stands on both sides of the base. A crash, or a journal that writes in portions,
+        // may separate the three records; one of the two then survives the deletion of what the base replaces.
         _chosenRecorded = _log.Chosen;
-        if (_admission.Recorded) _effects.Records.Add(new AdmittedRecord());
+        if (_admission.Recorded)
+        {
+            _effects.Records.Add(new AdmittedRecord());
+        }
+
         _effects.Records.Add(new BaseRecord(cut, _promised, _log.Chosen, _admission.Met, _joinedAt));
-        if (_admission.Recorded) _effects.Records.Add(new AdmittedRecord());
+        if (_admission.Recorded)
+        {
+            _effects.Records.Add(new AdmittedRecord());
+        }
     }
 
     private void OnPrepare(NodeId from, Prepare m)
     {
-        // A node that is too far behind even for the report would be a bad leader. It gets help to catch up first, since it may know of no leader.
+        // A node that is too far behind even for the report would be a bad leader. It gets help to catch up first,
+        // since it may know of no leader.
         var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Base);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promised))
         {
             _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promised));
-            if (tooFarBehind) OnFetch(from, m.Held.Next);
+            if (tooFarBehind)
+            {
+                OnFetch(from, m.Held.Next);
+            }
+
             return;
         }
 
@@ -266,19 +418,36 @@ public sealed class Acceptor
         var size = 0;
         for (var slot = first; slot <= _log.Last; slot = slot.Next)
         {
-            if (!_log.TryGet(slot, out var ballot, out var value) || !_rules.PromiseReports(slot, held)) continue;
+            if (!_log.TryGet(slot, out var ballot, out var value) || !_rules.PromiseReports(slot, held))
+            {
+                continue;
+            }
+
             if (part.Count > 0 && size + value.Size > _options.MessageBytes)
             {
-                outbox.Add(new Outgoing(from, Role.Proposer, new Promise(m.Ballot, _log.Chosen, LogTime, first, slot + -1, part.ToImmutable(), governing)));
+                outbox.Add(
+                    new Outgoing(
+                        from,
+                        Role.Proposer,
+                        new Promise(m.Ballot, _log.Chosen, LogTime, first, slot + -1, part.ToImmutable(), governing)
+                    )
+                );
                 part.Clear();
-                (first, size) = (slot, 0);
+                first = slot;
+                size = 0;
             }
 
             part.Add(new AcceptedEntry(slot, slot <= _log.Chosen ? AcceptorLog.Decided : ballot, value));
             size += value.Size;
         }
 
-        outbox.Add(new Outgoing(from, Role.Proposer, new Promise(m.Ballot, _log.Chosen, LogTime, first, Slot.End, part.ToImmutable(), governing)));
+        outbox.Add(
+            new Outgoing(
+                from,
+                Role.Proposer,
+                new Promise(m.Ballot, _log.Chosen, LogTime, first, Slot.End, part.ToImmutable(), governing)
+            )
+        );
     }
 
     private void OnAccept(NodeId from, Accept m, TimeSpan now)
@@ -290,7 +459,10 @@ public sealed class Acceptor
         }
 
         // A late message of a ballot that lost contradicts what is chosen, so it gets no vote. Silence is always safe.
-        if (ContradictsChosen(m)) return;
+        if (ContradictsChosen(m))
+        {
+            return;
+        }
 
         var before = _promised;
         _promised = _rules.PromiseAfterAccept(m.Ballot, _promised);
@@ -301,13 +473,26 @@ public sealed class Acceptor
             slot = slot.Next;
         }
 
-        // The record of a vote carries the promise. Where all slots are chosen already there is no new vote, and the promise needs a record of its own.
-        if (_promised > before && _effects.Records.Count == 0 && _rules.VoteIsRecorded) _effects.Records.Add(new PromiseRecord(_promised));
-        if (_effects.Records.Count > 0) RecordChosen();
+        // The record of a vote carries the promise. Where all slots are chosen already there is no new vote, and the
+        // promise needs a record of its own.
+        if (_promised > before && _effects.Records.Count == 0 && _rules.VoteIsRecorded)
+        {
+            _effects.Records.Add(new PromiseRecord(_promised));
+        }
+
+        if (_effects.Records.Count > 0)
+        {
+            RecordChosen();
+        }
+
         var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.Now;
         var accepted = new Accepted(m.Ballot, m.First, m.Values.Length);
         outbox.Add(new Outgoing(from, Role.Proposer, accepted));
-        if (m.TellsLearners) TellLearners(from, accepted, outbox);
+        if (m.TellsLearners)
+        {
+            TellLearners(from, accepted, outbox);
+        }
+
         _effects.Send(_self, Role.Learner, new LocallyAccepted(m.Ballot, m.First, m.Values, m.Chosen));
         RelayLeader(m.Ballot, now);
     }
@@ -315,8 +500,16 @@ public sealed class Acceptor
     /// <summary>A learner needs two votes: that of the leader's node and that of the acceptor beside it.</summary>
     private void TellLearners(NodeId leader, Accepted accepted, List<Outgoing> outbox)
     {
-        if (leader != _self) outbox.Add(new Outgoing(_self, Role.Learner, accepted));
-        else outbox.AddRange(Configurations.Voters().Where(v => v != _self).Select(v => new Outgoing(v, Role.Learner, accepted)));
+        if (leader != _self)
+        {
+            outbox.Add(new Outgoing(_self, Role.Learner, accepted));
+        }
+        else
+        {
+            outbox.AddRange(
+                Configurations.Voters().Where(v => v != _self).Select(v => new Outgoing(v, Role.Learner, accepted))
+            );
+        }
     }
 
     private bool ContradictsChosen(Accept m)
@@ -324,7 +517,15 @@ public sealed class Acceptor
         var slot = m.First;
         foreach (var value in m.Values)
         {
-            if (_log.TryGet(slot, out var held, out var heldValue) && _log.IsChosen(slot, held) && !heldValue.Equals(value)) return true;
+            if (
+                _log.TryGet(slot, out var held, out var heldValue)
+                && _log.IsChosen(slot, held)
+                && !heldValue.Equals(value)
+            )
+            {
+                return true;
+            }
+
             slot = slot.Next;
         }
 
@@ -333,9 +534,13 @@ public sealed class Acceptor
 
     private void Vote(Slot slot, Ballot ballot, Value value)
     {
-        // The slot is chosen and cut. A leader that still asks for a vote there has adopted the chosen value, and no promise of this node covers the slot any
-        // more.
-        if (slot <= _log.Base) return;
+        // The slot is chosen and cut. A leader that still asks for a vote there has adopted the chosen value, and no
+        // promise of this node covers the slot any more.
+        if (slot <= _log.Base)
+        {
+            return;
+        }
+
         if (_log.TryGet(slot, out var held, out var heldValue) && (held == ballot || _log.IsChosen(slot, held)))
         {
             ThrowUnless(heldValue.Equals(value), $"two values for {slot} under {ballot}");
@@ -343,14 +548,21 @@ public sealed class Acceptor
         }
 
         _log.Hold(slot, ballot, value);
-        if (_rules.VoteIsRecorded) _effects.Records.Add(new AcceptRecord(slot, ballot, value));
+        if (_rules.VoteIsRecorded)
+        {
+            _effects.Records.Add(new AcceptRecord(slot, ballot, value));
+        }
     }
 
     private void OnConfirm(NodeId from, Confirm m, TimeSpan now)
     {
         if (!_rules.TakesPart(Admitted))
         {
-            if (m.Chosen > _log.Chosen) _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
+            if (m.Chosen > _log.Chosen)
+            {
+                _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
+            }
+
             RelayLeader(m.Ballot, now);
             return;
         }
@@ -361,9 +573,17 @@ public sealed class Acceptor
             return;
         }
 
-        if (m.Ballot > _told.Leader || m.LogTime > _told.Time) _told = (m.Ballot, m.LogTime);
+        if (m.Ballot > _told.Leader || m.LogTime > _told.Time)
+        {
+            _told = (m.Ballot, m.LogTime);
+        }
+
         _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen));
-        if (m.Chosen > _log.Chosen) _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
+        if (m.Chosen > _log.Chosen)
+        {
+            _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
+        }
+
         RelayLeader(m.Ballot, now);
     }
 
@@ -378,7 +598,9 @@ public sealed class Acceptor
         {
             // The node holds all slots that it could vote in. It may go once this disk has recorded them as chosen.
             RecordChosen();
-            _effects.AfterDurable.Add(new Outgoing(from, Role.Learner, new NotMember(governing[^1].Configuration.Version)));
+            _effects.AfterDurable.Add(
+                new Outgoing(from, Role.Learner, new NotMember(governing[^1].Configuration.Version))
+            );
         }
         else
         {
@@ -386,12 +608,20 @@ public sealed class Acceptor
         }
     }
 
-    private static bool HasLeft(NodeId node, Slot first, ImmutableArray<Governing> governing) => first >= governing[0].From && !governing.Nodes().Contains(node);
+    private static bool HasLeft(NodeId node, Slot first, ImmutableArray<Governing> governing) =>
+        first >= governing[0].From && !governing.Nodes().Contains(node);
 
-    /// <summary>Repeats votes that this node's learner may have dropped because they lay beyond its window, as far as they are of one ballot.</summary>
+    /// <summary>
+    /// Repeats votes that this node's learner may have dropped because they lay beyond its window, as far as they are
+    /// of one ballot.
+    /// </summary>
     private void RepeatVotes(Slot from)
     {
-        if (!_log.TryGet(from, out var ballot, out _)) return;
+        if (!_log.TryGet(from, out var ballot, out _))
+        {
+            return;
+        }
+
         _effects.Send(_self, Role.Learner, new LocallyAccepted(ballot, from, _log.Votes(from, ballot), _log.Chosen));
     }
 
@@ -399,35 +629,64 @@ public sealed class Acceptor
     {
         foreach (var (slot, value) in m.Missing)
         {
-            if (slot <= _log.Chosen) continue;
-            if (_rules.KeepsBallot(Admitted) && _log.TryGet(slot, out _, out var held) && held.Equals(value)) continue;
+            if (slot <= _log.Chosen)
+            {
+                continue;
+            }
+
+            if (_rules.KeepsBallot(Admitted) && _log.TryGet(slot, out _, out var held) && held.Equals(value))
+            {
+                continue;
+            }
+
             _log.Hold(slot, AcceptorLog.Decided, value);
             _effects.Records.Add(new LearnRecord(slot, value));
         }
 
         for (var slot = _log.Chosen.Next; slot <= m.Through; slot = slot.Next)
         {
-            ThrowUnless(_log.TryGet(slot, out _, out _), $"{slot} is said to be chosen (≤ {m.Through}) but its value is not here");
+            ThrowUnless(
+                _log.TryGet(slot, out _, out _),
+                $"{slot} is said to be chosen (≤ {m.Through}) but its value is not here"
+            );
         }
 
         _log.MoveChosen(m.Through);
-        if (!Admitted) AdmitIfReady();
-        if (_effects.Records.Count > 0) RecordChosen();
+        if (!Admitted)
+        {
+            AdmitIfReady();
+        }
+
+        if (_effects.Records.Count > 0)
+        {
+            RecordChosen();
+        }
     }
 
     /// <summary>Writes the watermark together with other records only: alone it is not worth a write.</summary>
     private void RecordChosen()
     {
-        if (_log.Chosen <= _chosenRecorded) return;
+        if (_log.Chosen <= _chosenRecorded)
+        {
+            return;
+        }
+
         _chosenRecorded = _log.Chosen;
         _effects.Records.Add(new ChosenRecord(_log.Chosen));
     }
 
-    /// <summary>Tells this node's proposer that a leader is alive, but not for every message of a busy leader.</summary>
+    /// <summary>
+    /// Tells this node's proposer that a leader is alive, but not for every message of a busy leader.
+    /// </summary>
     private void RelayLeader(Ballot ballot, TimeSpan now)
     {
-        if (ballot == _leaderRelayed && now - _leaderRelayedAt < _options.HeartbeatInterval / 2) return;
-        (_leaderRelayed, _leaderRelayedAt) = (ballot, now);
+        if (ballot == _leaderRelayed && now - _leaderRelayedAt < _options.HeartbeatInterval / 2)
+        {
+            return;
+        }
+
+        _leaderRelayed = ballot;
+        _leaderRelayedAt = now;
         _effects.Send(_self, Role.Proposer, new LeaderSeen(ballot));
     }
 

@@ -3,10 +3,14 @@ using static PaxosStore.Consensus.InvariantViolationException;
 
 namespace PaxosStore.Consensus;
 
-/// <summary>What an acceptor holds of the log: votes and chosen values after a base, and the configurations that govern them.</summary>
+/// <summary>
+/// What an acceptor holds of the log: votes and chosen values after a base, and the configurations that govern them.
+/// </summary>
 internal sealed class AcceptorLog
 {
-    /// <summary>Ballot of a value known to be chosen. It is above every other ballot, since none can change the value any more.</summary>
+    /// <summary>
+    /// Ballot of a value known to be chosen. It is above every other ballot, since none can change the value any more.
+    /// </summary>
     public static readonly Ballot Decided = new(long.MaxValue, new NodeId(ulong.MaxValue));
 
     private readonly PaxosOptions _options;
@@ -18,11 +22,15 @@ internal sealed class AcceptorLog
 
     public AcceptorLog(LogBase start, PaxosOptions options, SafetyRules rules)
     {
-        (_options, _rules, _configurations) = (options, rules, new ConfigurationHistory(start.Configurations));
+        _options = options;
+        _rules = rules;
+        _configurations = new ConfigurationHistory(start.Configurations);
         Rebase(start);
     }
 
-    /// <summary>A snapshot on this node's disk replaces the slots up to it. Invariant: ≤ <see cref="Chosen"/>.</summary>
+    /// <summary>
+    /// A snapshot on this node's disk replaces the slots up to it. Invariant: ≤ <see cref="Chosen"/>.
+    /// </summary>
     public Slot Base { get; private set; }
 
     /// <summary>All slots ≤ it are chosen and held here. Invariant: never decreases.</summary>
@@ -34,7 +42,9 @@ internal sealed class AcceptorLog
     /// <summary>Highest log time of any value held here, ever. Invariant: never decreases.</summary>
     public TimeSpan LogTime { get; private set; }
 
-    /// <summary>The configurations that govern the slots after <see cref="Chosen"/>, as far as the log up to it decides them.</summary>
+    /// <summary>
+    /// The configurations that govern the slots after <see cref="Chosen"/>, as far as the log up to it decides them.
+    /// </summary>
     public ImmutableArray<Governing> Configurations => _configurations.From(Chosen.Next);
 
     /// <summary>The newest configuration known to be chosen.</summary>
@@ -50,17 +60,32 @@ internal sealed class AcceptorLog
     public void Hold(Slot slot, Ballot ballot, Value value)
     {
         _votes.Set(slot, ballot, value);
-        if (value.LogTime > LogTime) LogTime = value.LogTime;
+        if (value.LogTime > LogTime)
+        {
+            LogTime = value.LogTime;
+        }
     }
 
     /// <summary>Replaces the log up to the slot of <paramref name="start"/>; later votes stay.</summary>
     public void Rebase(LogBase start)
     {
-        if (start.Through < Base) return;
+        if (start.Through < Base)
+        {
+            return;
+        }
+
         Base = start.Through;
         _votes.DropThrough(Base);
-        if (start.LogTime > LogTime) LogTime = start.LogTime;
-        if (Base < Chosen) return;
+        if (start.LogTime > LogTime)
+        {
+            LogTime = start.LogTime;
+        }
+
+        if (Base < Chosen)
+        {
+            return;
+        }
+
         Chosen = Base;
         _configurations = new ConfigurationHistory(start.Configurations);
     }
@@ -70,7 +95,10 @@ internal sealed class AcceptorLog
     {
         for (var slot = Chosen.Next; slot <= chosen; slot = slot.Next)
         {
-            if (TryGet(slot, out _, out var value) && value.Next is { } next) _configurations.Add(slot, next, _rules);
+            if (TryGet(slot, out _, out var value) && value.Next is { } next)
+            {
+                _configurations.Add(slot, next, _rules);
+            }
         }
 
         Chosen = Slot.Max(Chosen, chosen);
@@ -80,12 +108,15 @@ internal sealed class AcceptorLog
     /// <summary>The values of consecutive slots, as many as fit a message.</summary>
     public ImmutableArray<Value> Values(Slot from, Slot last) => Values(from, last, _ => true);
 
-    /// <summary>The votes of one ballot in consecutive slots, as many as fit a message and a learner's window.</summary>
-    public ImmutableArray<Value> Votes(Slot from, Ballot ballot) => Values(from, from + (_options.LearnerWindow - 1), held => held == ballot);
+    /// <summary>
+    /// The votes of one ballot in consecutive slots, as many as fit a message and a learner's window.
+    /// </summary>
+    public ImmutableArray<Value> Votes(Slot from, Ballot ballot) =>
+        Values(from, from + (_options.LearnerWindow - 1), held => held == ballot);
 
     /// <summary>
-    /// The messages that the node's learner gets after a start, in order. If all snapshots of this node are damaged, the log begins after the learner's
-    /// state: the learner then hears how far the log reaches, and fetches.
+    /// The messages that the node's learner gets after a start, in order. If all snapshots of this node are damaged,
+    /// the log begins after the learner's state: the learner then hears how far the log reaches, and fetches.
     /// </summary>
     /// <exception cref="InvariantViolationException">The journal lacks what it says is chosen.</exception>
     public IEnumerable<Message> After(Slot learned)
@@ -97,7 +128,7 @@ internal sealed class AcceptorLog
         }
 
         var chosen = _rules.ChosenAtStart(Chosen, Last);
-        for (var slot = learned.Next; slot <= chosen;)
+        for (var slot = learned.Next; slot <= chosen; )
         {
             var values = Values(slot, chosen);
             ThrowUnless(!values.IsEmpty, $"the journal says slots ≤ {chosen} are chosen but holds nothing for {slot}");
@@ -107,7 +138,10 @@ internal sealed class AcceptorLog
 
         for (var slot = Slot.Max(chosen, learned).Next; slot <= Last; slot = slot.Next)
         {
-            if (TryGet(slot, out var ballot, out var value)) yield return new LocallyAccepted(ballot, slot, [value], Chosen);
+            if (TryGet(slot, out var ballot, out var value))
+            {
+                yield return new LocallyAccepted(ballot, slot, [value], Chosen);
+            }
         }
     }
 
@@ -115,9 +149,17 @@ internal sealed class AcceptorLog
     {
         var values = ImmutableArray.CreateBuilder<Value>();
         var size = 0;
-        for (var slot = from; slot <= last && TryGet(slot, out var ballot, out var value) && counts(ballot); slot = slot.Next)
+        for (
+            var slot = from;
+            slot <= last && TryGet(slot, out var ballot, out var value) && counts(ballot);
+            slot = slot.Next
+        )
         {
-            if (values.Count > 0 && size + value.Size > _options.MessageBytes) break;
+            if (values.Count > 0 && size + value.Size > _options.MessageBytes)
+            {
+                break;
+            }
+
             values.Add(value);
             size += value.Size;
         }

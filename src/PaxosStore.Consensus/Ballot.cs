@@ -24,8 +24,8 @@ public readonly record struct NodeId(ulong Value) : IComparable<NodeId>
 }
 
 /// <summary>
-/// One attempt of one node to lead. Ballots are totally ordered, and none is used for two attempts, not even across restarts (Lamport, "Paxos Made
-/// Simple" §2.2: proposal numbers of different proposers come from disjoint sets).
+/// One attempt of one node to lead. Ballots are totally ordered, and none is used for two attempts, not even across
+/// restarts (Lamport, "Paxos Made Simple" §2.2: proposal numbers of different proposers come from disjoint sets).
 /// </summary>
 /// <param name="Round">Attempt counter; compared first.</param>
 /// <param name="Node">The attempting node; makes ballots of different nodes distinct.</param>
@@ -35,7 +35,8 @@ public readonly record struct Ballot(long Round, NodeId Node) : IComparable<Ball
     public static readonly Ballot None;
 
     /// <inheritdoc/>
-    public int CompareTo(Ballot other) => Round != other.Round ? Round.CompareTo(other.Round) : Node.CompareTo(other.Node);
+    public int CompareTo(Ballot other) =>
+        Round != other.Round ? Round.CompareTo(other.Round) : Node.CompareTo(other.Node);
 
     /// <summary>Strictly older attempt.</summary>
     public static bool operator <(Ballot a, Ballot b) => a.CompareTo(b) < 0;

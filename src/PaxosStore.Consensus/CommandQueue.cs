@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The commands of a leader that wait for their slot. A client that was just answered is likely to ask again at once, and a slot costs every node a flush
-/// whatever it carries. So the next slot waits a moment for as many commands as were just answered. A lone client never waits.
+/// The commands of a leader that wait for their slot. A client that was just answered is likely to ask again at once,
+/// and a slot costs every node a flush whatever it carries. So the next slot waits a moment for as many commands as
+/// were just answered. A lone client never waits.
 /// </summary>
 internal sealed class CommandQueue(PaxosOptions options)
 {
@@ -21,15 +22,29 @@ internal sealed class CommandQueue(PaxosOptions options)
     /// <summary>Whether enough commands wait to be proposed whatever is in flight.</summary>
     public bool HasFullBatch => _bytes >= options.BatchBytes;
 
-    /// <summary>When the waiting commands stop waiting for others; null when none wait or no others are expected.</summary>
-    public TimeSpan? GathersUntil(TimeSpan now) => _waiting.Count > 0 && _waiting.Count < _complete && now < _completeAt ? _completeAt : null;
+    /// <summary>
+    /// When the waiting commands stop waiting for others; null when none wait or no others are expected.
+    /// </summary>
+    public TimeSpan? GathersUntil(TimeSpan now) =>
+        _waiting.Count > 0 && _waiting.Count < _complete && now < _completeAt ? _completeAt : null;
 
     /// <summary>Takes all commands or none; returns false when the queue has no room for them.</summary>
     public bool TryAdd(ImmutableArray<ReadOnlyMemory<byte>> commands)
     {
         var bytes = commands.Sum(c => c.Length);
-        if (_waiting.Count + commands.Length > options.QueueCommands || (_bytes + bytes > options.QueueBytes && _waiting.Count > 0)) return false;
-        foreach (var command in commands) _waiting.Enqueue(command);
+        if (
+            _waiting.Count + commands.Length > options.QueueCommands
+            || (_bytes + bytes > options.QueueBytes && _waiting.Count > 0)
+        )
+        {
+            return false;
+        }
+
+        foreach (var command in commands)
+        {
+            _waiting.Enqueue(command);
+        }
+
         _bytes += bytes;
         return true;
     }

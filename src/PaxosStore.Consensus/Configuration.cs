@@ -23,8 +23,8 @@ public enum MemberKind
 public sealed record Member(NodeId Id, MemberKind Kind, string Address = "");
 
 /// <summary>
-/// The members of the cluster. A configuration comes from the log, never from gossip. Voters form quorums; non-voting members and candidates only
-/// learn.
+/// The members of the cluster. A configuration comes from the log, never from gossip. Voters form quorums; non-voting
+/// members and candidates only learn.
 /// </summary>
 public sealed class Configuration : IEquatable<Configuration>
 {
@@ -33,33 +33,55 @@ public sealed class Configuration : IEquatable<Configuration>
 
     /// <summary>A first configuration whose members have no address.</summary>
     public Configuration(IEnumerable<NodeId> voters, IEnumerable<NodeId>? nonVoting = null)
-        : this(0, UsualAlpha, [.. voters.Select(v => new Member(v, MemberKind.Voter)), .. (nonVoting ?? []).Select(o => new Member(o, MemberKind.NonVoting))])
-    {
-    }
+        : this(
+            0,
+            UsualAlpha,
+            [
+                .. voters.Select(v => new Member(v, MemberKind.Voter)),
+                .. (nonVoting ?? []).Select(o => new Member(o, MemberKind.NonVoting)),
+            ]
+        ) { }
 
     /// <summary>Creates a configuration.</summary>
     /// <param name="version">Counts the configurations of a cluster from 0.</param>
     /// <param name="alpha">
-    /// Slots from the entry that holds a successor to the first slot that the successor governs. Fixed for the life of a cluster.
+    /// Slots from the entry that holds a successor to the first slot that the successor governs. Fixed for the life of
+    /// a cluster.
     /// </param>
     /// <param name="members">The members: 1 to 63 voters among them, each node once.</param>
     /// <param name="change">Opaque number by which the requester recognises the configuration.</param>
     /// <exception cref="ArgumentException">No voter, too many, or a node named twice.</exception>
     public Configuration(long version, int alpha, IEnumerable<Member> members, ulong change = 0)
     {
-        (Version, Alpha, Change) = (version, alpha, change);
+        Version = version;
+        Alpha = alpha;
+        Change = change;
         Members = [.. members.OrderBy(m => m.Kind != MemberKind.Voter).ThenBy(m => m.Id)];
         Voters = [.. Members.Where(m => m.Kind == MemberKind.Voter).Select(m => m.Id)];
         Nodes = [.. Members.Select(m => m.Id)];
-        if (Voters.Length is 0 or > 63) throw new ArgumentException($"a configuration needs 1 to 63 voters, not {Voters.Length}", nameof(members));
-        if (Nodes.Distinct().Count() != Nodes.Length) throw new ArgumentException("a node stands twice in the configuration", nameof(members));
-        if (alpha < 1) throw new ArgumentException("alpha is at least 1", nameof(alpha));
+        if (Voters.Length is 0 or > 63)
+        {
+            throw new ArgumentException($"a configuration needs 1 to 63 voters, not {Voters.Length}", nameof(members));
+        }
+
+        if (Nodes.Distinct().Count() != Nodes.Length)
+        {
+            throw new ArgumentException("a node stands twice in the configuration", nameof(members));
+        }
+
+        if (alpha < 1)
+        {
+            throw new ArgumentException("alpha is at least 1", nameof(alpha));
+        }
     }
 
     /// <summary>Counts the configurations of a cluster from 0.</summary>
     public long Version { get; }
 
-    /// <summary>A successor chosen in slot s governs from slot s + α on; a leader has at most α slots in flight (Paxos Made Simple §3).</summary>
+    /// <summary>
+    /// A successor chosen in slot s governs from slot s + α on; a leader has at most α slots in flight (Paxos Made
+    /// Simple §3).
+    /// </summary>
     public int Alpha { get; }
 
     /// <summary>Opaque number by which the requester recognises this configuration.</summary>
@@ -85,7 +107,10 @@ public sealed class Configuration : IEquatable<Configuration>
     {
         foreach (var member in Members)
         {
-            if (member.Id == node) return member;
+            if (member.Id == node)
+            {
+                return member;
+            }
         }
 
         return null;
@@ -95,11 +120,16 @@ public sealed class Configuration : IEquatable<Configuration>
     public Configuration With(IEnumerable<Member> members, ulong change) => new(Version + 1, Alpha, members, change);
 
     /// <summary>The successor in which <paramref name="node"/> has another kind.</summary>
-    public Configuration With(NodeId node, MemberKind kind, ulong change = 0) => With(Members.Select(m => m.Id == node ? m with { Kind = kind } : m), change);
+    public Configuration With(NodeId node, MemberKind kind, ulong change = 0) =>
+        With(Members.Select(m => m.Id == node ? m with { Kind = kind } : m), change);
 
     /// <summary>Compares by content.</summary>
     public bool Equals(Configuration? other) =>
-        other is not null && Version == other.Version && Alpha == other.Alpha && Change == other.Change && Members.AsSpan().SequenceEqual(other.Members.AsSpan());
+        other is not null
+        && Version == other.Version
+        && Alpha == other.Alpha
+        && Change == other.Change
+        && Members.AsSpan().SequenceEqual(other.Members.AsSpan());
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as Configuration);
@@ -108,7 +138,11 @@ public sealed class Configuration : IEquatable<Configuration>
     public override int GetHashCode() => unchecked(((int)Version * 397) ^ Members.Length);
 
     /// <inheritdoc/>
-    public override string ToString() => $"v{Version}[{string.Join(' ', Members.Select(m => m.Kind == MemberKind.Voter ? $"{m.Id}" : $"{m.Id}({m.Kind})"))}]";
+    public override string ToString() =>
+        $"v{Version}"
+        + "["
+        + $"{string.Join(' ', Members.Select(m => m.Kind == MemberKind.Voter ? $"{m.Id}" : $"{m.Id}({m.Kind})"))}"
+        + "]";
 
     /// <summary>Position of <paramref name="node"/> among the voters, or −1.</summary>
     internal int IndexOf(NodeId node) => Voters.IndexOf(node);
@@ -124,12 +158,18 @@ public sealed class Configuration : IEquatable<Configuration>
     internal VoterSet SetOf(IEnumerable<NodeId> nodes)
     {
         var set = default(VoterSet);
-        foreach (var node in nodes) set |= SetOf(node);
+        foreach (var node in nodes)
+        {
+            set |= SetOf(node);
+        }
+
         return set;
     }
 }
 
-/// <summary>A set of voters of one configuration, one bit each. It counts voters, not votes, so a duplicate adds nothing.</summary>
+/// <summary>
+/// A set of voters of one configuration, one bit each. It counts voters, not votes, so a duplicate adds nothing.
+/// </summary>
 internal readonly record struct VoterSet(ulong Bits)
 {
     public int Count => BitOperations.PopCount(Bits);

@@ -8,14 +8,21 @@ namespace PaxosStore.Consensus;
 /// <param name="Message">The message.</param>
 public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
 {
-    /// <summary>Rough size in bytes while the message waits for the disk. The values that a promise reports are in the log anyway.</summary>
-    internal int WaitingSize => JournalRecord.Overhead * (1 + (Message is Promise promise ? promise.Entries.Length : 0));
+    /// <summary>
+    /// Rough size in bytes while the message waits for the disk. The values that a promise reports are in the log
+    /// anyway.
+    /// </summary>
+    internal int WaitingSize =>
+        JournalRecord.Overhead * (1 + (Message is Promise promise ? promise.Entries.Length : 0));
 }
 
 /// <summary>A chosen value. The learner delivers them in slot order, without gaps.</summary>
 /// <param name="Slot">Its slot.</param>
 /// <param name="Value">The value.</param>
-/// <param name="Next">The configuration that the value brings; null when it brings none, or a void one because another successor came first.</param>
+/// <param name="Next">
+/// The configuration that the value brings; null when it brings none, or a void one because another successor came
+/// first.
+/// </param>
 public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next);
 
 /// <summary>A fact that an acceptor must not forget.</summary>
@@ -45,37 +52,59 @@ public sealed record LearnRecord(Slot Slot, Value Value) : JournalRecord
     public override int Size => Overhead + Value.Size;
 }
 
-/// <summary>All slots ≤ <paramref name="Chosen"/> are chosen, and this journal holds them. Losing the record costs time, never safety.</summary>
+/// <summary>
+/// All slots ≤ <paramref name="Chosen"/> are chosen, and this journal holds them. Losing the record costs time, never
+/// safety.
+/// </summary>
 public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 
 /// <summary>
-/// Replaces all records before it, except votes for slots after its base. The acceptor writes it when it cuts the log or starts from a snapshot. Once it is
-/// durable, the journal may delete what it replaces.
+/// Replaces all records before it, except votes for slots after its base. The acceptor writes it when it cuts the log
+/// or starts from a snapshot. Once it is durable, the journal may delete what it replaces.
 /// </summary>
 /// <param name="Base">Replaces the part of the log that was cut.</param>
 /// <param name="Promised">As <see cref="PromiseRecord"/>.</param>
 /// <param name="Chosen">As <see cref="ChosenRecord"/>.</param>
 /// <param name="Met">As <see cref="MetRecord"/>, for all nodes met.</param>
 /// <param name="JoinedAt">
-/// Version of the configuration that a member told this node when it joined; null for a founder. A snapshot may know only older ones.
+/// Version of the configuration that a member told this node when it joined; null for a founder. A snapshot may know
+/// only older ones.
 /// </param>
-public sealed record BaseRecord(LogBase Base, Ballot Promised, Slot Chosen, ImmutableArray<MetRecord> Met, long? JoinedAt = null) : JournalRecord
+public sealed record BaseRecord(
+    LogBase Base,
+    Ballot Promised,
+    Slot Chosen,
+    ImmutableArray<MetRecord> Met,
+    long? JoinedAt = null
+) : JournalRecord
 {
     /// <inheritdoc/>
     public bool Equals(BaseRecord? other) =>
-        other is not null && Base.Equals(other.Base) && Promised == other.Promised && Chosen == other.Chosen && JoinedAt == other.JoinedAt && Met.AsSpan().SequenceEqual(other.Met.AsSpan());
+        other is not null
+        && Base.Equals(other.Base)
+        && Promised == other.Promised
+        && Chosen == other.Chosen
+        && JoinedAt == other.JoinedAt
+        && Met.AsSpan().SequenceEqual(other.Met.AsSpan());
 
     /// <inheritdoc/>
     public override int GetHashCode() => Base.GetHashCode();
 }
 
-/// <summary>The first incarnation under which a node introduced itself here. Another one under the same id has lost its journal.</summary>
+/// <summary>
+/// The first incarnation under which a node introduced itself here. Another one under the same id has lost its journal.
+/// </summary>
 /// <param name="Node">The node that introduced itself.</param>
 /// <param name="Incarnation">Drawn when the journal of that node was made.</param>
-/// <param name="Configuration">Version of the configuration in which this node vouched for it, as in <see cref="Welcome"/>.</param>
+/// <param name="Configuration">
+/// Version of the configuration in which this node vouched for it, as in <see cref="Welcome"/>.
+/// </param>
 public sealed record MetRecord(NodeId Node, ulong Incarnation, long Configuration = 0) : JournalRecord;
 
-/// <summary>This node may vote: enough others know its incarnation, and all slots in which it may have forgotten a vote are decided.</summary>
+/// <summary>
+/// This node may vote: enough others know its incarnation, and all slots in which it may have forgotten a vote are
+/// decided.
+/// </summary>
 public sealed record AdmittedRecord : JournalRecord;
 
 /// <summary>Why a node must stop for good.</summary>
@@ -85,7 +114,8 @@ public enum StopReason
     None,
 
     /// <summary>
-    /// The node has voted before and forgotten it: another node knows it under an earlier incarnation, or a changed cluster knows it as a voter.
+    /// The node has voted before and forgotten it: another node knows it under an earlier incarnation, or a changed
+    /// cluster knows it as a voter.
     /// </summary>
     JournalLost,
 
@@ -94,7 +124,8 @@ public enum StopReason
 }
 
 /// <summary>
-/// The results of one step of a role. <see cref="Replica"/> decides when the node carries them out. The role reuses the instance in its next step.
+/// The results of one step of a role. <see cref="Replica"/> decides when the node carries them out. The role reuses the
+/// instance in its next step.
 /// </summary>
 public sealed class Effects
 {
@@ -104,7 +135,9 @@ public sealed class Effects
     /// <summary>Messages that may leave at once.</summary>
     public List<Outgoing> Now { get; } = [];
 
-    /// <summary>Messages that wait for the disk: they leave only when all records up to and including this step's are durable.</summary>
+    /// <summary>
+    /// Messages that wait for the disk: they leave only when all records up to and including this step's are durable.
+    /// </summary>
     public List<Outgoing> AfterDurable { get; } = [];
 
     /// <summary>Chosen values for the state machine, contiguous.</summary>
@@ -126,7 +159,10 @@ public sealed class Effects
 
     internal void SendTo(ImmutableArray<NodeId> nodes, Role role, Message message)
     {
-        foreach (var node in nodes) Send(node, role, message);
+        foreach (var node in nodes)
+        {
+            Send(node, role, message);
+        }
     }
 }
 
@@ -135,6 +171,9 @@ public sealed class InvariantViolationException(string message) : Exception(mess
 {
     internal static void ThrowUnless(bool condition, string invariant)
     {
-        if (!condition) throw new InvariantViolationException(invariant);
+        if (!condition)
+        {
+            throw new InvariantViolationException(invariant);
+        }
     }
 }

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Finds the writes of the journal that a durable <see cref="BaseRecord"/> makes superfluous: those before it, from the first on, up to the first one with a
-/// vote above its base.
+/// Finds the writes of the journal that a durable <see cref="BaseRecord"/> makes superfluous: those before it, from the
+/// first on, up to the first one with a vote above its base.
 /// </summary>
 internal sealed class JournalCut(SafetyRules rules)
 {
@@ -26,9 +26,16 @@ internal sealed class JournalCut(SafetyRules rules)
         {
             switch (record)
             {
-                case AcceptRecord r: highest = Slot.Max(highest, r.Slot); break;
-                case LearnRecord r: highest = Slot.Max(highest, r.Slot); break;
-                case BaseRecord r: (_base, _baseAt) = (r.Base.Through, number); break;
+                case AcceptRecord r:
+                    highest = Slot.Max(highest, r.Slot);
+                    break;
+                case LearnRecord r:
+                    highest = Slot.Max(highest, r.Slot);
+                    break;
+                case BaseRecord r:
+                    _base = r.Base.Through;
+                    _baseAt = number;
+                    break;
             }
         }
 
@@ -39,7 +46,11 @@ internal sealed class JournalCut(SafetyRules rules)
     public long Next()
     {
         var through = 0L;
-        while (_writes.TryPeek(out var first) && first.Number < _baseAt && rules.MayDelete(first.Highest, _base)) through = _writes.Dequeue().Number;
+        while (_writes.TryPeek(out var first) && first.Number < _baseAt && rules.MayDelete(first.Highest, _base))
+        {
+            through = _writes.Dequeue().Number;
+        }
+
         return through;
     }
 }

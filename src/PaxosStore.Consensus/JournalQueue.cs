@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Records on their way to the disk, and the messages that must not leave before them. One write is under way at a time; records that arrive meanwhile share
-/// the next one (group commit).
+/// Records on their way to the disk, and the messages that must not leave before them. One write is under way at a
+/// time; records that arrive meanwhile share the next one (group commit).
 /// </summary>
 internal sealed class JournalQueue(SafetyRules rules)
 {
@@ -19,7 +19,9 @@ internal sealed class JournalQueue(SafetyRules rules)
     private long _durable;
     private ImmutableArray<JournalRecord> _underWay = [];
 
-    /// <summary>Rough size in bytes of the records that are not durable and of the messages that wait for them.</summary>
+    /// <summary>
+    /// Rough size in bytes of the records that are not durable and of the messages that wait for them.
+    /// </summary>
     public long Bytes { get; private set; }
 
     /// <summary>Takes the records of a step and the messages that wait for them.</summary>
@@ -42,9 +44,17 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// <summary>The next write; nothing while one is under way.</summary>
     public ImmutableArray<JournalRecord> Next()
     {
-        if (_underWay.Length > 0 || _records.Count == 0) return [];
+        if (_underWay.Length > 0 || _records.Count == 0)
+        {
+            return [];
+        }
+
         var write = ImmutableArray.CreateBuilder<JournalRecord>();
-        for (var bytes = 0; bytes < WriteBytes && _records.TryDequeue(out var record); bytes += record.Size) write.Add(record);
+        for (var bytes = 0; bytes < WriteBytes && _records.TryDequeue(out var record); bytes += record.Size)
+        {
+            write.Add(record);
+        }
+
         return _underWay = write.ToImmutable();
     }
 
@@ -54,7 +64,11 @@ internal sealed class JournalQueue(SafetyRules rules)
         var written = _underWay;
         _underWay = [];
         _durable += written.Length;
-        foreach (var record in written) Bytes -= record.Size;
+        foreach (var record in written)
+        {
+            Bytes -= record.Size;
+        }
+
         return written;
     }
 

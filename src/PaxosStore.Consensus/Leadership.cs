@@ -4,8 +4,8 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Phase 2 under one ballot: slots in flight, the queue behind them, and read barriers. It is made when phase 1 has its quorum and thrown away when the node
-/// steps down, so nothing of one ballot can leak into another.
+/// Phase 2 under one ballot: slots in flight, the queue behind them, and read barriers. It is made when phase 1 has its
+/// quorum and thrown away when the node steps down, so nothing of one ballot can leak into another.
 /// </summary>
 internal sealed class Leadership
 {
@@ -18,7 +18,8 @@ internal sealed class Leadership
     private readonly ReadRounds _reads;
     private readonly Followers _followers;
 
-    // The configurations by all values proposed under this ballot. _governing are those that govern the slots after _chosen, _audience all their members.
+    // The configurations by all values proposed under this ballot. _governing are those that govern the slots after
+    // _chosen, _audience all their members.
     private readonly ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _governing;
     private ImmutableArray<NodeId> _audience;
@@ -47,10 +48,25 @@ internal sealed class Leadership
     private int _heartbeatsWithoutQuorum;
     private long _quorumNumberSeen;
 
-    public Leadership(NodeId self, Ballot ballot, PaxosOptions options, SafetyRules rules, Preparation preparation, Instant now)
+    public Leadership(
+        NodeId self,
+        Ballot ballot,
+        PaxosOptions options,
+        SafetyRules rules,
+        Preparation preparation,
+        Instant now
+    )
     {
-        (_self, Ballot, _options, _rules) = (self, ballot, options, rules);
-        _clock = new LeaderClock(rules, rules.TakeoverLogTime(preparation.HighestLogTime), now.Elapsed, options.ElectionTimeout);
+        _self = self;
+        Ballot = ballot;
+        _options = options;
+        _rules = rules;
+        _clock = new LeaderClock(
+            rules,
+            rules.TakeoverLogTime(preparation.HighestLogTime),
+            now.Elapsed,
+            options.ElectionTimeout
+        );
         _followers = new Followers(HeartbeatsInElectionTimeout);
         _queue = new CommandQueue(options);
         _chosen = _announced = preparation.Held;
@@ -71,7 +87,8 @@ internal sealed class Leadership
     public Slot OwnFirst { get; }
 
     /// <summary>
-    /// True when no quorum has answered for an election time-out's worth of heartbeats. Counts heartbeats sent, so a suspended process is not misled.
+    /// True when no quorum has answered for an election time-out's worth of heartbeats. Counts heartbeats sent, so a
+    /// suspended process is not misled.
     /// </summary>
     public bool LostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
 
@@ -86,8 +103,15 @@ internal sealed class Leadership
         NodeId? best = null;
         foreach (var voter in Newest.Voters)
         {
-            if (voter == _self || !_followers.IsAlive(voter)) continue;
-            if (best is null || _followers.Chosen(voter) > _followers.Chosen(best.Value)) best = voter;
+            if (voter == _self || !_followers.IsAlive(voter))
+            {
+                continue;
+            }
+
+            if (best is null || _followers.Chosen(voter) > _followers.Chosen(best.Value))
+            {
+                best = voter;
+            }
         }
 
         return best;
@@ -100,7 +124,11 @@ internal sealed class Leadership
 
     public void Start(Instant now, Effects effects)
     {
-        foreach (var value in _adopted) Track(value, now);
+        foreach (var value in _adopted)
+        {
+            Track(value, now);
+        }
+
         SendInPieces(_audience, _chosen.Next, _adopted, effects);
         _tickWanted = true;
         Flush(now, effects);
@@ -115,21 +143,39 @@ internal sealed class Leadership
             return;
         }
 
-        if (m.Commands.IsEmpty) _tickWanted = true;
+        if (m.Commands.IsEmpty)
+        {
+            _tickWanted = true;
+        }
+
         Flush(now, effects);
     }
 
     public void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m, Instant now, Effects effects)
     {
-        if (!_reads.TryAdd(from, m.Number)) effects.Send(from, Role.Client, new ReadBarrierRejected(m.Number, Rejection.Overloaded));
-        else StartReadRound(now, effects);
+        if (!_reads.TryAdd(from, m.Number))
+        {
+            effects.Send(from, Role.Client, new ReadBarrierRejected(m.Number, Rejection.Overloaded));
+        }
+        else
+        {
+            StartReadRound(now, effects);
+        }
     }
 
     public void OnAccepted(NodeId from, Accepted m, Instant now, Effects effects)
     {
-        if (!_rules.VoteCounts(Ballot, m.Ballot)) return;
+        if (!_rules.VoteCounts(Ballot, m.Ballot))
+        {
+            return;
+        }
+
         _voted[from] = Slot.Max(_voted.GetValueOrDefault(from), m.First + (m.Count - 1));
-        for (var i = Math.Max(0, (int)(m.First - _chosen.Next)); i < _inFlight.Count && i < m.First - _chosen.Next + m.Count; i++)
+        for (
+            var i = Math.Max(0, (int)(m.First - _chosen.Next));
+            i < _inFlight.Count && i < m.First - _chosen.Next + m.Count;
+            i++
+        )
         {
             var slot = _inFlight[i];
             var voter = slot.Configuration.SetOf(from);
@@ -139,22 +185,38 @@ internal sealed class Leadership
 
         var audience = _audience;
         AdvanceWatermark(now.Elapsed);
-        if (_chosen == _announced) return;
-        if (audience != _audience) TellFormerMembers(audience, effects);
+        if (_chosen == _announced)
+        {
+            return;
+        }
+
+        if (audience != _audience)
+        {
+            TellFormerMembers(audience, effects);
+        }
+
         Flush(now, effects);
-        if (_chosen != _announced) Announce(effects);
+        if (_chosen != _announced)
+        {
+            Announce(effects);
+        }
 
         StartReadRound(now, effects);
     }
 
-    /// <summary>Tells the learners the new watermark. Voters that count the votes themselves get it with the next message.</summary>
+    /// <summary>
+    /// Tells the learners the new watermark. Voters that count the votes themselves get it with the next message.
+    /// </summary>
     private void Announce(Effects effects)
     {
         _announced = _chosen;
         var chosen = new ChosenUpTo(Ballot, _chosen);
         foreach (var node in _audience)
         {
-            if (node == _self || _chosen != _told || !HasVoted(_self, _chosen) || !HasVoted(node, _chosen)) effects.Send(node, Role.Learner, chosen);
+            if (node == _self || _chosen != _told || !HasVoted(_self, _chosen) || !HasVoted(node, _chosen))
+            {
+                effects.Send(node, Role.Learner, chosen);
+            }
         }
     }
 
@@ -162,13 +224,18 @@ internal sealed class Leadership
 
     public void OnConfirmed(NodeId from, Confirmed m, Instant now, Effects effects)
     {
-        if (!_rules.ConfirmationCounts(Ballot, m.Ballot)) return;
+        if (!_rules.ConfirmationCounts(Ballot, m.Ballot))
+        {
+            return;
+        }
+
         _followers.Heard(from, m.Chosen, m.Number);
         var quorumNumber = _reads.Confirm(from, m.Number, _governing, effects);
         _clock.Heard(quorumNumber);
         if (quorumNumber > _quorumNumberSeen)
         {
-            (_quorumNumberSeen, _heartbeatsWithoutQuorum) = (quorumNumber, 0);
+            _quorumNumberSeen = quorumNumber;
+            _heartbeatsWithoutQuorum = 0;
             Flush(now, effects);
         }
 
@@ -192,11 +259,37 @@ internal sealed class Leadership
     public Rejection? TryReconfigure(Configuration next, Instant now, Effects effects)
     {
         // A leader that is to lose its vote first hands over to a voter that stays.
-        if (_configurations.Newest.IsVoter(_self) && !next.IsVoter(_self)) return Rejection.NotLeader;
-        if (!_rules.MayReconfigure(next.Version == Newest.Version + 1, _configurations.NewestFrom <= _chosen.Next, _chosen >= OwnFirst)) return Rejection.NotNext;
-        if (next.Voters.Any(v => !Newest.IsVoter(v) && !HasCaughtUp(v))) return Rejection.NotCaughtUp;
-        if (next.Voters.Count(v => v == _self || _followers.IsAlive(v)) < next.QuorumSize) return Rejection.TooFewAlive;
-        if (!MayPropose(now)) return Rejection.Overloaded;
+        if (_configurations.Newest.IsVoter(_self) && !next.IsVoter(_self))
+        {
+            return Rejection.NotLeader;
+        }
+
+        if (
+            !_rules.MayReconfigure(
+                next.Version == Newest.Version + 1,
+                _configurations.NewestFrom <= _chosen.Next,
+                _chosen >= OwnFirst
+            )
+        )
+        {
+            return Rejection.NotNext;
+        }
+
+        if (next.Voters.Any(v => !Newest.IsVoter(v) && !HasCaughtUp(v)))
+        {
+            return Rejection.NotCaughtUp;
+        }
+
+        if (next.Voters.Count(v => v == _self || _followers.IsAlive(v)) < next.QuorumSize)
+        {
+            return Rejection.TooFewAlive;
+        }
+
+        if (!MayPropose(now))
+        {
+            return Rejection.Overloaded;
+        }
+
         Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, [], next), now, effects);
         Flush(now, effects);
         return null;
@@ -206,7 +299,11 @@ internal sealed class Leadership
     {
         foreach (var member in Newest.Members)
         {
-            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id)) continue;
+            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id))
+            {
+                continue;
+            }
+
             TryReconfigure(Newest.With(member.Id, MemberKind.Voter), now, effects);
             return;
         }
@@ -214,21 +311,38 @@ internal sealed class Leadership
 
     private bool HasCaughtUp(NodeId node) => _rules.HasCaughtUp(_followers.Behind(node));
 
-    /// <summary>Tells waiting readers to ask elsewhere. The fate of commands in the queue or in flight is unknown; their senders repeat them.</summary>
+    /// <summary>
+    /// Tells waiting readers to ask elsewhere. The fate of commands in the queue or in flight is unknown; their senders
+    /// repeat them.
+    /// </summary>
     public void Abandon(Effects effects) => _reads.RejectAll(effects);
 
     public void CheckInvariants()
     {
-        ThrowUnless(_inFlight.Count <= Math.Max(_options.PipelineWindow, _adopted.Length + 1), "more slots in flight than the window");
+        ThrowUnless(
+            _inFlight.Count <= Math.Max(_options.PipelineWindow, _adopted.Length + 1),
+            "more slots in flight than the window"
+        );
         ThrowUnless(_queue.Count <= _options.QueueCommands, "the queue is over its bound");
         ThrowUnless(_announced <= _chosen, "announced more than is chosen");
-        ThrowUnless(_inFlight.Count <= Math.Max(Newest.Alpha, _adopted.Length), "a slot is in flight whose voters are not known");
+        ThrowUnless(
+            _inFlight.Count <= Math.Max(Newest.Alpha, _adopted.Length),
+            "a slot is in flight whose voters are not known"
+        );
     }
 
     private void AdvanceWatermark(TimeSpan now)
     {
-        var (done, answered, sentAt) = (0, 0, now);
-        while (done < _inFlight.Count && _rules.WatermarkPasses(HasQuorum(_inFlight[done]), done + 1 < _inFlight.Count && HasQuorum(_inFlight[done + 1])))
+        var done = 0;
+        var answered = 0;
+        var sentAt = now;
+        while (
+            done < _inFlight.Count
+            && _rules.WatermarkPasses(
+                HasQuorum(_inFlight[done]),
+                done + 1 < _inFlight.Count && HasQuorum(_inFlight[done + 1])
+            )
+        )
         {
             _inFlightBytes -= _inFlight[done].Value.Size;
             answered += _inFlight[done].Value.Commands.Length;
@@ -238,23 +352,37 @@ internal sealed class Leadership
 
         _inFlight.RemoveRange(0, done);
         _chosen += done;
-        if (done > 0 && _inFlight.Count == 0) _queue.Answered(answered, now - sentAt, now);
-        if (done > 0 && _configurations.ForgetBefore(_chosen.Next)) Regovern();
+        if (done > 0 && _inFlight.Count == 0)
+        {
+            _queue.Answered(answered, now - sentAt, now);
+        }
+
+        if (done > 0 && _configurations.ForgetBefore(_chosen.Next))
+        {
+            Regovern();
+        }
     }
 
-    private bool HasQuorum(InFlight slot) => _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
+    private bool HasQuorum(InFlight slot) =>
+        _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
 
-    /// <summary>Tells members that have left the watermark that ends their membership. After that the leader sends them nothing.</summary>
+    /// <summary>
+    /// Tells members that have left the watermark that ends their membership. After that the leader sends them nothing.
+    /// </summary>
     private void TellFormerMembers(ImmutableArray<NodeId> before, Effects effects)
     {
         foreach (var node in before)
         {
-            if (!_audience.Contains(node)) effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosen));
+            if (!_audience.Contains(node))
+            {
+                effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosen));
+            }
         }
     }
 
     /// <summary>
-    /// Fills the slots before the newest configuration, even one of an earlier leader: in an idle cluster nothing else would bring it into force.
+    /// Fills the slots before the newest configuration, even one of an earlier leader: in an idle cluster nothing else
+    /// would bring it into force.
     /// </summary>
     private void FillUntilNewestGoverns() => _fillThrough = _configurations.NewestFrom + -1;
 
@@ -269,11 +397,13 @@ internal sealed class Leadership
     private bool MayPropose(Instant now) => HasRoom && _rules.MayStamp(_clock.StandsStill(now.Elapsed));
 
     private bool HasRoom =>
-        _inFlight.Count < _options.PipelineWindow && _inFlightBytes < _options.PipelineBytes && _rules.KnowsVoters(NextSlot, _chosen, Newest.Alpha);
+        _inFlight.Count < _options.PipelineWindow
+        && _inFlightBytes < _options.PipelineBytes
+        && _rules.KnowsVoters(NextSlot, _chosen, Newest.Alpha);
 
     /// <summary>
-    /// Proposes what waits, as far as the window allows. While a few slots are in flight, commands gather: a batch holds what arrived during the last write
-    /// and just after it.
+    /// Proposes what waits, as far as the window allows. While a few slots are in flight, commands gather: a batch
+    /// holds what arrived during the last write and just after it.
     /// </summary>
     private void Flush(Instant now, Effects effects)
     {
@@ -288,30 +418,45 @@ internal sealed class Leadership
 
     /// <summary>The first slot of this ballot's own waits for nothing but the window.</summary>
     private bool MayGoOn(TimeSpan now) =>
-        NextSlot == OwnFirst || _queue.HasFullBatch || (_inFlight.Count < _options.EagerSlots && (_tickWanted || _queue.GathersUntil(now) is null));
+        NextSlot == OwnFirst
+        || _queue.HasFullBatch
+        || (_inFlight.Count < _options.EagerSlots && (_tickWanted || _queue.GathersUntil(now) is null));
 
     private void Propose(Value value, Instant now, Effects effects)
     {
         var slot = NextSlot;
         _announced = _chosen;
         Track(value, now);
-        var tellsLearners = value.Next is null && value.Commands.Length < _options.TellsLearnersBelow && _inFlight is [{ Configuration: { QuorumSize: 2 } voters }] && AllVote(voters);
-        if (tellsLearners) _told = slot;
+        var tellsLearners =
+            value.Next is null
+            && value.Commands.Length < _options.TellsLearnersBelow
+            && _inFlight is [{ Configuration: { QuorumSize: 2 } voters }]
+            && AllVote(voters);
+        if (tellsLearners)
+        {
+            _told = slot;
+        }
+
         effects.SendTo(_audience, Role.Acceptor, new Accept(Ballot, slot, [value], _chosen, tellsLearners));
     }
 
     /// <summary>
-    /// Learners are told of votes only while all voters vote. A read must see every slot that learners were told of, so it would wait for a slot that gets no
-    /// quorum, for example because a disk is full.
+    /// Learners are told of votes only while all voters vote. A read must see every slot that learners were told of, so
+    /// it would wait for a slot that gets no quorum, for example because a disk is full.
     /// </summary>
-    private bool AllVote(Configuration configuration) => configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVotesLate));
+    private bool AllVote(Configuration configuration) =>
+        configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVotesLate));
 
     private void Track(Value value, Instant now)
     {
         var slot = NextSlot;
         _inFlight.Add(new InFlight(value, _configurations.At(slot)) { SentAt = now.Elapsed });
         _inFlightBytes += value.Size;
-        if (value.Next is not { } next || !_configurations.Add(slot, next, _rules)) return;
+        if (value.Next is not { } next || !_configurations.Add(slot, next, _rules))
+        {
+            return;
+        }
+
         FillUntilNewestGoverns();
         Regovern();
     }
@@ -325,40 +470,73 @@ internal sealed class Leadership
         effects.SendTo(_audience, Role.Acceptor, NewConfirm(number, now));
     }
 
-    private Confirm NewConfirm(long number, Instant now) => new(Ballot, number, _chosen, _clock.Tell(number, now.Elapsed));
+    private Confirm NewConfirm(long number, Instant now) =>
+        new(Ballot, number, _chosen, _clock.Tell(number, now.Elapsed));
 
     private void StartReadRound(Instant now, Effects effects)
     {
-        if (!_rules.ReadsOpen(_chosen, OwnFirst) || !_reads.TryBegin(Barrier, out var number)) return;
+        if (!_rules.ReadsOpen(_chosen, OwnFirst) || !_reads.TryBegin(Barrier, out var number))
+        {
+            return;
+        }
+
         effects.SendTo(_governing.Voters(), Role.Acceptor, NewConfirm(number, now));
         _reads.CompleteConfirmed(_governing, effects);
     }
 
-    /// <summary>A learner may count the vote of this node, and this proposer hears of that vote first. From then on a read must see the slot.</summary>
+    /// <summary>
+    /// A learner may count the vote of this node, and this proposer hears of that vote first. From then on a read must
+    /// see the slot.
+    /// </summary>
     private Slot Barrier => HasVoted(_self, _told) ? _rules.ReadsSee(_chosen, _told) : _chosen;
 
     /// <summary>Messages get lost: a voter gets again what it has not answered for two heartbeats.</summary>
     private void Resend(Instant now, Effects effects)
     {
         var due = 0;
-        while (due < _inFlight.Count && now.Elapsed - _inFlight[due].SentAt >= _options.HeartbeatInterval * 2) due++;
-        if (due == 0) return;
+        while (due < _inFlight.Count && now.Elapsed - _inFlight[due].SentAt >= _options.HeartbeatInterval * 2)
+        {
+            due++;
+        }
+
+        if (due == 0)
+        {
+            return;
+        }
+
         foreach (var voter in _governing.Voters())
         {
-            var lacking = _inFlight.FindIndex(0, due, s => s.Configuration.IsVoter(voter) && !s.Votes.Contains(s.Configuration.SetOf(voter)));
-            if (lacking < 0) continue;
+            var lacking = _inFlight.FindIndex(0, due, s =>
+                s.Configuration.IsVoter(voter) && !s.Votes.Contains(s.Configuration.SetOf(voter))
+            );
+            if (lacking < 0)
+            {
+                continue;
+            }
+
             SendInPieces([voter], _chosen + lacking + 1, [.. _inFlight[lacking..due].Select(s => s.Value)], effects);
         }
 
-        foreach (var slot in _inFlight.Take(due)) slot.SentAt = now.Elapsed;
+        foreach (var slot in _inFlight.Take(due))
+        {
+            slot.SentAt = now.Elapsed;
+        }
     }
 
     private void SendInPieces(ImmutableArray<NodeId> to, Slot first, ImmutableArray<Value> values, Effects effects)
     {
-        for (var begin = 0; begin < values.Length;)
+        for (var begin = 0; begin < values.Length; )
         {
             var end = begin;
-            for (var bytes = 0; end < values.Length && (end == begin || bytes + values[end].Size <= _options.MessageBytes); end++) bytes += values[end].Size;
+            for (
+                var bytes = 0;
+                end < values.Length && (end == begin || bytes + values[end].Size <= _options.MessageBytes);
+                end++
+            )
+            {
+                bytes += values[end].Size;
+            }
+
             effects.SendTo(to, Role.Acceptor, new Accept(Ballot, first + begin, values[begin..end], _chosen));
             begin = end;
         }

@@ -4,8 +4,9 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Finds out which values are chosen and delivers them to the state machine in order. The leader's watermark covers votes of its own ballot, which came
-/// through the acceptor beside the learner. The learner fetches whatever is missing from another node.
+/// Finds out which values are chosen and delivers them to the state machine in order. The leader's watermark covers
+/// votes of its own ballot, which came through the acceptor beside the learner. The learner fetches whatever is missing
+/// from another node.
 /// </summary>
 public sealed class Learner
 {
@@ -20,7 +21,8 @@ public sealed class Learner
     private ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _governing;
 
-    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_delivered, _delivered + LearnerWindow].
+    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_delivered, _delivered +
+    // LearnerWindow].
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
     private readonly ImmutableArray<(Slot, Value)>.Builder _missing = ImmutableArray.CreateBuilder<(Slot, Value)>();
 
@@ -40,7 +42,8 @@ public sealed class Learner
     private int _nextPeer;
     private bool _rereading;
 
-    // The newest configuration leaves this node out. The node stays until a quorum of that configuration needs it no longer.
+    // The newest configuration leaves this node out. The node stays until a quorum of that configuration needs it no
+    // longer.
     private bool _leaving;
     private readonly HashSet<NodeId> _dismissedBy = [];
     private TimeSpan _askedToLeave;
@@ -51,23 +54,29 @@ public sealed class Learner
     /// <param name="start">The base that the state machine starts from.</param>
     /// <param name="options">Timing and bounds.</param>
     /// <param name="memberSince">
-    /// Version of the configuration that the node was told when it joined. The node is a member there, so an older configuration without it (from an older
-    /// snapshot, or from a peer that is behind) does not mean that it was removed.
+    /// Version of the configuration that the node was told when it joined. The node is a member there, so an older
+    /// configuration without it (from an older snapshot, or from a peer that is behind) does not mean that it was
+    /// removed.
     /// </param>
-    public Learner(NodeId self, LogBase start, PaxosOptions options, long memberSince = 0) : this(self, start, options, memberSince, SafetyRules.Paxos)
-    {
-    }
+    public Learner(NodeId self, LogBase start, PaxosOptions options, long memberSince = 0)
+        : this(self, start, options, memberSince, SafetyRules.Paxos) { }
 
     internal Learner(NodeId self, LogBase start, PaxosOptions options, long memberSince, SafetyRules rules)
     {
-        (_self, _options, _memberSince, _rules) = (self, options, memberSince, rules);
+        _self = self;
+        _options = options;
+        _memberSince = memberSince;
+        _rules = rules;
         _snapshot = new SnapshotFetch(options);
         _configurations = new ConfigurationHistory(start.Configurations);
-        (_delivered, LogTime) = (start.Through, start.LogTime);
+        _delivered = start.Through;
+        LogTime = start.LogTime;
         Regovern();
     }
 
-    /// <summary>The configurations that govern the slots after <see cref="Delivered"/>, as far as the log up to it decides them.</summary>
+    /// <summary>
+    /// The configurations that govern the slots after <see cref="Delivered"/>, as far as the log up to it decides them.
+    /// </summary>
     public ImmutableArray<Governing> Governing => _governing;
 
     /// <summary>Highest log time delivered.</summary>
@@ -93,7 +102,11 @@ public sealed class Learner
                 var before = _delivered;
                 Remember(m);
                 Claim(m.Ballot, m.Chosen);
-                if (_rereading && _delivered > before && _known > _delivered) Reread();
+                if (_rereading && _delivered > before && _known > _delivered)
+                {
+                    Reread();
+                }
+
                 break;
             case Accepted m when from == _self:
                 _ownVote = (m.Ballot, m.First);
@@ -110,7 +123,11 @@ public sealed class Learner
                 break;
             case Truncated m when m.Chosen > _delivered:
                 _known = Slot.Max(_known, m.Chosen);
-                if (m.Base > _delivered) _snapshot.Begin(from, _delivered, now, _effects);
+                if (m.Base > _delivered)
+                {
+                    _snapshot.Begin(from, _delivered, now, _effects);
+                }
+
                 break;
             case SnapshotGone m:
                 _snapshot.OnGone(from, m.Slot);
@@ -129,9 +146,21 @@ public sealed class Learner
     public Effects Tick(TimeSpan now)
     {
         Begin();
-        if (_snapshot.Tick(now, _effects)) _nextPeer++;
-        if (_leaving) AskToLeave(now);
-        if (now - _askedAround >= _options.ElectionTimeout * 4) AskAround(now);
+        if (_snapshot.Tick(now, _effects))
+        {
+            _nextPeer++;
+        }
+
+        if (_leaving)
+        {
+            AskToLeave(now);
+        }
+
+        if (now - _askedAround >= _options.ElectionTimeout * 4)
+        {
+            AskAround(now);
+        }
+
         if (_fetching && now >= _fetchUntil)
         {
             // The learner does not ask a peer that did not help twice in a row.
@@ -145,13 +174,18 @@ public sealed class Learner
         return _effects;
     }
 
-    /// <summary>Whether a piece of a snapshot is the awaited one. The driver then stores it and calls <see cref="Stored"/>.</summary>
-    public bool Awaits(NodeId from, SnapshotPiece piece) => piece.Base.Through > _delivered && _snapshot.Awaits(from, piece);
+    /// <summary>
+    /// Whether a piece of a snapshot is the awaited one. The driver then stores it and calls <see cref="Stored"/>.
+    /// </summary>
+    public bool Awaits(NodeId from, SnapshotPiece piece) =>
+        piece.Base.Through > _delivered && _snapshot.Awaits(from, piece);
 
     /// <summary>The driver has begun to store the awaited piece.</summary>
     public void Storing() => _snapshot.Storing();
 
-    /// <summary>The awaited piece is stored. The learner asks for the next one as soon as <see cref="Tick"/> finds it due.</summary>
+    /// <summary>
+    /// The awaited piece is stored. The learner asks for the next one as soon as <see cref="Tick"/> finds it due.
+    /// </summary>
     public Effects Stored(SnapshotPiece piece, TimeSpan now)
     {
         Begin();
@@ -170,8 +204,16 @@ public sealed class Learner
         if (snapshot.Through > _delivered)
         {
             _delivered = snapshot.Through;
-            if (snapshot.LogTime > LogTime) LogTime = snapshot.LogTime;
-            foreach (var slot in _votes.Keys.Where(s => s <= _delivered.Number).ToArray()) _votes.Remove(slot);
+            if (snapshot.LogTime > LogTime)
+            {
+                LogTime = snapshot.LogTime;
+            }
+
+            foreach (var slot in _votes.Keys.Where(s => s <= _delivered.Number).ToArray())
+            {
+                _votes.Remove(slot);
+            }
+
             _configurations = new ConfigurationHistory(snapshot.Configurations);
             _fetching = false;
             Regovern();
@@ -191,18 +233,31 @@ public sealed class Learner
         _governing = _configurations.From(_delivered.Next);
         _effects.Send(_self, Role.Proposer, new Configured(_governing));
         var leaving = _configurations.Newest.Version >= _memberSince && !_governing.Nodes().Contains(_self);
-        if (leaving) _dismissedBy.Clear();
-        if (leaving && _rules.MayLeave(dismissedByQuorum: false)) _effects.Stop = StopReason.Removed;
+        if (leaving)
+        {
+            _dismissedBy.Clear();
+        }
+
+        if (leaving && _rules.MayLeave(dismissedByQuorum: false))
+        {
+            _effects.Stop = StopReason.Removed;
+        }
+
         _leaving = leaving;
     }
 
     /// <summary>
-    /// A removed node leaves only once a quorum of the remaining voters has recorded as chosen what was chosen while the node had a vote. Until then they
-    /// need its promises: a cluster of two that becomes one would stand still for ever.
+    /// A removed node leaves only once a quorum of the remaining voters has recorded as chosen what was chosen while
+    /// the node had a vote. Until then they need its promises: a cluster of two that becomes one would stand still for
+    /// ever.
     /// </summary>
     private void AskToLeave(TimeSpan now)
     {
-        if (now - _askedToLeave < _options.HeartbeatInterval * 2) return;
+        if (now - _askedToLeave < _options.HeartbeatInterval * 2)
+        {
+            return;
+        }
+
         _askedToLeave = now;
         _effects.SendTo(_configurations.Newest.Voters, Role.Acceptor, new Fetch(_delivered.Next));
     }
@@ -211,7 +266,11 @@ public sealed class Learner
     private void AskAround(TimeSpan now)
     {
         _askedAround = now;
-        if (_fetching || _snapshot.IsUnderWay) return;
+        if (_fetching || _snapshot.IsUnderWay)
+        {
+            return;
+        }
+
         _nextPeer++;
         AskNextPeer();
     }
@@ -220,7 +279,10 @@ public sealed class Learner
     {
         _dismissedBy.Add(from);
         var newest = _configurations.Newest;
-        if (_rules.MayLeave(newest.SetOf(_dismissedBy).Count >= newest.QuorumSize)) _effects.Stop = StopReason.Removed;
+        if (_rules.MayLeave(newest.SetOf(_dismissedBy).Count >= newest.QuorumSize))
+        {
+            _effects.Stop = StopReason.Removed;
+        }
     }
 
     private void Begin()
@@ -245,7 +307,11 @@ public sealed class Learner
         }
 
         var maxWait = _known - _delivered > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
-        if (!_fetching && !_snapshot.IsUnderWay && now - _behindSince >= maxWait) Fetch(now);
+        if (!_fetching && !_snapshot.IsUnderWay && now - _behindSince >= maxWait)
+        {
+            Fetch(now);
+        }
+
         ThrowUnless(_votes.Count <= _options.LearnerWindow, "a learner holds more slots than its window");
     }
 
@@ -255,7 +321,11 @@ public sealed class Learner
         foreach (var value in m.Values)
         {
             var ahead = slot - _delivered;
-            if (ahead > 0 && ahead <= _options.LearnerWindow && (!_votes.TryGetValue(slot.Number, out var held) || m.Ballot >= held.Ballot))
+            if (
+                ahead > 0
+                && ahead <= _options.LearnerWindow
+                && (!_votes.TryGetValue(slot.Number, out var held) || m.Ballot >= held.Ballot)
+            )
             {
                 _votes[slot.Number] = (m.Ballot, value);
             }
@@ -264,26 +334,43 @@ public sealed class Learner
         }
     }
 
-    /// <summary>The leader had nothing else in flight when it asked for the two votes, so all slots before this one are chosen.</summary>
+    /// <summary>
+    /// The leader had nothing else in flight when it asked for the two votes, so all slots before this one are chosen.
+    /// </summary>
     private void CountVotes()
     {
         var (ballot, slot) = _ownVote;
-        if (slot != _delivered.Next || !_rules.AreQuorum(_ownVote, _leadersVote)) return;
+        if (slot != _delivered.Next || !_rules.AreQuorum(_ownVote, _leadersVote))
+        {
+            return;
+        }
+
         var configuration = _configurations.At(slot);
-        if (configuration.QuorumSize <= 2 && configuration.IsVoter(_self) && configuration.IsVoter(ballot.Node)) Claim(ballot, slot);
+        if (configuration.QuorumSize <= 2 && configuration.IsVoter(_self) && configuration.IsVoter(ballot.Node))
+        {
+            Claim(ballot, slot);
+        }
     }
 
     private void Claim(Ballot ballot, Slot chosen)
     {
         _known = Slot.Max(_known, chosen);
-        if (chosen > _delivered && (ballot > _claim.Ballot || (ballot == _claim.Ballot && chosen > _claim.Chosen))) _claim = (ballot, chosen);
+        if (chosen > _delivered && (ballot > _claim.Ballot || (ballot == _claim.Ballot && chosen > _claim.Chosen)))
+        {
+            _claim = (ballot, chosen);
+        }
+
         DeliverVotes(ballot, chosen);
         DeliverVotes(_claim.Ballot, _claim.Chosen);
     }
 
     private void DeliverVotes(Ballot claim, Slot chosen)
     {
-        while (_delivered < chosen && _votes.TryGetValue(_delivered.Number + 1, out var vote) && _rules.LocalVoteIsChosen(vote.Ballot, claim))
+        while (
+            _delivered < chosen
+            && _votes.TryGetValue(_delivered.Number + 1, out var vote)
+            && _rules.LocalVoteIsChosen(vote.Ballot, claim)
+        )
         {
             Deliver(_delivered.Next, vote.Value);
         }
@@ -306,31 +393,49 @@ public sealed class Learner
         }
 
         DeliverVotes(_claim.Ballot, _claim.Chosen);
-        // Without progress the running fetch times out, so that the learner does not ask peers that lack the slot too in a tight loop.
-        if (_delivered == before) return;
+        // Without progress the running fetch times out, so that the learner does not ask peers that lack the slot too
+        // in a tight loop.
+        if (_delivered == before)
+        {
+            return;
+        }
+
         _fetching = false;
 
         // Ask the peer that helped again, even if it took so long that the learner asked another one meanwhile.
         _nextPeer = Math.Max(0, Peers().IndexOf(from));
-        if (_known > _delivered) Fetch(now);
+        if (_known > _delivered)
+        {
+            Fetch(now);
+        }
     }
 
     private void Deliver(Slot slot, Value value)
     {
         _delivered = Slot.Max(_delivered, slot);
         _votes.Remove(slot.Number);
-        if (value.LogTime > LogTime) LogTime = value.LogTime;
+        if (value.LogTime > LogTime)
+        {
+            LogTime = value.LogTime;
+        }
+
         var isNext = value.Next is { } next && _configurations.Add(slot, next, _rules);
         _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null));
-        if (_configurations.ForgetBefore(_delivered.Next) || isNext) Regovern();
+        if (_configurations.ForgetBefore(_delivered.Next) || isNext)
+        {
+            Regovern();
+        }
     }
 
-    /// <summary>This node's acceptor may hold the missing votes: they lay outside the learner's window when they were given.</summary>
+    /// <summary>
+    /// This node's acceptor may hold the missing votes: they lay outside the learner's window when they were given.
+    /// </summary>
     private void Reread() => _effects.Send(_self, Role.Acceptor, new Fetch(_delivered.Next));
 
     private void Fetch(TimeSpan now)
     {
-        (_fetching, _fetchUntil) = (true, now + _options.HeartbeatInterval * 2);
+        _fetching = true;
+        _fetchUntil = now + _options.HeartbeatInterval * 2;
         AskNextPeer();
     }
 
@@ -338,11 +443,18 @@ public sealed class Learner
     {
         var peers = Peers();
         var peer = peers[_nextPeer % peers.Length];
-        if (peer == _self && peers.Length > 1) peer = peers[++_nextPeer % peers.Length];
+        if (peer == _self && peers.Length > 1)
+        {
+            peer = peers[++_nextPeer % peers.Length];
+        }
+
         _effects.Send(peer, Role.Acceptor, new Fetch(_delivered.Next));
     }
 
-    /// <summary>The members and the leader. The leader has what is missing, while all members that this node knows may have left since.</summary>
+    /// <summary>
+    /// The members and the leader. The leader has what is missing, while all members that this node knows may have left
+    /// since.
+    /// </summary>
     private ImmutableArray<NodeId> Peers()
     {
         var peers = _governing.Nodes();

@@ -25,8 +25,8 @@ public enum ProposerPhase
 public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 
 /// <summary>
-/// The role that leads or tries to: it holds elections, runs phase 1 and adopts reported values, then runs phase 2 and read barriers in one
-/// <see cref="Leadership"/> at a time.
+/// The role that leads or tries to: it holds elections, runs phase 1 and adopts reported values, then runs phase 2 and
+/// read barriers in one <see cref="Leadership"/> at a time.
 /// </summary>
 public sealed class Proposer
 {
@@ -39,7 +39,8 @@ public sealed class Proposer
 
     private ProposerPhase _phase;
 
-    // The configurations that govern the slots after the delivered ones. They tell whom to probe; phase 1 finds out by itself which configurations govern.
+    // The configurations that govern the slots after the delivered ones. They tell whom to probe; phase 1 finds out by
+    // itself which configurations govern.
     private ImmutableArray<Governing> _governing;
 
     // Invariant: strictly increases with each attempt; its node is this one.
@@ -64,16 +65,27 @@ public sealed class Proposer
     /// <param name="self">This node.</param>
     /// <param name="governing">The configurations that govern the slots after the delivered ones.</param>
     /// <param name="options">Timing and bounds.</param>
-    /// <param name="promised">The promise of this node's acceptor after its journal was replayed. Every ballot that this node has used is ≤ it.</param>
+    /// <param name="promised">
+    /// The promise of this node's acceptor after its journal was replayed. Every ballot that this node has used is ≤
+    /// it.
+    /// </param>
     /// <param name="seed">Seed for time-outs.</param>
     public Proposer(NodeId self, ImmutableArray<Governing> governing, PaxosOptions options, Ballot promised, ulong seed)
-        : this(self, governing, options, promised, seed, SafetyRules.Paxos)
-    {
-    }
+        : this(self, governing, options, promised, seed, SafetyRules.Paxos) { }
 
-    internal Proposer(NodeId self, ImmutableArray<Governing> governing, PaxosOptions options, Ballot promised, ulong seed, SafetyRules rules)
+    internal Proposer(
+        NodeId self,
+        ImmutableArray<Governing> governing,
+        PaxosOptions options,
+        Ballot promised,
+        ulong seed,
+        SafetyRules rules
+    )
     {
-        (_self, _governing, _options, _rules) = (self, governing, options, rules);
+        _self = self;
+        _governing = governing;
+        _options = options;
+        _rules = rules;
         _random = new SplitMix(seed);
         _promisedAtStart = promised.Round;
         _preparation = new Preparation(self, governing, rules);
@@ -86,7 +98,10 @@ public sealed class Proposer
     public Ballot Ballot => _ballot;
 
     /// <summary>The node it believes to lead, null when none gives signs of life.</summary>
-    public NodeId? Leader => _phase == ProposerPhase.Leading ? _self : _leaderAlive ? _leaderBallot.Node : null;
+    public NodeId? Leader =>
+        _phase == ProposerPhase.Leading ? _self
+        : _leaderAlive ? _leaderBallot.Node
+        : null;
 
     /// <summary>While leading: the log time of a value proposed now.</summary>
     public TimeSpan? LogTime(Instant now) => _leadership?.LogTime(now);
@@ -94,7 +109,9 @@ public sealed class Proposer
     /// <summary>While leading: all slots ≤ it are chosen.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
-    /// <summary>While leading: when commands that wait for company need a <see cref="Tick"/>; null when none wait.</summary>
+    /// <summary>
+    /// While leading: when commands that wait for company need a <see cref="Tick"/>; null when none wait.
+    /// </summary>
     public TimeSpan? GathersUntil(Instant now) => _leadership?.GathersUntil(now);
 
     /// <summary>Handles one input and returns all its effects.</summary>
@@ -104,21 +121,51 @@ public sealed class Proposer
         _effects.Clear();
         switch (message)
         {
-            case LeaderSeen m: OnLeaderSeen(m.Ballot, now); break;
-            case Probe m: OnProbe(from, m, now); break;
-            case ProbeAnswer m: OnProbeAnswer(from, m, now); break;
-            case Promise m: OnPromise(from, m, now); break;
-            case PrepareRejected m: OnRejected(m.Ballot, m.Promised, now); break;
-            case AcceptRejected m: OnRejected(m.Ballot, m.Promised, now); break;
-            case ConfirmRejected m: OnRejected(m.Ballot, m.Promised, now); break;
-            case Accepted m: _leadership?.OnAccepted(from, m, now, _effects); break;
-            case Confirmed m: _leadership?.OnConfirmed(from, m, now, _effects); break;
-            case Propose m: OnPropose(from, m, now); break;
-            case ReadBarrierRequest m: OnReadBarrierRequest(from, m, now); break;
-            case Reconfigure m: OnReconfigure(from, m, now); break;
-            case Configured m: _governing = m.Governing; break;
-            case HandOver m: HandOver(m.To); break;
-            case TakeOver m: OnTakeOver(m.Ballot, now); break;
+            case LeaderSeen m:
+                OnLeaderSeen(m.Ballot, now);
+                break;
+            case Probe m:
+                OnProbe(from, m, now);
+                break;
+            case ProbeAnswer m:
+                OnProbeAnswer(from, m, now);
+                break;
+            case Promise m:
+                OnPromise(from, m, now);
+                break;
+            case PrepareRejected m:
+                OnRejected(m.Ballot, m.Promised, now);
+                break;
+            case AcceptRejected m:
+                OnRejected(m.Ballot, m.Promised, now);
+                break;
+            case ConfirmRejected m:
+                OnRejected(m.Ballot, m.Promised, now);
+                break;
+            case Accepted m:
+                _leadership?.OnAccepted(from, m, now, _effects);
+                break;
+            case Confirmed m:
+                _leadership?.OnConfirmed(from, m, now, _effects);
+                break;
+            case Propose m:
+                OnPropose(from, m, now);
+                break;
+            case ReadBarrierRequest m:
+                OnReadBarrierRequest(from, m, now);
+                break;
+            case Reconfigure m:
+                OnReconfigure(from, m, now);
+                break;
+            case Configured m:
+                _governing = m.Governing;
+                break;
+            case HandOver m:
+                HandOver(m.To);
+                break;
+            case TakeOver m:
+                OnTakeOver(m.Ballot, now);
+                break;
         }
 
         CheckInvariants();
@@ -132,13 +179,26 @@ public sealed class Proposer
         if (_leadership is { } leadership)
         {
             leadership.Tick(now, _effects);
-            if (leadership.LostQuorum) StepDown(now);
+            if (leadership.LostQuorum)
+            {
+                StepDown(now);
+            }
         }
         else
         {
-            if (_leaderAlive && _leaderSeenAt is { } seen && now.Elapsed - seen >= _options.ElectionTimeout) _leaderAlive = false;
-            if (_rules.MayLead(_governing.VotesEverywhere(_self))) TickElection(now.Elapsed);
-            else GiveUpElection();
+            if (_leaderAlive && _leaderSeenAt is { } seen && now.Elapsed - seen >= _options.ElectionTimeout)
+            {
+                _leaderAlive = false;
+            }
+
+            if (_rules.MayLead(_governing.VotesEverywhere(_self)))
+            {
+                TickElection(now.Elapsed);
+            }
+            else
+            {
+                GiveUpElection();
+            }
         }
 
         CheckInvariants();
@@ -147,15 +207,26 @@ public sealed class Proposer
 
     // Election.
 
-    /// <summary>A node that lost its vote while it tried to lead follows leaders again, also those with lower ballots than its own.</summary>
-    private void GiveUpElection() => (_phase, _deadline) = (ProposerPhase.Idle, null);
+    /// <summary>
+    /// A node that lost its vote while it tried to lead follows leaders again, also those with lower ballots than its
+    /// own.
+    /// </summary>
+    private void GiveUpElection()
+    {
+        _phase = ProposerPhase.Idle;
+        _deadline = null;
+    }
 
     private void TickElection(TimeSpan now)
     {
         _deadline ??= _governing.Voters() is [_] ? now : now + RandomTimeout();
         if (now >= _deadline)
         {
-            if (_phase == ProposerPhase.Preparing) _failedAttempts++;
+            if (_phase == ProposerPhase.Preparing)
+            {
+                _failedAttempts++;
+            }
+
             StartProbe(now);
         }
         else if (_phase == ProposerPhase.Preparing && now >= _resendAt)
@@ -166,8 +237,12 @@ public sealed class Proposer
 
     private TimeSpan RandomTimeout() => _options.ElectionTimeout * (1 + _random.NextUnit());
 
-    /// <summary>After a failed attempt a rival waits a random time, longer after each failure, so that one of the rivals gets through.</summary>
-    private TimeSpan BackOff() => _options.HeartbeatInterval * (0.5 + (_random.NextUnit() * (1 << Math.Min(_failedAttempts, 4))));
+    /// <summary>
+    /// After a failed attempt a rival waits a random time, longer after each failure, so that one of the rivals gets
+    /// through.
+    /// </summary>
+    private TimeSpan BackOff() =>
+        _options.HeartbeatInterval * (0.5 + (_random.NextUnit() * (1 << Math.Min(_failedAttempts, 4))));
 
     private void StartProbe(TimeSpan now)
     {
@@ -176,12 +251,16 @@ public sealed class Proposer
         _probe++;
         _probeGrants.Clear();
         _deadline = now + (_options.ElectionTimeout / 2) + BackOff();
-        foreach (var voter in _governing.Voters()) _effects.Send(voter, Role.Proposer, new Probe(_probe));
+        foreach (var voter in _governing.Voters())
+        {
+            _effects.Send(voter, Role.Proposer, new Probe(_probe));
+        }
     }
 
     private void OnProbe(NodeId from, Probe m, Instant now)
     {
-        var followsLeader = _phase == ProposerPhase.Leading
+        var followsLeader =
+            _phase == ProposerPhase.Leading
             || (from != _self && _leaderSeenAt is { } seen && now.Elapsed - seen < _options.ElectionTimeout);
         _effects.Send(from, Role.Proposer, new ProbeAnswer(m.Number, !followsLeader, _highestRound));
     }
@@ -189,9 +268,16 @@ public sealed class Proposer
     private void OnProbeAnswer(NodeId from, ProbeAnswer m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Round);
-        if (_phase != ProposerPhase.Probing || m.Number != _probe || !m.Granted) return;
+        if (_phase != ProposerPhase.Probing || m.Number != _probe || !m.Granted)
+        {
+            return;
+        }
+
         _probeGrants.Add(from);
-        if (_governing.All(g => _rules.IsQuorum(g.Configuration.SetOf(_probeGrants).Count, g.Configuration))) Prepare(now.Elapsed);
+        if (_governing.All(g => _rules.IsQuorum(g.Configuration.SetOf(_probeGrants).Count, g.Configuration)))
+        {
+            Prepare(now.Elapsed);
+        }
     }
 
     private void Prepare(TimeSpan now)
@@ -212,7 +298,8 @@ public sealed class Proposer
         {
             if (voter == _self ? !_preparation.HasPromised(_self) : everybody && !_preparation.HasPromised(voter))
             {
-                // This node's acceptor promises first and tells up to which slot it holds the chosen values. The others need not report those.
+                // This node's acceptor promises first and tells up to which slot it holds the chosen values. The others
+                // need not report those.
                 var held = voter == _self && _rules.OwnPromiseFirst ? Slot.End : _preparation.Held;
                 _effects.Send(voter, Role.Acceptor, new Prepare(_ballot, held));
             }
@@ -222,12 +309,25 @@ public sealed class Proposer
     private void OnPromise(NodeId from, Promise m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Ballot.Round);
-        if (!_rules.PromiseCounts(_ballot, _phase == ProposerPhase.Preparing, m.Ballot)) return;
+        if (!_rules.PromiseCounts(_ballot, _phase == ProposerPhase.Preparing, m.Ballot))
+        {
+            return;
+        }
+
         var asked = _preparation.HasPromised(_self) ? _preparation.Voters : [];
         _preparation.Add(from, m);
-        if (_preparation.HasQuorum && _preparation.MayLead) Lead(now);
-        else if (_preparation.HasQuorum) Yield(now.Elapsed);
-        else if (_preparation.HasPromised(_self) && !_preparation.Voters.SequenceEqual(asked)) SendPrepare(now.Elapsed);
+        if (_preparation.HasQuorum && _preparation.MayLead)
+        {
+            Lead(now);
+        }
+        else if (_preparation.HasQuorum)
+        {
+            Yield(now.Elapsed);
+        }
+        else if (_preparation.HasPromised(_self) && !_preparation.Voters.SequenceEqual(asked))
+        {
+            SendPrepare(now.Elapsed);
+        }
     }
 
     private void Lead(Instant now)
@@ -240,34 +340,53 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// An undecided change takes this node's vote, so it may not lead. It asks a voter that keeps its vote to lead, and then waits: nodes that can't lead
-    /// would otherwise overtake that voter again and again.
+    /// An undecided change takes this node's vote, so it may not lead. It asks a voter that keeps its vote to lead, and
+    /// then waits: nodes that can't lead would otherwise overtake that voter again and again.
     /// </summary>
     private void Yield(TimeSpan now)
     {
         (_phase, _deadline) = (ProposerPhase.Idle, now + RandomTimeout());
-        foreach (var successor in _preparation.Successors.Take(1)) _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
+        foreach (var successor in _preparation.Successors.Take(1))
+        {
+            _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
+        }
     }
 
     private void OnLeaderSeen(Ballot ballot, Instant now)
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
-        if (ballot < _leaderBallot || (_phase == ProposerPhase.Preparing && ballot < _ballot)) return;
-        if (ballot > _ballot && _phase == ProposerPhase.Leading) StepDown(now);
+        if (ballot < _leaderBallot || (_phase == ProposerPhase.Preparing && ballot < _ballot))
+        {
+            return;
+        }
+
+        if (ballot > _ballot && _phase == ProposerPhase.Leading)
+        {
+            StepDown(now);
+        }
+
         _leaderBallot = ballot;
-        if (_phase == ProposerPhase.Leading || ballot == _ballot) return;
+        if (_phase == ProposerPhase.Leading || ballot == _ballot)
+        {
+            return;
+        }
 
         // A rival got through phase 1: give way.
         _phase = ProposerPhase.Idle;
         _failedAttempts = 0;
-        (_leaderAlive, _leaderSeenAt) = (true, now.Elapsed);
+        _leaderAlive = true;
+        _leaderSeenAt = now.Elapsed;
         _deadline = now.Elapsed + RandomTimeout();
     }
 
     private void OnRejected(Ballot asked, Ballot promised, Instant now)
     {
         _highestRound = Math.Max(_highestRound, promised.Round);
-        if (asked != _ballot || promised <= _ballot) return;
+        if (asked != _ballot || promised <= _ballot)
+        {
+            return;
+        }
+
         if (_phase == ProposerPhase.Leading)
         {
             StepDown(now);
@@ -280,7 +399,9 @@ public sealed class Proposer
         }
     }
 
-    /// <summary>Asks another voter to lead. This node leads until it hears of the newer ballot, so the cluster does not pause.</summary>
+    /// <summary>
+    /// Asks another voter to lead. This node leads until it hears of the newer ballot, so the cluster does not pause.
+    /// </summary>
     private void HandOver(NodeId? to)
     {
         if (_leadership is { } leadership && (to ?? leadership.BestSuccessor()) is { } successor && successor != _self)
@@ -289,12 +410,19 @@ public sealed class Proposer
         }
     }
 
-    /// <summary>Prepares without a probe: the request comes from the leader itself, or from a node that won phase 1 but may not lead.</summary>
+    /// <summary>
+    /// Prepares without a probe: the request comes from the leader itself, or from a node that won phase 1 but may not
+    /// lead.
+    /// </summary>
     private void OnTakeOver(Ballot ballot, Instant now)
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
         var isAhead = _phase == ProposerPhase.Leading || (_phase == ProposerPhase.Preparing && _ballot > ballot);
-        if (isAhead || ballot < _leaderBallot || !_rules.MayLead(_governing.VotesEverywhere(_self))) return;
+        if (isAhead || ballot < _leaderBallot || !_rules.MayLead(_governing.VotesEverywhere(_self)))
+        {
+            return;
+        }
+
         Prepare(now.Elapsed);
     }
 
@@ -311,27 +439,52 @@ public sealed class Proposer
 
     private void OnPropose(NodeId from, Propose m, Instant now)
     {
-        if (_leadership is not { } leadership) _effects.Send(from, Role.Client, new ProposeRejected(m.Batch, Rejection.NotLeader));
-        else leadership.OnPropose(from, m, now, _effects);
+        if (_leadership is not { } leadership)
+        {
+            _effects.Send(from, Role.Client, new ProposeRejected(m.Batch, Rejection.NotLeader));
+        }
+        else
+        {
+            leadership.OnPropose(from, m, now, _effects);
+        }
     }
 
     private void OnReadBarrierRequest(NodeId from, ReadBarrierRequest m, Instant now)
     {
-        if (_leadership is not { } leadership) _effects.Send(from, Role.Client, new ReadBarrierRejected(m.Number, Rejection.NotLeader));
-        else leadership.OnReadBarrierRequest(from, m, now, _effects);
+        if (_leadership is not { } leadership)
+        {
+            _effects.Send(from, Role.Client, new ReadBarrierRejected(m.Number, Rejection.NotLeader));
+        }
+        else
+        {
+            leadership.OnReadBarrierRequest(from, m, now, _effects);
+        }
     }
 
     private void OnReconfigure(NodeId from, Reconfigure m, Instant now)
     {
-        var refusal = _leadership is { } leadership ? leadership.TryReconfigure(m.Next, now, _effects) : Rejection.NotLeader;
-        if (refusal is not { } reason) return;
-        if (reason == Rejection.NotLeader) HandOver(null);
+        var refusal = _leadership is { } leadership
+            ? leadership.TryReconfigure(m.Next, now, _effects)
+            : Rejection.NotLeader;
+        if (refusal is not { } reason)
+        {
+            return;
+        }
+
+        if (reason == Rejection.NotLeader)
+        {
+            HandOver(null);
+        }
+
         _effects.Send(from, Role.Client, new ReconfigureRejected(m.Number, reason));
     }
 
     private void CheckInvariants()
     {
-        ThrowUnless(_phase == ProposerPhase.Leading == _leadership is not null, "leading and having a leadership are one");
+        ThrowUnless(
+            _phase == ProposerPhase.Leading == _leadership is not null,
+            "leading and having a leadership are one"
+        );
         ThrowUnless(_leadership is null || _leadership.Ballot == _ballot, "a leadership is bound to the newest ballot");
         ThrowUnless(_ballot == Ballot.None || _ballot.Node == _self, "a node uses its own ballots only");
         _leadership?.CheckInvariants();

@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Read barriers of one leadership. Waiting reads share a confirmation round. A round is done once a quorum of acceptors has answered confirmations of this
-/// ballot with the round's number or a higher one. Numbers are never re-used, so a late answer can't vouch for a younger round.
+/// Read barriers of one leadership. Waiting reads share a confirmation round. A round is done once a quorum of
+/// acceptors has answered confirmations of this ballot with the round's number or a higher one. Numbers are never
+/// re-used, so a late answer can't vouch for a younger round.
 /// </summary>
 internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot ballot)
 {
@@ -22,7 +23,11 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     /// <summary>Takes a read; returns false when too many wait already.</summary>
     public bool TryAdd(NodeId from, long number)
     {
-        if (_count >= options.QueueReads) return false;
+        if (_count >= options.QueueReads)
+        {
+            return false;
+        }
+
         _waiting.Add((from, number));
         _count++;
         return true;
@@ -32,7 +37,11 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     public bool TryBegin(Slot barrier, out long number)
     {
         number = 0;
-        if (_waiting.Count == 0 || _rounds.Count >= options.ReadRounds) return false;
+        if (_waiting.Count == 0 || _rounds.Count >= options.ReadRounds)
+        {
+            return false;
+        }
+
         number = NextNumber();
         _rounds.Enqueue(new Round(number, barrier, _waiting));
         _waiting = [];
@@ -54,7 +63,10 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         {
             _rounds.Dequeue();
             _count -= round.Reads.Count;
-            foreach (var (from, number) in round.Reads) effects.Send(from, Role.Client, new ReadBarrier(number, round.Barrier));
+            foreach (var (from, number) in round.Reads)
+            {
+                effects.Send(from, Role.Client, new ReadBarrier(number, round.Barrier));
+            }
         }
     }
 
@@ -67,8 +79,8 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>
-    /// A rival must have won a quorum of the configuration that governs the first slot not yet chosen. So a quorum of every configuration known to govern
-    /// shares a voter with it.
+    /// A rival must have won a quorum of the configuration that governs the first slot not yet chosen. So a quorum of
+    /// every configuration known to govern shares a voter with it.
     /// </summary>
     private long QuorumNumber(ImmutableArray<Governing> governing)
     {
@@ -77,7 +89,11 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         foreach (var (_, configuration) in governing)
         {
             var sorted = numbers[..configuration.Voters.Length];
-            for (var i = 0; i < sorted.Length; i++) sorted[i] = _confirmed.GetValueOrDefault(configuration.Voters[i]);
+            for (var i = 0; i < sorted.Length; i++)
+            {
+                sorted[i] = _confirmed.GetValueOrDefault(configuration.Voters[i]);
+            }
+
             sorted.Sort();
             least = Math.Min(least, sorted[^configuration.QuorumSize]);
         }

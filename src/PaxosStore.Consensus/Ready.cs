@@ -3,19 +3,23 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The work that one step of a role of a <see cref="Replica"/> leaves to its node. The node may die between any two parts. The role reuses the instance in
-/// its next step.
+/// The work that one step of a role of a <see cref="Replica"/> leaves to its node. The node may die between any two
+/// parts. The role reuses the instance in its next step.
 /// </summary>
 public sealed class Ready
 {
-    /// <summary>Records for one write to the journal. Call <see cref="Replica.Written"/> once they are durable. Empty while a write is under way.</summary>
+    /// <summary>
+    /// Records for one write to the journal. Call <see cref="Replica.Written"/> once they are durable. Empty while a
+    /// write is under way.
+    /// </summary>
     public ImmutableArray<JournalRecord> Write { get; internal set; } = [];
 
     /// <summary>The journal may delete all writes up to this number; 0 = none.</summary>
     public long Delete { get; internal set; }
 
     /// <summary>
-    /// Messages that may leave now, in order. Deliver those to this node's own roles first: they must arrive before another node can answer.
+    /// Messages that may leave now, in order. Deliver those to this node's own roles first: they must arrive before
+    /// another node can answer.
     /// </summary>
     public IReadOnlyList<Outgoing> Send { get; internal set; } = [];
 
@@ -28,12 +32,19 @@ public sealed class Ready
     /// <summary>The awaited piece of a snapshot. Store it, then call <see cref="Replica.Stored"/>.</summary>
     public SnapshotPiece? Store { get; internal set; }
 
-    /// <summary>The reason for which the node must stop and not come back under this identity. The replica does nothing more.</summary>
+    /// <summary>
+    /// The reason for which the node must stop and not come back under this identity. The replica does nothing more.
+    /// </summary>
     public StopReason Stop { get; internal set; }
 
     internal void Clear()
     {
-        (Write, Delete, Send, Apply) = ([], 0, [], []);
-        (Serve, Store, Stop) = (null, null, StopReason.None);
+        Write = [];
+        Delete = 0;
+        Send = [];
+        Apply = [];
+        Serve = null;
+        Store = null;
+        Stop = StopReason.None;
     }
 }

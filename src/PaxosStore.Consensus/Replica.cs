@@ -17,25 +17,31 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
     /// <summary>
-    /// A round that the state has seen, perhaps in the cluster that it was restored from. The node leads only in later rounds.
+    /// A round that the state has seen, perhaps in the cluster that it was restored from. The node leads only in later
+    /// rounds.
     /// </summary>
     public long UsedRound { get; init; }
 
     /// <summary>The newest whole snapshot on this node's disk; null when there is none.</summary>
     public LogBase? Snapshot { get; init; }
 
-    /// <summary>The journal has lost records: the node takes part only after all others have told it what it must know.</summary>
+    /// <summary>
+    /// The journal has lost records: the node takes part only after all others have told it what it must know.
+    /// </summary>
     public bool IsForgetful { get; init; }
 
     /// <summary>
-    /// Version of the newest configuration in <see cref="Log"/> if a member told it; null for a founder. A base in the journal overrides it.
+    /// Version of the newest configuration in <see cref="Log"/> if a member told it; null for a founder. A base in the
+    /// journal overrides it.
     /// </summary>
     public long? JoinedAt { get; init; }
 
     /// <summary>The node founds a cluster alone from existing data, and votes at once.</summary>
     public bool FoundsAlone { get; init; }
 
-    /// <summary>Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.</summary>
+    /// <summary>
+    /// Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.
+    /// </summary>
     public ulong Nonce { get; init; }
 
     /// <summary>Drawn at every start, so that waits differ between nodes.</summary>
@@ -43,8 +49,9 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
 }
 
 /// <summary>
-/// The three roles of one node and the rules for driving them: what waits for the disk, what the node drops while the disk is behind, and when the node may
-/// lead. Actors, simulator and tests drive this class and carry out what it returns. One thread at a time drives a role; different roles may run at once.
+/// The three roles of one node and the rules for driving them: what waits for the disk, what the node drops while the
+/// disk is behind, and when the node may lead. Actors, simulator and tests drive this class and carry out what it
+/// returns. One thread at a time drives a role; different roles may run at once.
 /// </summary>
 public sealed class Replica
 {
@@ -62,24 +69,46 @@ public sealed class Replica
     private volatile bool _diskIsBehind;
     private volatile bool _stopped;
 
-    /// <summary>Builds the roles from the journal and the snapshot. Call <see cref="Begin"/> and <see cref="BeginLearner"/> before any other step.</summary>
+    /// <summary>
+    /// Builds the roles from the journal and the snapshot. Call <see cref="Begin"/> and <see cref="BeginLearner"/>
+    /// before any other step.
+    /// </summary>
     /// <exception cref="InvariantViolationException">The journal lacks what it says is chosen.</exception>
-    public Replica(ReplicaStart start, PaxosOptions options) : this(start, options, SafetyRules.Paxos)
-    {
-    }
+    public Replica(ReplicaStart start, PaxosOptions options)
+        : this(start, options, SafetyRules.Paxos) { }
 
     internal Replica(ReplicaStart start, PaxosOptions options, SafetyRules rules)
     {
-        (_self, _options) = (start.Self, options);
-        (_journal, _cut) = (new JournalQueue(rules), new JournalCut(rules));
-        foreach (var write in start.Journal) _cut.Written(write.Number, write.Records);
-        var (isNew, snapshot) = (start.Journal.Count == 0, start.Snapshot);
+        _self = start.Self;
+        _options = options;
+        _journal = new JournalQueue(rules);
+        _cut = new JournalCut(rules);
+        foreach (var write in start.Journal)
+        {
+            _cut.Written(write.Number, write.Records);
+        }
+
+        var isNew = start.Journal.Count == 0;
+        var snapshot = start.Snapshot;
         var log = isNew && snapshot is not null ? snapshot : start.Log;
         JournalRecord[] records = [.. start.Journal.SelectMany(w => w.Records)];
         var joinedAt = records.OfType<BaseRecord>().LastOrDefault() is { } last ? last.JoinedAt : start.JoinedAt;
-        Acceptor = new Acceptor(_self, log, options, start.Incarnation, start.IsForgetful, joinedAt, start.Nonce, rules);
+        Acceptor = new Acceptor(
+            _self,
+            log,
+            options,
+            start.Incarnation,
+            start.IsForgetful,
+            joinedAt,
+            start.Nonce,
+            rules
+        );
         Acceptor.Recover(records);
-        if (isNew) _journal.Add([new BaseRecord(log, Ballot.None, log.Through, [], joinedAt)], []);
+        if (isNew)
+        {
+            _journal.Add([new BaseRecord(log, Ballot.None, log.Through, [], joinedAt)], []);
+        }
+
         if (start.FoundsAlone)
         {
             Acceptor.Recover([new AdmittedRecord()]);
@@ -87,14 +116,27 @@ public sealed class Replica
         }
 
         // The snapshot is whole, but the node died before its journal recorded it.
-        if (snapshot is not null && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen)) _journal.Add(Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero).Records, []);
+        if (snapshot is not null && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
+        {
+            _journal.Add(Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero).Records, []);
+        }
 
         var hasState = snapshot is not null && snapshot.Through >= Acceptor.Base;
         LacksState = !hasState && Acceptor.Base > Slot.Zero;
-        if (LacksState) _stateNeeded = Acceptor.Chosen;
+        if (LacksState)
+        {
+            _stateNeeded = Acceptor.Chosen;
+        }
+
         Learner = new Learner(
-            _self, hasState ? snapshot! : LacksState ? new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations) : log,
-            options, joinedAt ?? 0, rules);
+            _self,
+            hasState ? snapshot!
+                : LacksState ? new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations)
+                : log,
+            options,
+            joinedAt ?? 0,
+            rules
+        );
         _recovered = [.. Acceptor.RecoveredLog(Learner.Delivered)];
         var used = start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;
         Proposer = new Proposer(_self, Acceptor.Configurations, options, used, start.Seed, rules);
@@ -109,10 +151,16 @@ public sealed class Replica
     /// <summary>The role that finds out which values are chosen.</summary>
     public Learner Learner { get; }
 
-    /// <summary>The log begins after the state of every snapshot here. The state must come from a peer, and the node does not lead before.</summary>
+    /// <summary>
+    /// The log begins after the state of every snapshot here. The state must come from a peer, and the node does not
+    /// lead before.
+    /// </summary>
     public bool LacksState { get; }
 
-    /// <summary>So much waits for the disk that the node drops what would add to it; see <see cref="PaxosOptions.BacklogBytes"/>.</summary>
+    /// <summary>
+    /// So much waits for the disk that the node drops what would add to it; see
+    /// <see cref="PaxosOptions.BacklogBytes"/>.
+    /// </summary>
     public bool DiskIsBehind => _diskIsBehind;
 
     /// <summary>The first step of the acceptor: it writes the beginning of a new journal.</summary>
@@ -123,11 +171,18 @@ public sealed class Replica
         return ready;
     }
 
-    /// <summary>The first steps of the learner: they apply what the journal holds beyond the state. Carry out each before the next.</summary>
+    /// <summary>
+    /// The first steps of the learner: they apply what the journal holds beyond the state. Carry out each before the
+    /// next.
+    /// </summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
     public IEnumerable<Ready> BeginLearner(Instant now)
     {
-        foreach (var message in _recovered) yield return Step(Role.Learner, _self, message, now);
+        foreach (var message in _recovered)
+        {
+            yield return Step(Role.Learner, _self, message, now);
+        }
+
         _recovered = [];
     }
 
@@ -136,18 +191,28 @@ public sealed class Replica
     public Ready Step(Role role, NodeId from, Message message, Instant now)
     {
         var ready = Clear(role);
-        if (_stopped) return ready;
+        if (_stopped)
+        {
+            return ready;
+        }
+
         switch (role)
         {
             case Role.Proposer:
                 return Dispatch(ready, Proposer.Step(from, message, now));
             case Role.Acceptor:
-                return _diskIsBehind && Acceptor.DropsWhileBehind(from, message) ? ready : Persist(ready, Acceptor.Step(from, message, now.Elapsed));
+                return _diskIsBehind && Acceptor.DropsWhileBehind(from, message)
+                    ? ready
+                    : Persist(ready, Acceptor.Step(from, message, now.Elapsed));
             case Role.Learner when message is SnapshotRequest request:
                 ready.Serve = (from, request);
                 return ready;
             case Role.Learner when message is SnapshotPiece piece:
-                if (!Learner.Awaits(from, piece)) return ready;
+                if (!Learner.Awaits(from, piece))
+                {
+                    return ready;
+                }
+
                 Learner.Storing();
                 ready.Store = piece;
                 return ready;
@@ -163,10 +228,16 @@ public sealed class Replica
     public Ready Tick(Role role, Instant now)
     {
         var ready = Clear(role);
-        if (_stopped) return ready;
+        if (_stopped)
+        {
+            return ready;
+        }
+
         return role switch
         {
-            Role.Proposer => Volatile.Read(ref _applied) < _stateNeeded.Number ? ready : Dispatch(ready, Proposer.Tick(now)),
+            Role.Proposer => Volatile.Read(ref _applied) < _stateNeeded.Number
+                ? ready
+                : Dispatch(ready, Proposer.Tick(now)),
             Role.Acceptor => Persist(ready, Acceptor.Tick(now.Elapsed)),
             _ => Learn(ready, Learner.Tick(now.Elapsed)),
         };
@@ -177,7 +248,11 @@ public sealed class Replica
     {
         var ready = Clear(Role.Acceptor);
         _cut.Written(_journal.Written());
-        if (_stopped) return ready;
+        if (_stopped)
+        {
+            return ready;
+        }
+
         _released.Clear();
         ready.Send = _released;
         ready.Delete = _cut.Next();
@@ -187,7 +262,9 @@ public sealed class Replica
     /// <summary>The piece of a snapshot that the learner asked to store is stored.</summary>
     public Ready Stored(SnapshotPiece piece, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Stored(piece, now));
 
-    /// <summary>A whole snapshot on this node's disk replaces the log up to its base. The state machine already holds its state.</summary>
+    /// <summary>
+    /// A whole snapshot on this node's disk replaces the log up to its base. The state machine already holds its state.
+    /// </summary>
     public Ready Install(LogBase snapshot, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
 
     /// <summary>The snapshot being fetched is of no use: the learner looks again for what is missing.</summary>
@@ -206,14 +283,25 @@ public sealed class Replica
         ready.Stop = effects.Stop;
 
         // A node that must stop sends nothing more: it may have forgotten what its messages rest on.
-        if (effects.Stop == StopReason.None) ready.Send = effects.Now;
-        else _stopped = true;
+        if (effects.Stop == StopReason.None)
+        {
+            ready.Send = effects.Now;
+        }
+        else
+        {
+            _stopped = true;
+        }
+
         return ready;
     }
 
     private Ready Persist(Ready ready, Effects effects)
     {
-        if (Dispatch(ready, effects).Stop != StopReason.None) return ready;
+        if (Dispatch(ready, effects).Stop != StopReason.None)
+        {
+            return ready;
+        }
+
         _journal.Add(effects.Records, effects.AfterDurable);
         return GoOn(ready, effects.Now);
     }
@@ -229,10 +317,18 @@ public sealed class Replica
     private Ready Learn(Ready ready, Effects effects)
     {
         Volatile.Write(ref _applied, Learner.Delivered.Number);
-        if (_diskIsBehind) effects.Now.RemoveAll(o => IsTooMuch(o.To, o.Message));
+        if (_diskIsBehind)
+        {
+            effects.Now.RemoveAll(o => IsTooMuch(o.To, o.Message));
+        }
+
         return Dispatch(ready, effects);
     }
 
-    /// <summary>Entries of peers make this node write. It neither asks for them nor takes them while its disk is behind, and asks again later.</summary>
-    private bool IsTooMuch(NodeId peer, Message message) => _diskIsBehind && peer != _self && message is Fetch or Entries;
+    /// <summary>
+    /// Entries of peers make this node write. It neither asks for them nor takes them while its disk is behind, and
+    /// asks again later.
+    /// </summary>
+    private bool IsTooMuch(NodeId peer, Message message) =>
+        _diskIsBehind && peer != _self && message is Fetch or Entries;
 }

@@ -18,22 +18,28 @@ internal sealed class SlotLog
         var index = slot - First + _dead;
         if (index >= _dead && index < _entries.Count && _entries[(int)index] is { Value: { } held } entry)
         {
-            (ballot, value) = (entry.Ballot, held);
+            ballot = entry.Ballot;
+            value = held;
             return true;
         }
 
-        (ballot, value) = (default, null!);
+        ballot = default;
+        value = null!;
         return false;
     }
 
     /// <summary>
-    /// Whether a change of the members was accepted after <paramref name="slot"/>. After the last slot known to be chosen, it may outdate the known members.
+    /// Whether a change of the members was accepted after <paramref name="slot"/>. After the last slot known to be
+    /// chosen, it may outdate the known members.
     /// </summary>
     public bool HasChangeAfter(Slot slot)
     {
         for (slot = slot.Next; slot <= Last; slot = slot.Next)
         {
-            if (TryGet(slot, out _, out var value) && value.Next is not null) return true;
+            if (TryGet(slot, out _, out var value) && value.Next is not null)
+            {
+                return true;
+            }
         }
 
         return false;
@@ -42,19 +48,37 @@ internal sealed class SlotLog
     public void Set(Slot slot, Ballot ballot, Value value)
     {
         var index = (int)(slot - First) + _dead;
-        while (_entries.Count <= index) _entries.Add(default);
+        while (_entries.Count <= index)
+        {
+            _entries.Add(default);
+        }
+
         _entries[index] = (ballot, value);
     }
 
-    /// <summary>Drops all votes up to <paramref name="slot"/>, and frees their memory once half of the list is dead.</summary>
+    /// <summary>
+    /// Drops all votes up to <paramref name="slot"/>, and frees their memory once half of the list is dead.
+    /// </summary>
     public void DropThrough(Slot slot)
     {
-        if (slot < First) return;
+        if (slot < First)
+        {
+            return;
+        }
+
         var gone = (int)Math.Min(slot - First + 1, _entries.Count - _dead);
-        for (var i = 0; i < gone; i++) _entries[_dead + i] = default;
+        for (var i = 0; i < gone; i++)
+        {
+            _entries[_dead + i] = default;
+        }
+
         _dead += gone;
         First = slot.Next;
-        if (_dead * 2 < _entries.Count) return;
+        if (_dead * 2 < _entries.Count)
+        {
+            return;
+        }
+
         _entries.RemoveRange(0, _dead);
         _entries.TrimExcess();
         _dead = 0;

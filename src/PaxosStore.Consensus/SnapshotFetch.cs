@@ -1,9 +1,10 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Fetches a snapshot piece by piece, with one request under way and a pause after each piece, so that a transfer never delays the messages that keep the
-/// cluster alive. When a peer falls silent, the transfer moves to the next one: it continues with a snapshot of the same base and digest, and begins anew
-/// with any other. The patience with a peer doubles at each move, so that pieces which take longer than an election time-out get through, too.
+/// Fetches a snapshot piece by piece, with one request under way and a pause after each piece, so that a transfer never
+/// delays the messages that keep the cluster alive. When a peer falls silent, the transfer moves to the next one: it
+/// continues with a snapshot of the same base and digest, and begins anew with any other. The patience with a peer
+/// doubles at each move, so that pieces which take longer than an election time-out get through, too.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
@@ -26,15 +27,28 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     public void Begin(NodeId from, Slot above, TimeSpan now, Effects effects)
     {
-        if (IsUnderWay) return;
-        (_from, _above) = (from, above);
+        if (IsUnderWay)
+        {
+            return;
+        }
+
+        _from = from;
+        _above = above;
         Ask(now, effects);
     }
 
     public bool Awaits(NodeId from, SnapshotPiece piece)
     {
-        if (!IsUnderWay || from != _from || !_asked) return false;
-        if (_first is null || !SameSnapshot(piece, _first)) return piece.Index == 0;
+        if (!IsUnderWay || from != _from || !_asked)
+        {
+            return false;
+        }
+
+        if (_first is null || !SameSnapshot(piece, _first))
+        {
+            return piece.Index == 0;
+        }
+
         return piece.Index == _next;
     }
 
@@ -43,28 +57,52 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     public void Stored(SnapshotPiece piece, TimeSpan now, Effects effects)
     {
-        if (!IsUnderWay) return;
-        if (_first is null || !SameSnapshot(piece, _first)) _first = piece with { Data = default };
-        (_next, _asked, _storing) = (piece.Index + 1, false, false);
+        if (!IsUnderWay)
+        {
+            return;
+        }
+
+        if (_first is null || !SameSnapshot(piece, _first))
+        {
+            _first = piece with { Data = default };
+        }
+
+        _next = piece.Index + 1;
+        _asked = false;
+        _storing = false;
         _dueAt = now + options.SnapshotPause;
-        if (_dueAt <= now && _next < piece.Count) Ask(now, effects);
+        if (_dueAt <= now && _next < piece.Count)
+        {
+            Ask(now, effects);
+        }
     }
 
     /// <summary>The peer has no such snapshot: the transfer begins anew with whatever there is.</summary>
     public void OnGone(NodeId from, Slot slot)
     {
-        if (!IsUnderWay || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through)) return;
+        if (!IsUnderWay || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through))
+        {
+            return;
+        }
+
         End();
     }
 
-    /// <summary>Asks for the next piece when it is due. Returns true when the peer fell silent and another one must be tried.</summary>
+    /// <summary>
+    /// Asks for the next piece when it is due. Returns true when the peer fell silent and another one must be tried.
+    /// </summary>
     public bool Tick(TimeSpan now, Effects effects)
     {
-        if (!IsUnderWay || now < _dueAt || _storing || (!_asked && _next == _first?.Count)) return false;
+        if (!IsUnderWay || now < _dueAt || _storing || (!_asked && _next == _first?.Count))
+        {
+            return false;
+        }
+
         if (_asked)
         {
             // The stored pieces stay: another peer with the same snapshot continues from there.
-            (IsUnderWay, _asked) = (false, false);
+            IsUnderWay = false;
+            _asked = false;
             _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeout);
             return true;
         }
@@ -81,7 +119,14 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     }
 
     /// <summary>Ends the transfer and forgets its pieces.</summary>
-    public void End() => (IsUnderWay, _first, _next, _asked, _storing) = (false, null, 0, false, false);
+    public void End()
+    {
+        IsUnderWay = false;
+        _first = null;
+        _next = 0;
+        _asked = false;
+        _storing = false;
+    }
 
     private static bool SameSnapshot(SnapshotPiece a, SnapshotPiece b) =>
         a.Base.Through == b.Base.Through && a.Count == b.Count && a.Digest.Span.SequenceEqual(b.Digest.Span);
@@ -90,7 +135,9 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     private void Ask(TimeSpan now, Effects effects)
     {
-        (IsUnderWay, _asked, _dueAt) = (true, true, now + _maxWait);
+        IsUnderWay = true;
+        _asked = true;
+        _dueAt = now + _maxWait;
         effects.Send(_from, Role.Learner, new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, _next));
     }
 }

@@ -1,6 +1,8 @@
 namespace PaxosStore.Consensus;
 
-/// <summary>A small seeded generator (SplitMix64; Steele, Lea, Flood 2014), so that randomness is an input like any other.</summary>
+/// <summary>
+/// A small seeded generator (SplitMix64; Steele, Lea, Flood 2014), so that randomness is an input like any other.
+/// </summary>
 public sealed class SplitMix(ulong seed)
 {
     private ulong _state = seed;

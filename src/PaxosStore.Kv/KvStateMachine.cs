@@ -1,12 +1,14 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The replicated state: a pure function of the log. One thread at a time calls <see cref="Apply"/>; any thread may use <see cref="View"/> and
-/// <see cref="Watches"/>.
+/// The replicated state: a pure function of the log. One thread at a time calls <see cref="Apply"/>; any thread may use
+/// <see cref="View"/> and <see cref="Watches"/>.
 /// </summary>
 public sealed class KvStateMachine
 {
-    /// <summary>Maximum number of key leases that end at the start of one batch. The rest end with the next batches.</summary>
+    /// <summary>
+    /// Maximum number of key leases that end at the start of one batch. The rest end with the next batches.
+    /// </summary>
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
     /// <summary>A pin may hold this much compacted history, or as much as the quota if that is more.</summary>
@@ -21,13 +23,12 @@ public sealed class KvStateMachine
 
     /// <summary>Creates an empty state: revision 1, nothing compacted, slot 0.</summary>
     public KvStateMachine()
-        : this(new KvState())
-    {
-    }
+        : this(new KvState()) { }
 
     internal KvStateMachine(KvState state)
     {
-        (_state, _store) = (state, state.Store);
+        _state = state;
+        _store = state.Store;
         Watches = new WatchHub(state.TakeView());
     }
 
@@ -39,16 +40,30 @@ public sealed class KvStateMachine
 
     /// <summary>Applies the next batch of the log and returns the result of each command, in their order.</summary>
     /// <exception cref="InvalidOperationException">The batch is not the next one. Nothing has happened.</exception>
-    /// <exception cref="FormatException">A command can't be decoded. Nothing has happened, and the node must stop rather than skip the command.</exception>
+    /// <exception cref="FormatException">
+    /// A command can't be decoded. Nothing has happened, and the node must stop rather than skip the command.
+    /// </exception>
     public IReadOnlyList<AppliedCommand> Apply(in LogBatch batch)
     {
-        if (_givenAway) throw new InvalidOperationException("The state belongs to another machine now.");
-        if (batch.Slot != _state.Slot + 1) throw new InvalidOperationException($"Slot {batch.Slot} does not follow slot {_state.Slot}.");
+        if (_givenAway)
+        {
+            throw new InvalidOperationException("The state belongs to another machine now.");
+        }
+
+        if (batch.Slot != _state.Slot + 1)
+        {
+            throw new InvalidOperationException($"Slot {batch.Slot} does not follow slot {_state.Slot}.");
+        }
+
         var envelopes = Decode(batch.Commands);
 
         _state.Slot = batch.Slot;
         _state.Term = Math.Max(_state.Term, batch.Term);
-        if (batch.LogTime > _state.LogTime) _state.LogTime = batch.LogTime;
+        if (batch.LogTime > _state.LogTime)
+        {
+            _state.LogTime = batch.LogTime;
+        }
+
         var firstEvent = _store.History.End;
         _pins.ReleaseStalled(_store.CompactedBytes, Math.Max(_state.Cluster.Settings.QuotaBytes, MinPinnedBytes));
         _store.BeginBatch(batch.WallClockUnixMs, _pins.Floor());
@@ -58,75 +73,112 @@ public sealed class KvStateMachine
         _state.Auth = _state.Auth.Expire(_state.LogTime);
 
         var applied = envelopes.Length == 0 ? [] : new AppliedCommand[envelopes.Length];
-        for (var i = 0; i < envelopes.Length; i++) applied[i] = ApplyOnce(envelopes[i], i);
+        for (var i = 0; i < envelopes.Length; i++)
+        {
+            applied[i] = ApplyOnce(envelopes[i], i);
+        }
 
         Watches.Publish(_state.TakeView(), firstEvent);
         return applied;
     }
 
     /// <summary>
-    /// Frees another slice of the memory that compaction made unreadable, so that an idle store becomes small. Returns true when there was something to free.
-    /// Call it between batches, on the thread of <see cref="Apply"/>. It does not change the state.
+    /// Frees another slice of the memory that compaction made unreadable, so that an idle store becomes small. Returns
+    /// true when there was something to free. Call it between batches, on the thread of <see cref="Apply"/>. It does
+    /// not change the state.
     /// </summary>
     public bool GiveBack()
     {
         var floor = _pins.Floor();
-        if (_givenAway || !_store.HasToTrim(floor)) return false;
+        if (_givenAway || !_store.HasToTrim(floor))
+        {
+            return false;
+        }
+
         _store.BeginBatch(_store.WallClockUnixMs, floor);
         Watches.Publish(_state.TakeView(), _store.History.End);
         return true;
     }
 
     /// <summary>
-    /// Pins the current state: its whole history stays until the pin is disposed, however many compactions follow. Any thread may call this. Pins are local
-    /// to the node: they only delay the freeing of memory and change no result. A pin that holds more compacted history than the quota and 1 GiB is released,
-    /// and its reader gets <see cref="KvErrorCode.Compacted"/>.
+    /// Pins the current state: its whole history stays until the pin is disposed, however many compactions follow. Any
+    /// thread may call this. Pins are local to the node: they only delay the freeing of memory and change no result. A
+    /// pin that holds more compacted history than the quota and 1 GiB is released, and its reader gets
+    /// <see cref="KvErrorCode.Compacted"/>.
     /// </summary>
     public KvPin PinView() => _pins.Pin(Watches);
 
     /// <summary>
-    /// Replaces this state by that of <paramref name="newer"/>, which can't be used afterwards. Only the thread of <see cref="Apply"/> may call this.
-    /// Watchers stay open: each continues from its cursor in the new history, or gets <see cref="KvErrorCode.Compacted"/> when that history begins later.
+    /// Replaces this state by that of <paramref name="newer"/>, which can't be used afterwards. Only the thread of
+    /// <see cref="Apply"/> may call this. Watchers stay open: each continues from its cursor in the new history, or
+    /// gets <see cref="KvErrorCode.Compacted"/> when that history begins later.
     /// </summary>
-    /// <exception cref="InvalidOperationException">The other state is not newer: its slot or its revision lies below this one's.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The other state is not newer: its slot or its revision lies below this one's.
+    /// </exception>
     public void Install(KvStateMachine newer)
     {
         ArgumentNullException.ThrowIfNull(newer);
-        if (ReferenceEquals(newer, this) || newer._givenAway) throw new InvalidOperationException("The state belongs to another machine.");
-        var (mine, theirs) = (View, newer.View);
+        if (ReferenceEquals(newer, this) || newer._givenAway)
+        {
+            throw new InvalidOperationException("The state belongs to another machine.");
+        }
+
+        var mine = View;
+        var theirs = newer.View;
         if (theirs.AppliedSlot < mine.AppliedSlot || theirs.Revision < mine.Revision)
         {
             throw new InvalidOperationException(
-                $"Slot {theirs.AppliedSlot} at revision {theirs.Revision} is older than slot {mine.AppliedSlot} at revision {mine.Revision}.");
+                $"Slot {theirs.AppliedSlot} at revision {theirs.Revision} is older than slot "
+                    + $"{mine.AppliedSlot} at revision {mine.Revision}."
+            );
         }
 
         newer._givenAway = true;
-        (_state, _store) = (newer._state, newer._store);
+        _state = newer._state;
+        _store = newer._store;
         Watches.Install(theirs);
     }
 
     private static CommandEnvelope[] Decode(IReadOnlyList<ReadOnlyMemory<byte>> commands)
     {
-        if (commands.Count == 0) return [];
+        if (commands.Count == 0)
+        {
+            return [];
+        }
+
         var envelopes = new CommandEnvelope[commands.Count];
-        for (var i = 0; i < envelopes.Length; i++) envelopes[i] = CommandCodec.Decode(commands[i]);
+        for (var i = 0; i < envelopes.Length; i++)
+        {
+            envelopes[i] = CommandCodec.Decode(commands[i]);
+        }
+
         return envelopes;
     }
 
     private void CompactAndExpire()
     {
-        // A suspect state does not change until an operator has looked at it. Leases that are due end once the alarm is disarmed.
-        if (_state.Alarms.IsUp(AlarmKind.Corrupt)) return;
+        // A suspect state does not change until an operator has looked at it. Leases that are due end once the alarm is
+        // disarmed.
+        if (_state.Alarms.IsUp(AlarmKind.Corrupt))
+        {
+            return;
+        }
 
         // Compaction comes first, so that every revision of this batch is readable on its view.
         _state.Quota.CompactUnderPressure();
-        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FirstDue(_state.LogTime) is { } due; i++) _state.EndLease(due);
+        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FirstDue(_state.LogTime) is { } due; i++)
+        {
+            _state.EndLease(due);
+        }
+
         _state.Quota.Reevaluate();
     }
 
     private AppliedCommand ApplyOnce(CommandEnvelope envelope, int index)
     {
-        var (client, number) = (envelope.ClientId, envelope.RequestNumber);
+        var client = envelope.ClientId;
+        var number = envelope.RequestNumber;
         var session = _state.Sessions.Use(client, _state.LogTime, _store.Edit);
         if (envelope.Command is OpenClientSessionCommand)
         {
@@ -136,7 +188,15 @@ public sealed class KvStateMachine
             return new AppliedCommand(client, number, Stamp(envelope.Command.Apply(_state)), Repeat: false);
         }
 
-        if (session is null) return new AppliedCommand(client, number, Stamp(new RefusedResult(KvErrorCode.ClientSessionExpired)), Repeat: false);
+        if (session is null)
+        {
+            return new AppliedCommand(
+                client,
+                number,
+                Stamp(new RefusedResult(KvErrorCode.ClientSessionExpired)),
+                Repeat: false
+            );
+        }
 
         if (number < session.AcknowledgedBelow || session.Find(number) is not null)
         {

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>The whole state after a slot, immutable. Readers evaluate requests on it without locks, while writes go on.</summary>
+/// <summary>
+/// The whole state after a slot, immutable. Readers evaluate requests on it without locks, while writes go on.
+/// </summary>
 public sealed class KvView
 {
     private readonly MvccReader _reader;
@@ -51,7 +53,10 @@ public sealed class KvView
     /// <summary>Log time: elapsed time as the leaders counted it.</summary>
     public TimeSpan LogTime { get; }
 
-    /// <summary>Earliest deadline of a key lease in log time; null when there is none, or when leases do not end because the alarm Corrupt is up.</summary>
+    /// <summary>
+    /// Earliest deadline of a key lease in log time; null when there is none, or when leases do not end because the
+    /// alarm Corrupt is up.
+    /// </summary>
     public TimeSpan? NextLeaseDeadline { get; }
 
     /// <summary>What members have published, by member id.</summary>
@@ -73,18 +78,21 @@ public sealed class KvView
     public long DataBytes { get; }
 
     /// <summary>
-    /// Rough size in bytes of all versions held, live ones included. Nodes free compacted versions at their own pace, so it may differ between them.
+    /// Rough size in bytes of all versions held, live ones included. Nodes free compacted versions at their own pace,
+    /// so it may differ between them.
     /// </summary>
     public long HistoryBytes { get; }
 
     /// <summary>
-    /// Whether this node still holds versions that compaction made unreadable. It frees them in slices, and not while a snapshot or backup pins them.
+    /// Whether this node still holds versions that compaction made unreadable. It frees them in slices, and not while a
+    /// snapshot or backup pins them.
     /// </summary>
     public bool HoldsCompacted { get; }
 
     /// <summary>
-    /// Checksum of the live keys, leases, users, roles, tokens and counters. It is kept up to date with every change, so reading it costs nothing. Equal on
-    /// all nodes that have applied the same slot. Only <see cref="ComputeDigest"/> covers the rest of the state.
+    /// Checksum of the live keys, leases, users, roles, tokens and counters. It is kept up to date with every change,
+    /// so reading it costs nothing. Equal on all nodes that have applied the same slot. Only
+    /// <see cref="ComputeDigest"/> covers the rest of the state.
     /// </summary>
     public UInt128 Checksum => StateHash.Of(_sum, Revision, CompactRevision, LogTime.Ticks, DataBytes);
 
@@ -110,9 +118,11 @@ public sealed class KvView
     internal ImmutableSortedDictionary<long, KeyLease> Leases { get; }
 
     /// <summary>
-    /// Revision of the last change of a key in <paramref name="range"/>. Compaction forgets deletions, so it is never below the compact revision; 0 when nothing is known.
+    /// Revision of the last change of a key in <paramref name="range"/>. Compaction forgets deletions, so it is never
+    /// below the compact revision; 0 when nothing is known.
     /// </summary>
-    public long LastChange(in KeyRange range) => Math.Max(KeyTree.Newest(Root, range.ToInner()), Math.Max(0, CompactRevision));
+    public long LastChange(in KeyRange range) =>
+        Math.Max(KeyTree.Newest(Root, range.ToInner()), Math.Max(0, CompactRevision));
 
     /// <summary>Returns whether an alarm of a kind is up for any member.</summary>
     public bool HasAlarm(AlarmKind kind) => _alarms.IsUp(kind);
@@ -140,7 +150,11 @@ public sealed class KvView
     /// <exception cref="InvalidOperationException">It writes.</exception>
     public KvOpResult Evaluate(KvOp op)
     {
-        if (op.Writes) throw new InvalidOperationException("An operation that writes must go through the log.");
+        if (op.Writes)
+        {
+            throw new InvalidOperationException("An operation that writes must go through the log.");
+        }
+
         var transaction = new Transaction(this);
 
         // This pass charges the scans. A range that is refused throws when it runs.
@@ -149,29 +163,42 @@ public sealed class KvView
     }
 
     /// <summary>
-    /// Whether the caller may do all that <paramref name="op"/> does or would do: <see cref="KvErrorCode.None"/>, or the reason of the refusal.
+    /// Whether the caller may do all that <paramref name="op"/> does or would do: <see cref="KvErrorCode.None"/>, or
+    /// the reason of the refusal.
     /// </summary>
     public KvErrorCode Check(Caller? caller, KvOp op) => op.Check(new Authorisation(Auth, Leases, caller));
 
     /// <summary>Whether the caller may run <paramref name="command"/>, judged by this state.</summary>
-    public KvErrorCode Check(Caller? caller, KvCommand command) => command.Check(new Authorisation(Auth, Leases, caller));
+    public KvErrorCode Check(Caller? caller, KvCommand command) =>
+        command.Check(new Authorisation(Auth, Leases, caller));
 
-    /// <summary>Whether the caller has <paramref name="access"/> to all keys of a lease. Any known caller has it to a lease that does not exist.</summary>
-    public KvErrorCode CheckLease(Caller? caller, long id, Access access) => new Authorisation(Auth, Leases, caller).CheckLease(id, access);
+    /// <summary>
+    /// Whether the caller has <paramref name="access"/> to all keys of a lease. Any known caller has it to a lease that
+    /// does not exist.
+    /// </summary>
+    public KvErrorCode CheckLease(Caller? caller, long id, Access access) =>
+        new Authorisation(Auth, Leases, caller).CheckLease(id, access);
 
     /// <summary>The key lease <paramref name="id"/>, or null when there is none.</summary>
     /// <param name="id">Its id.</param>
     /// <param name="logTime">The log time to count the remaining time from; null = this view's.</param>
     public LeaseInfo? Lease(long id, TimeSpan? logTime = null)
     {
-        if (!Leases.TryGetValue(id, out var lease) || lease.Ending != LeaseEnding.Delete) return null;
-        var keys = lease.Keys.Where(key => key[0] == (byte)KeySpace.User).Select(key => (ReadOnlyMemory<byte>)key.AsMemory(1));
+        if (!Leases.TryGetValue(id, out var lease) || lease.Ending != LeaseEnding.Delete)
+        {
+            return null;
+        }
+
+        var keys = lease
+            .Keys.Where(key => key[0] == (byte)KeySpace.User)
+            .Select(key => (ReadOnlyMemory<byte>)key.AsMemory(1));
         var remaining = (lease.Deadline - (logTime ?? LogTime)).Ticks / TimeSpan.TicksPerSecond;
         return new LeaseInfo(id, lease.TtlSeconds, remaining, [.. keys]);
     }
 
     /// <summary>
-    /// The result that the client session remembers for a request; null when the request was not applied up to here, or its answer was acknowledged.
+    /// The result that the client session remembers for a request; null when the request was not applied up to here, or
+    /// its answer was acknowledged.
     /// </summary>
     /// <param name="clientId">The client session.</param>
     /// <param name="requestNumber">Number in the session.</param>
@@ -179,11 +206,12 @@ public sealed class KvView
         Sessions.TryGetValue(clientId, out var session) ? session.Find(requestNumber) : null;
 
     /// <summary>Ids of all key leases in ascending order.</summary>
-    public IReadOnlyList<long> LeaseIds() => [.. Leases.Values.Where(lease => lease.Ending == LeaseEnding.Delete).Select(lease => lease.Id)];
+    public IReadOnlyList<long> LeaseIds() =>
+        [.. Leases.Values.Where(lease => lease.Ending == LeaseEnding.Delete).Select(lease => lease.Id)];
 
     /// <summary>
-    /// Hash of all versions that can be read from the compact revision through <paramref name="revision"/> (0 = newest). Equal on all nodes for the same two
-    /// revisions. Reads the whole state.
+    /// Hash of all versions that can be read from the compact revision through <paramref name="revision"/> (0 =
+    /// newest). Equal on all nodes for the same two revisions. Reads the whole state.
     /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.Compacted"/> (also when a newer compaction overtook the walk: take a newer view) or
@@ -192,17 +220,27 @@ public sealed class KvView
     public (uint Hash, long CompactRevision, long HashRevision) HashKv(long revision)
     {
         var error = _reader.Check(revision);
-        if (error != KvErrorCode.None) throw new KvException(error, compactRevision: error == KvErrorCode.Compacted ? CompactRevision : 0);
-        if (revision <= 0) revision = Revision;
+        if (error != KvErrorCode.None)
+        {
+            throw new KvException(error, compactRevision: error == KvErrorCode.Compacted ? CompactRevision : 0);
+        }
+
+        if (revision <= 0)
+        {
+            revision = Revision;
+        }
+
         var hash = KvHash.Compute(this, revision);
         Trim.ThrowIfTrimmed(CompactRevision);
         return (hash, CompactRevision, revision);
     }
 
     /// <summary>
-    /// SHA-256 over the whole state. Equal on all nodes that have applied the same log, however much compacted memory each has freed. Reads the whole state,
-    /// so it is too slow for the hot path.
+    /// SHA-256 over the whole state. Equal on all nodes that have applied the same log, however much compacted memory
+    /// each has freed. Reads the whole state, so it is too slow for the hot path.
     /// </summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: a newer compaction overtook this view. Take a newer one.</exception>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.Compacted"/>: a newer compaction overtook this view. Take a newer one.
+    /// </exception>
     public byte[] ComputeDigest() => StateDigest.Compute(this);
 }

@@ -6,15 +6,25 @@ namespace PaxosStore.Kv;
 /// <param name="Slot">Position in the log. The first is 1, and none is left out.</param>
 /// <param name="Term">Round of the ballot under which the entry was first proposed.</param>
 /// <param name="LogTime">Elapsed time as the leaders counted it. A step back counts as standing still.</param>
-/// <param name="WallClockUnixMs">The leader's wall clock, only shown to people. A step back counts as standing still.</param>
-/// <param name="Commands">The commands, encoded by <see cref="CommandCodec.Encode(ulong, long, long, KvCommand)"/>; none in a no-op.</param>
+/// <param name="WallClockUnixMs">
+/// The leader's wall clock, only shown to people. A step back counts as standing still.
+/// </param>
+/// <param name="Commands">
+/// The commands, encoded by <see cref="CommandCodec.Encode(ulong, long, long, KvCommand)"/>; none in a no-op.
+/// </param>
 public readonly record struct LogBatch(
-    long Slot, ulong Term, TimeSpan LogTime, long WallClockUnixMs, IReadOnlyList<ReadOnlyMemory<byte>> Commands)
+    long Slot,
+    ulong Term,
+    TimeSpan LogTime,
+    long WallClockUnixMs,
+    IReadOnlyList<ReadOnlyMemory<byte>> Commands
+)
 {
     /// <summary>Counts the commands by kind, for operators. Shows no keys or values.</summary>
-    public string Describe() => Commands.Count == 0
-        ? "no command"
-        : string.Join(", ", Commands.CountBy(KindOf).Select(kind => $"{kind.Value} {kind.Key}"));
+    public string Describe() =>
+        Commands.Count == 0
+            ? "no command"
+            : string.Join(", ", Commands.CountBy(KindOf).Select(kind => $"{kind.Value} {kind.Key}"));
 
     private static string KindOf(ReadOnlyMemory<byte> command)
     {
@@ -33,7 +43,9 @@ public readonly record struct LogBatch(
 /// <param name="ClientId">Client session it came from.</param>
 /// <param name="RequestNumber">Its number in that session.</param>
 /// <param name="Result">Its reply.</param>
-/// <param name="Repeat">True when the command had been applied before, and the reply comes from the memory of the client session.</param>
+/// <param name="Repeat">
+/// True when the command had been applied before, and the reply comes from the memory of the client session.
+/// </param>
 public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber, KvResult Result, bool Repeat);
 
 /// <summary>A command with the numbers that make it happen exactly once.</summary>
@@ -51,7 +63,10 @@ public sealed record MemberAttributes(string Name, ImmutableArray<string> Client
 {
     /// <summary>Compares by content.</summary>
     public bool Equals(MemberAttributes? other) =>
-        other is not null && Name == other.Name && Incarnation == other.Incarnation && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
+        other is not null
+        && Name == other.Name
+        && Incarnation == other.Incarnation
+        && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
 
     /// <summary>Computed from the content, the same in every process.</summary>
     public override int GetHashCode() => (Name.Length * 31) + (ClientUrls.IsDefault ? 0 : ClientUrls.Length);

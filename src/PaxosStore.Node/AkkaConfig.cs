@@ -27,38 +27,75 @@ internal static class AkkaConfig
     /// <param name="directory">Holds the journal of files.</param>
     /// <param name="metrics">Counts the bytes between members.</param>
     public static ActorSystem Start(
-        NodeSettings settings, ILogger log, PeerTls? tls = null, bool throttler = false, DataDirectory? directory = null, NodeMetrics? metrics = null)
+        NodeSettings settings,
+        ILogger log,
+        PeerTls? tls = null,
+        bool throttler = false,
+        DataDirectory? directory = null,
+        NodeMetrics? metrics = null
+    )
     {
         var config = For(settings, tls is not null, throttler);
-        var setup = ActorSystemSetup.Create(PeerLinkLog.Hide(new LogFilterBuilder()).Build(), new NodeSetup(tls, log, metrics));
-        if (settings.Sql is { } sql) (config, setup) = WithDatabase(config, setup, sql);
-        if (directory is not null) setup = setup.And(new FileJournalSetup(directory));
+        var setup = ActorSystemSetup.Create(
+            PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
+            new NodeSetup(tls, log, metrics)
+        );
+        if (settings.Sql is { } sql)
+        {
+            (config, setup) = WithDatabase(config, setup, sql);
+        }
+
+        if (directory is not null)
+        {
+            setup = setup.And(new FileJournalSetup(directory));
+        }
+
         return Start(config, setup);
     }
 
-    /// <summary>Starts an ActorSystem that reaches the node's database and opens no port. Its caller reports errors, so it logs nothing.</summary>
+    /// <summary>
+    /// Starts an ActorSystem that reaches the node's database and opens no port. Its caller reports errors, so it logs
+    /// nothing.
+    /// </summary>
     public static ActorSystem StartLocal(NodeSettings settings, SqlStorage sql)
     {
-        var local = ConfigurationFactory.ParseString("akka.actor.provider = local")
+        var local = ConfigurationFactory
+            .ParseString("akka.actor.provider = local")
             .WithFallback(For(settings, tls: false, throttler: false));
-        var (config, setup) = WithDatabase(local, ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null)), sql);
+        var (config, setup) = WithDatabase(
+            local,
+            ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null)),
+            sql
+        );
         return Start(config, setup);
     }
 
     private static ActorSystem Start(Config config, ActorSystemSetup setup) =>
         ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
 
-    /// <summary>The configuration does not contain the connection string, which may hold a password. Only nodes with a database load its libraries.</summary>
+    /// <summary>
+    /// The configuration does not contain the connection string, which may hold a password. Only nodes with a database
+    /// load its libraries.
+    /// </summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static (Config Config, ActorSystemSetup Setup) WithDatabase(Config config, ActorSystemSetup setup, SqlStorage sql) => (
-        config.WithFallback(SqlPersistence.DefaultConfiguration),
-        setup.And(new DataOptionsSetup(new DataOptions().UseConnectionString(sql.Provider, sql.Connection))));
+    private static (Config Config, ActorSystemSetup Setup) WithDatabase(
+        Config config,
+        ActorSystemSetup setup,
+        SqlStorage sql
+    ) =>
+        (
+            config.WithFallback(SqlPersistence.DefaultConfiguration),
+            setup.And(new DataOptionsSetup(new DataOptions().UseConnectionString(sql.Provider, sql.Connection)))
+        );
 
     private static Config For(NodeSettings settings, bool tls, bool throttler)
     {
         // The adapters and TLS are part of the address.
         var protocol = $"akka.{(throttler ? "trttl." : "")}{(tls ? "ssl." : "")}tcp";
-        var seeds = string.Join(", ", settings.InitialCluster.Values.Select(u => $"\"{protocol}://{AkkaNames.SystemName}@{u.Host}:{u.Port}\""));
+        var seeds = string.Join(
+            ", ",
+            settings.InitialCluster.Values.Select(u => $"\"{protocol}://{AkkaNames.SystemName}@{u.Host}:{u.Port}\"")
+        );
         var hocon = $$"""
             akka {
               loglevel = ERROR
@@ -69,7 +106,11 @@ internal static class AkkaConfig
               coordinated-shutdown.exit-clr = off
               coordinated-shutdown.run-by-clr-shutdown-hook = off
               # The shortest period of the actors is a quarter of the heartbeat. At Akka's default, 10 ms, the timer's thread wakes more often than needed.
-              scheduler.tick-duration = {{Math.Clamp((int)(settings.HeartbeatInterval / 4).TotalMilliseconds, 10, 25)}}ms
+              scheduler.tick-duration = {{Math.Clamp(
+                (int)(settings.HeartbeatInterval / 4).TotalMilliseconds,
+                10,
+                25
+            )}}ms
               actor {
                 provider = cluster
                 ask-timeout = 10s

@@ -5,7 +5,10 @@ using PaxosStore.Storage;
 
 namespace PaxosStore.Node;
 
-/// <summary>The node's directory with its snapshots and, unless a database keeps it, its journal. One process at a time holds it.</summary>
+/// <summary>
+/// The node's directory with its snapshots and, unless a database keeps it, its journal. One process at a time holds
+/// it.
+/// </summary>
 internal sealed class DataDirectory : IDisposable
 {
     /// <summary>The file that says whose directory this is.</summary>
@@ -65,11 +68,17 @@ internal sealed class DataDirectory : IDisposable
     public static DataDirectory Open(string path)
     {
         var directory = new DataDirectory(path);
-        if (directory.Has(LockName)) directory._lock = TakeLock(path, FileMode.Open);
+        if (directory.Has(LockName))
+        {
+            directory._lock = TakeLock(path, FileMode.Open);
+        }
+
         return directory;
     }
 
-    /// <summary>Creates and locks the directory for writing. Fails if another process did so since it was opened.</summary>
+    /// <summary>
+    /// Creates and locks the directory for writing. Fails if another process did so since it was opened.
+    /// </summary>
     /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
     public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
 
@@ -95,7 +104,11 @@ internal sealed class DataDirectory : IDisposable
     {
         lock (_gate)
         {
-            if (identity == _identity) return;
+            if (identity == _identity)
+            {
+                return;
+            }
+
             ObjectDisposedException.ThrowIf(_lock is null, this);
             Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(identity));
             _identity = identity;
@@ -105,29 +118,52 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Raises <see cref="FeatureLevel"/> durably. Any thread may call this; the level never falls.</summary>
     public void RequireFeatureLevel(int level)
     {
-        if (level <= FeatureLevel) return;
-        lock (_gate) WriteIdentity(Identity with { FeatureLevel = Math.Max(level, FeatureLevel) });
+        if (level <= FeatureLevel)
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            WriteIdentity(Identity with { FeatureLevel = Math.Max(level, FeatureLevel) });
+        }
     }
 
     /// <summary>Records durably what the journal must hold at the next start.</summary>
     public void UpdateExtent(Func<JournalExtent, JournalExtent> update)
     {
-        lock (_gate) WriteIdentity(Identity with { Extent = update(Identity.Extent) });
+        lock (_gate)
+        {
+            WriteIdentity(Identity with { Extent = update(Identity.Extent) });
+        }
     }
 
     /// <summary>Records durably that the journal reaches a write.</summary>
     public void RequireWrite(long number) =>
         UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
 
-    /// <summary>Moves a journal or a snapshot to a name that the node never deletes, and returns the new path.</summary>
+    /// <summary>
+    /// Moves a journal or a snapshot to a name that the node never deletes, and returns the new path.
+    /// </summary>
     public string SetAside(string path, bool isDamaged)
     {
         var prefix = System.IO.Path.GetFileName(path) + (isDamaged ? Damaged : Replaced);
         var number = 1;
-        while (Has($"{prefix}{number}")) number++;
+        while (Has($"{prefix}{number}"))
+        {
+            number++;
+        }
+
         var target = PathOf($"{prefix}{number}");
-        if (Directory.Exists(path)) Directory.Move(path, target);
-        else File.Move(path, target);
+        if (Directory.Exists(path))
+        {
+            Directory.Move(path, target);
+        }
+        else
+        {
+            File.Move(path, target);
+        }
+
         Durable.FlushDirectory(Path);
         return target;
     }
@@ -154,9 +190,13 @@ internal sealed class DataDirectory : IDisposable
     private bool HasMatch(string pattern) =>
         Directory.Exists(Path) && Directory.EnumerateFileSystemEntries(Path, pattern).Any();
 
-    /// <summary>Counts the files in one pass. <see cref="FileInfo.Length"/> would throw when a file disappears meanwhile.</summary>
+    /// <summary>
+    /// Counts the files in one pass. <see cref="FileInfo.Length"/> would throw when a file disappears meanwhile.
+    /// </summary>
     private static long Size(string directory) =>
-        Directory.Exists(directory) ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum() : 0;
+        Directory.Exists(directory)
+            ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum()
+            : 0;
 
     private static FileStream TakeLock(string path, FileMode mode)
     {
@@ -167,12 +207,17 @@ internal sealed class DataDirectory : IDisposable
         }
         catch (UnauthorizedAccessException e)
         {
-            throw new NodeStartupException($"data directory {path} is not writable ({e.Message}): fix its permissions or choose another with --data-dir");
+            throw new NodeStartupException(
+                $"data directory {path} is not writable ({e.Message}): fix its permissions or choose another "
+                    + "with --data-dir"
+            );
         }
         catch (IOException e)
         {
             throw new NodeStartupException(
-                $"data directory {path} is in use by another process or can't be opened ({e.Message}): stop that process or choose another with --data-dir");
+                $"data directory {path} is in use by another process or can't be opened ({e.Message}): stop "
+                    + "that process or choose another with --data-dir"
+            );
         }
     }
 }

@@ -4,8 +4,8 @@ using Akka.Dispatch;
 namespace PaxosStore.Node;
 
 /// <summary>
-/// Runs actors that wait for the disk, one after another, on a thread of their own, so that they block no worker of the common pool. The thread sleeps while
-/// idle (Akka's own dedicated threads spin) and ends after a while.
+/// Runs actors that wait for the disk, one after another, on a thread of their own, so that they block no worker of the
+/// common pool. The thread sleeps while idle (Akka's own dedicated threads spin) and ends after a while.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>
 /// <param name="idleTimeout">The thread ends after this idle time.</param>
@@ -21,20 +21,28 @@ internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorServ
         lock (_runs)
         {
             _runs.Enqueue(run);
-            if (_alive) Monitor.Pulse(_runs);
-            else new Thread(Work) { Name = Id, IsBackground = true }.UnsafeStart();
+            if (_alive)
+            {
+                Monitor.Pulse(_runs);
+            }
+            else
+            {
+                new Thread(Work) { Name = Id, IsBackground = true }.UnsafeStart();
+            }
+
             _alive = true;
         }
     }
 
     /// <summary>Does nothing: the thread ends by itself.</summary>
-    public override void Shutdown()
-    {
-    }
+    public override void Shutdown() { }
 
     private void Work()
     {
-        while (Next() is { } run) run.Run();
+        while (Next() is { } run)
+        {
+            run.Run();
+        }
     }
 
     private IRunnable? Next()
@@ -43,7 +51,11 @@ internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorServ
         {
             while (_runs.Count == 0)
             {
-                if (Monitor.Wait(_runs, idleTimeout) || _runs.Count > 0) continue;
+                if (Monitor.Wait(_runs, idleTimeout) || _runs.Count > 0)
+                {
+                    continue;
+                }
+
                 _alive = false;
                 return null;
             }
@@ -54,7 +66,8 @@ internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorServ
 }
 
 /// <summary>Makes a <see cref="DiskThread"/> for dispatchers that name this type as their <c>executor</c>.</summary>
-internal sealed class DiskThreadConfigurator(Config config, IDispatcherPrerequisites prerequisites) : ExecutorServiceConfigurator(config, prerequisites)
+internal sealed class DiskThreadConfigurator(Config config, IDispatcherPrerequisites prerequisites)
+    : ExecutorServiceConfigurator(config, prerequisites)
 {
     /// <inheritdoc/>
     public override ExecutorService Produce(string id) => new DiskThread(id, TimeSpan.FromSeconds(10));

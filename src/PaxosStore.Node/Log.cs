@@ -6,9 +6,19 @@ namespace PaxosStore.Node;
 internal static partial class Log
 {
     [LoggerMessage(1, LogLevel.Information, "member={Member} cluster={Cluster} members={Members} data={DataDirectory}")]
-    public static partial void Identity(this ILogger log, string member, string cluster, int members, string dataDirectory);
+    public static partial void Identity(
+        this ILogger log,
+        string member,
+        string cluster,
+        int members,
+        string dataDirectory
+    );
 
-    [LoggerMessage(2, LogLevel.Information, "journal replayed chosen={Chosen} last={Last} promised={Promised} took={Milliseconds}ms")]
+    [LoggerMessage(
+        2,
+        LogLevel.Information,
+        "journal replayed chosen={Chosen} last={Last} promised={Promised} took={Milliseconds}ms"
+    )]
     public static partial void Recovered(this ILogger log, long chosen, long last, string promised, long milliseconds);
 
     [LoggerMessage(3, LogLevel.Information, "leading round={Round}")]
@@ -32,7 +42,11 @@ internal static partial class Log
     [LoggerMessage(9, LogLevel.Information, "snapshot written slot={Slot} bytes={Bytes}")]
     public static partial void SnapshotWritten(this ILogger log, long slot, long bytes);
 
-    [LoggerMessage(10, LogLevel.Warning, "no snapshot could be made at slot={Slot}; the log keeps growing until the next one succeeds: {Reason}")]
+    [LoggerMessage(
+        10,
+        LogLevel.Warning,
+        "no snapshot could be made at slot={Slot}; the log keeps growing until the next one succeeds: {Reason}"
+    )]
     public static partial void SnapshotFailed(this ILogger log, long slot, string reason);
 
     [LoggerMessage(11, LogLevel.Warning, "an old snapshot could not be deleted slot={Slot}: {Reason}")]
@@ -50,7 +64,11 @@ internal static partial class Log
     [LoggerMessage(14, LogLevel.Warning, "a snapshot from a peer is unusable: {Reason}")]
     public static partial void SnapshotUseless(this ILogger log, string reason);
 
-    [LoggerMessage(15, LogLevel.Warning, "superfluous log could not be deleted; the next truncation tries again: {Reason}")]
+    [LoggerMessage(
+        15,
+        LogLevel.Warning,
+        "superfluous log could not be deleted; the next truncation tries again: {Reason}"
+    )]
     public static partial void CutFailed(this ILogger log, string reason);
 
     [LoggerMessage(16, LogLevel.Warning, "disk full={Full}: while it is full, the node serves reads but does not vote")]
@@ -62,7 +80,12 @@ internal static partial class Log
     [LoggerMessage(18, LogLevel.Information, "joining: {What}")]
     public static partial void Joining(this ILogger log, string what);
 
-    [LoggerMessage(19, LogLevel.Warning, "the journal is damaged ({Reason}); it was set aside as {File}, and the node asks the other members for its content")]
+    [LoggerMessage(
+        19,
+        LogLevel.Warning,
+        "the journal is damaged ({Reason}); it was set aside as {File}, and the node asks the other members "
+            + "for its content"
+    )]
     public static partial void JournalSetAside(this ILogger log, string reason, string file);
 
     [LoggerMessage(20, LogLevel.Warning, "{What}")]
@@ -77,29 +100,55 @@ internal static partial class Log
     [LoggerMessage(23, LogLevel.Information, "connected to peer={Address}")]
     public static partial void PeerConnected(this ILogger log, string address);
 
-    [LoggerMessage(24, LogLevel.Warning, "lost the connection to peer={Address}; the node connects again as soon as the peer answers")]
+    [LoggerMessage(
+        24,
+        LogLevel.Warning,
+        "lost the connection to peer={Address}; the node connects again as soon as the peer answers"
+    )]
     public static partial void PeerLost(this ILogger log, string address);
 
     [LoggerMessage(25, LogLevel.Warning, "no connection to peer={Address}, which is tried again: {Reason}")]
     public static partial void PeerUnreachable(this ILogger log, string address, string reason);
 
-    [LoggerMessage(26, LogLevel.Information, "this node serves reads but has no vote yet: it asks the other members whether they know it and what its journal lacks")]
+    [LoggerMessage(
+        26,
+        LogLevel.Information,
+        "this node serves reads but has no vote yet: it asks the other members whether they know it and what "
+            + "its journal lacks"
+    )]
     public static partial void WithoutVote(this ILogger log);
 
     [LoggerMessage(27, LogLevel.Information, "this node votes from now on")]
     public static partial void Votes(this ILogger log);
 
-    [LoggerMessage(40, LogLevel.Warning, "users and roles are switched off, as 'paxosctl auth-off' asked: everybody may do everything until 'etcdctl auth enable'")]
+    [LoggerMessage(
+        40,
+        LogLevel.Warning,
+        "users and roles are switched off, as 'paxosctl auth-off' asked: everybody may do everything until "
+            + "'etcdctl auth enable'"
+    )]
     public static partial void AuthSwitchedOff(this ILogger log);
 
-    [LoggerMessage(60, LogLevel.Information, "certificate replaced file={File} subject={Subject} valid-until={Until:u}")]
+    [LoggerMessage(
+        60,
+        LogLevel.Information,
+        "certificate replaced file={File} subject={Subject} valid-until={Until:u}"
+    )]
     public static partial void TlsReplaced(this ILogger log, string file, string subject, DateTime until);
 
-    [LoggerMessage(61, LogLevel.Warning, "TLS files have changed but can't be used, the last good ones stay in force: {Reason}")]
+    [LoggerMessage(
+        61,
+        LogLevel.Warning,
+        "TLS files have changed but can't be used, the last good ones stay in force: {Reason}"
+    )]
     public static partial void TlsKept(this ILogger log, string reason);
 
-    [LoggerMessage(62, LogLevel.Warning,
-    "the certificate is not valid now, and others will refuse it: write a new one file={File} valid-from={From:u} valid-until={Until:u}")]
+    [LoggerMessage(
+        62,
+        LogLevel.Warning,
+        "the certificate is not valid now, and others will refuse it: write a new one file={File} "
+            + "valid-from={From:u} valid-until={Until:u}"
+    )]
     public static partial void TlsOutOfTime(this ILogger log, string file, DateTime from, DateTime until);
 
     [LoggerMessage(63, LogLevel.Warning, "certificate refused from={Remote} subject={Subject}: {Reason}")]

@@ -23,7 +23,9 @@ internal sealed class NodeProgress(KvView initial)
         set => Volatile.Write(ref _leader, value);
     }
 
-    /// <summary>The highest slot up to which all slots are known to be chosen. It does not fall while the node replays its log.</summary>
+    /// <summary>
+    /// The highest slot up to which all slots are known to be chosen. It does not fall while the node replays its log.
+    /// </summary>
     public long ChosenSlot => Volatile.Read(ref _chosenSlot);
 
     /// <summary>Records that all slots up to this one are chosen.</summary>
@@ -36,7 +38,9 @@ internal sealed class NodeProgress(KvView initial)
     /// <summary>Publishes a view of the same state that needs less memory.</summary>
     public void Shrunk(KvView view) => Volatile.Write(ref _applied, new Point(view, Volatile.Read(ref _applied).At));
 
-    /// <summary>Estimates the log time at this moment, to show the remaining time of key leases on an idle cluster.</summary>
+    /// <summary>
+    /// Estimates the log time at this moment, to show the remaining time of key leases on an idle cluster.
+    /// </summary>
     public TimeSpan EstimatedLogTime(TimeSpan now)
     {
         var point = Volatile.Read(ref _applied);

@@ -28,7 +28,8 @@ public static class NodeDefaults
     public const string Root = "paxosstore";
 
     /// <summary>The embedded <c>reference.conf</c>.</summary>
-    public static Config Reference { get; } = ConfigurationFactory.FromResource<NodeSettings>("PaxosStore.Node.reference.conf");
+    public static Config Reference { get; } =
+        ConfigurationFactory.FromResource<NodeSettings>("PaxosStore.Node.reference.conf");
 }
 
 /// <summary>A database that keeps the journal, through Akka.Persistence.Sql.</summary>
@@ -63,11 +64,14 @@ public sealed record NodeSettings
     public required Uri AdvertisePeerUrl { get; init; }
 
     /// <summary>
-    /// Whether no option names <see cref="AdvertisePeerUrl"/>. A member with peers then keeps the address in its directory.
+    /// Whether no option names <see cref="AdvertisePeerUrl"/>. A member with peers then keeps the address in its
+    /// directory.
     /// </summary>
     public bool AdvertisePeerUrlIsGuess { get; init; }
 
-    /// <summary>Whether no option names <see cref="ListenPeerUrl"/>. It then follows the address in the directory.</summary>
+    /// <summary>
+    /// Whether no option names <see cref="ListenPeerUrl"/>. It then follows the address in the directory.
+    /// </summary>
     public bool ListenPeerUrlIsDefault { get; init; }
 
     /// <summary>Certificates for the peers' port if its URLs are https.</summary>
@@ -85,7 +89,9 @@ public sealed record NodeSettings
     /// <summary>Maximum number of non-voting members.</summary>
     public required int MaxNonVoting { get; init; }
 
-    /// <summary>Maximum number of bytes of data; above it the store refuses writes that add data. 0 = no bound.</summary>
+    /// <summary>
+    /// Maximum number of bytes of data; above it the store refuses writes that add data. 0 = no bound.
+    /// </summary>
     public required long QuotaBytes { get; init; }
 
     /// <summary>The highest feature level that this member understands.</summary>
@@ -94,7 +100,9 @@ public sealed record NodeSettings
     /// <summary>How much history this member asks the cluster to keep.</summary>
     public Retention Retention { get; init; }
 
-    /// <summary>Log entries after which the node makes a snapshot, unless the state is much larger than the log.</summary>
+    /// <summary>
+    /// Log entries after which the node makes a snapshot, unless the state is much larger than the log.
+    /// </summary>
     public required int SnapshotCount { get; init; }
 
     /// <summary>Silence of the leader after which a node may try to lead.</summary>
@@ -106,7 +114,9 @@ public sealed record NodeSettings
     /// <summary>Longest time a request waits for a decision.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
-    /// <summary>Maximum number of writes, and of reads, that wait on this node. It refuses more as overloaded.</summary>
+    /// <summary>
+    /// Maximum number of writes, and of reads, that wait on this node. It refuses more as overloaded.
+    /// </summary>
     public required int MaxPendingRequests { get; init; }
 
     /// <summary>Settings of the protocol.</summary>
@@ -119,7 +129,8 @@ public sealed record NodeSettings
     public ulong MemberId => MemberIdOf(AdvertisePeerUrl);
 
     /// <summary>Id of the cluster: a digest of token and member ids.</summary>
-    public ulong ClusterId => Digest(string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x"))));
+    public ulong ClusterId =>
+        Digest(string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x"))));
 
     /// <summary>Id of the member with a peer URL.</summary>
     public ulong MemberIdOf(Uri peerUrl)
@@ -142,18 +153,29 @@ public sealed record NodeSettings
         return $"{url.Scheme}://{url.Authority}";
     }
 
-    /// <summary>Reads and checks the section <c>paxosstore</c>, for applications that host a node and keep its options in their own configuration.</summary>
-    /// <exception cref="NodeStartupException">A value is missing, is not readable or contradicts another one.</exception>
+    /// <summary>
+    /// Reads and checks the section <c>paxosstore</c>, for applications that host a node and keep its options in their
+    /// own configuration.
+    /// </summary>
+    /// <exception cref="NodeStartupException">
+    /// A value is missing, is not readable or contradicts another one.
+    /// </exception>
     public static NodeSettings FromConfig(Config config)
     {
         var values = new OptionValues();
         foreach (var option in NodeOptions.All)
         {
             var key = $"{NodeDefaults.Root}.{option.Name}";
-            if (config.HasPath(key)) values.Read(option, config.GetValue(key), key);
+            if (config.HasPath(key))
+            {
+                values.Read(option, config.GetValue(key), key);
+            }
         }
 
-        return From(values) with { AkkaOverrides = config };
+        return From(values) with
+        {
+            AkkaOverrides = config,
+        };
     }
 
     /// <summary>Checks the given options and completes them with defaults.</summary>
@@ -166,21 +188,36 @@ public sealed record NodeSettings
         var settings = new NodeSettings
         {
             Name = name,
-            DataDirectory = Path.GetFullPath(values.Get(NodeOptions.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"),
-            Sql = Storage(values.Get(NodeOptions.UsesSql), values.Get(NodeOptions.SqlProvider), values.Get(NodeOptions.SqlConnection)),
+            DataDirectory = Path.GetFullPath(
+                values.Get(NodeOptions.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"
+            ),
+            Sql = Storage(
+                values.Get(NodeOptions.UsesSql),
+                values.Get(NodeOptions.SqlProvider),
+                values.Get(NodeOptions.SqlConnection)
+            ),
             ListenClientUrls = values.Get(NodeOptions.ListenClientUrls),
-            AdvertiseClientUrls = values.Get(values.Has(NodeOptions.AdvertiseClientUrls) ? NodeOptions.AdvertiseClientUrls : NodeOptions.ListenClientUrls),
+            AdvertiseClientUrls = values.Get(
+                values.Has(NodeOptions.AdvertiseClientUrls)
+                    ? NodeOptions.AdvertiseClientUrls
+                    : NodeOptions.ListenClientUrls
+            ),
             ListenPeerUrl = One(values, NodeOptions.ListenPeerUrls),
             PeerTls = ReadPeerTls(values),
             AdvertisePeerUrl = advertisePeer,
-            AdvertisePeerUrlIsGuess = !values.Has(NodeOptions.AdvertisePeerUrls) && !values.Has(NodeOptions.InitialCluster),
+            AdvertisePeerUrlIsGuess =
+                !values.Has(NodeOptions.AdvertisePeerUrls) && !values.Has(NodeOptions.InitialCluster),
             ListenPeerUrlIsDefault = !values.Has(NodeOptions.ListenPeerUrls),
-            InitialCluster = values.Has(NodeOptions.InitialCluster) ? Members(values.Get(NodeOptions.InitialCluster)) : Members([(name, advertisePeer)]),
+            InitialCluster = values.Has(NodeOptions.InitialCluster)
+                ? Members(values.Get(NodeOptions.InitialCluster))
+                : Members([(name, advertisePeer)]),
             ClusterToken = values.Get(NodeOptions.ClusterToken),
             ClusterState = values.Get(NodeOptions.State),
             MaxNonVoting = values.Get(NodeOptions.MaxNonVoting),
             QuotaBytes = Quota(values.Get(NodeOptions.Quota)),
-            MaxFeatureLevel = values.Has(NodeOptions.MaxFeatureLevel) ? values.Get(NodeOptions.MaxFeatureLevel) : FeatureLevel.Latest,
+            MaxFeatureLevel = values.Has(NodeOptions.MaxFeatureLevel)
+                ? values.Get(NodeOptions.MaxFeatureLevel)
+                : FeatureLevel.Latest,
             SnapshotCount = values.Get(NodeOptions.SnapshotCount),
             RequestTimeout = values.Get(NodeOptions.RequestTimeout),
             MaxPendingRequests = values.Get(NodeOptions.MaxPendingRequests),
@@ -200,91 +237,131 @@ public sealed record NodeSettings
     /// <summary>Names the node; contains no secrets.</summary>
     public override string ToString() => $"{Name} ({MemberId:x}) of {ClusterId:x}";
 
-    private static SqlStorage? Storage(bool usesSql, string provider, string connection) => (usesSql, connection.Length > 0) switch
-    {
-        (false, false) => null,
-        (false, true) => throw new NodeStartupException("storage-connection is given, but storage is files: set storage to sql or leave the connection out"),
-        (true, true) => new SqlStorage(provider, connection),
-        (true, false) => throw new NodeStartupException("storage is sql: say where with storage-connection, such as Host=db.example;Database=paxosstore;Username=paxosstore"),
-    };
+    private static SqlStorage? Storage(bool usesSql, string provider, string connection) =>
+        (usesSql, connection.Length > 0) switch
+        {
+            (false, false) => null,
+            (false, true) => throw new NodeStartupException(
+                "storage-connection is given, but storage is files: set storage to sql or leave the connection out"
+            ),
+            (true, true) => new SqlStorage(provider, connection),
+            (true, false) => throw new NodeStartupException(
+                "storage is sql: say where with storage-connection, such as "
+                    + "Host=db.example;Database=paxosstore;Username=paxosstore"
+            ),
+        };
 
-    private static TlsSettings ReadPeerTls(OptionValues values) => new()
-    {
-        Prefix = "peer-",
-        CertFile = values.Get(NodeOptions.PeerCertFile),
-        KeyFile = values.Get(NodeOptions.PeerKeyFile),
-        TrustedCaFile = values.Get(NodeOptions.PeerTrustedCaFile),
-        CrlFile = values.Get(NodeOptions.PeerCrlFile),
-        ClientCertAuth = values.Get(NodeOptions.PeerClientCertAuth),
-        Auto = values.Get(NodeOptions.PeerAutoTls),
-        AllowedNames = values.Get(NodeOptions.PeerAllowedNames),
-        AllowedHosts = values.Get(NodeOptions.PeerAllowedHosts),
-        SelfSignedYears = values.Get(NodeOptions.SelfSignedYears),
-    };
+    private static TlsSettings ReadPeerTls(OptionValues values) =>
+        new()
+        {
+            Prefix = "peer-",
+            CertFile = values.Get(NodeOptions.PeerCertFile),
+            KeyFile = values.Get(NodeOptions.PeerKeyFile),
+            TrustedCaFile = values.Get(NodeOptions.PeerTrustedCaFile),
+            CrlFile = values.Get(NodeOptions.PeerCrlFile),
+            ClientCertAuth = values.Get(NodeOptions.PeerClientCertAuth),
+            Auto = values.Get(NodeOptions.PeerAutoTls),
+            AllowedNames = values.Get(NodeOptions.PeerAllowedNames),
+            AllowedHosts = values.Get(NodeOptions.PeerAllowedHosts),
+            SelfSignedYears = values.Get(NodeOptions.SelfSignedYears),
+        };
 
     private static SortedDictionary<string, Uri> Members(IEnumerable<(string Name, Uri Url)> entries)
     {
         var members = new SortedDictionary<string, Uri>(StringComparer.Ordinal);
         foreach (var (name, url) in entries)
         {
-            if (!members.ContainsValue(url) && members.TryAdd(name, url)) continue;
-            throw new NodeStartupException($"initial-cluster: '{name}={Text(url)}' appears twice; every member needs a name and a peer URL of its own");
+            if (!members.ContainsValue(url) && members.TryAdd(name, url))
+            {
+                continue;
+            }
+
+            throw new NodeStartupException(
+                $"initial-cluster: '{name}={Text(url)}' appears twice; every member needs a name and a peer "
+                    + "URL of its own"
+            );
         }
 
         return members;
     }
 
-    private static Uri One(OptionValues values, ConfigOption<Uri[]> option) => values.Get(option) switch
-    {
-        [var one] => one,
-        var many => throw new NodeStartupException($"{option.Name}: exactly one URL is supported, not {many.Length}"),
-    };
+    private static Uri One(OptionValues values, ConfigOption<Uri[]> option) =>
+        values.Get(option) switch
+        {
+            [var one] => one,
+            var many => throw new NodeStartupException(
+                $"{option.Name}: exactly one URL is supported, not {many.Length}"
+            ),
+        };
 
     // As in etcd: 0 means the default, and a negative number no quota.
-    private static long Quota(long bytes) => bytes switch
-    {
-        0 => DefaultQuotaBytes,
-        < 0 => 0,
-        _ => bytes,
-    };
+    private static long Quota(long bytes) =>
+        bytes switch
+        {
+            0 => DefaultQuotaBytes,
+            < 0 => 0,
+            _ => bytes,
+        };
 
     private void CheckCluster()
     {
         if (!InitialCluster.TryGetValue(Name, out var own))
         {
             throw new NodeStartupException(
-                $"initial-cluster names {string.Join(", ", InitialCluster.Keys)} but not this node '{Name}': add '{Name}={AdvertisePeerUrl}' or change --name");
+                $"initial-cluster names {string.Join(", ", InitialCluster.Keys)} but not this node '{Name}': "
+                    + $"add '{Name}={AdvertisePeerUrl}' or change --name"
+            );
         }
 
         if (own != AdvertisePeerUrl)
         {
-            throw new NodeStartupException($"initial-cluster says '{Name}' is reached at {own}, initial-advertise-peer-urls says {AdvertisePeerUrl}: make them equal");
+            throw new NodeStartupException(
+                $"initial-cluster says '{Name}' is reached at {own}, initial-advertise-peer-urls says "
+                    + $"{AdvertisePeerUrl}: make them equal"
+            );
         }
     }
 
     private void CheckTimes()
     {
-        if (ElectionTimeout >= HeartbeatInterval * 5) return;
+        if (ElectionTimeout >= HeartbeatInterval * 5)
+        {
+            return;
+        }
+
         throw new NodeStartupException(
-            $"election-timeout ({ElectionTimeout.TotalMilliseconds} ms) must be at least 5 times heartbeat-interval ({HeartbeatInterval.TotalMilliseconds} ms), "
-            + "or a late heartbeat would cost a leader");
+            $"election-timeout ({ElectionTimeout.TotalMilliseconds} ms) must be at least 5 times "
+                + $"heartbeat-interval ({HeartbeatInterval.TotalMilliseconds} ms), or a late heartbeat would cost a "
+                + "leader"
+        );
     }
 
     /// <summary>One transport serves all peers, so either all peer URLs use TLS or none does.</summary>
     internal void CheckSchemes()
     {
-        if (InitialCluster.FirstOrDefault(member => IsTls(member.Value) != IsTls(ListenPeerUrl)) is { Key: not null } other)
+        if (
+            InitialCluster.FirstOrDefault(member => IsTls(member.Value) != IsTls(ListenPeerUrl)) is
+            { Key: not null } other
+        )
         {
             throw new NodeStartupException(
-                $"listen-peer-urls is {ListenPeerUrl}, but initial-cluster has {other.Key}={other.Value}: peer URLs are all http or all https");
+                $"listen-peer-urls is {ListenPeerUrl}, but initial-cluster has {other.Key}={other.Value}: "
+                    + "peer URLs are all http or all https"
+            );
         }
 
-        if (!IsTls(ListenPeerUrl)) return;
+        if (!IsTls(ListenPeerUrl))
+        {
+            return;
+        }
+
         PeerTls.Check(ListenPeerUrl);
         if (PeerTls is { IsSelfSigned: true, IsMutual: true })
         {
             throw new NodeStartupException(
-                "--peer-auto-tls makes certificates that no authority vouches for, but --peer-trusted-ca-file asks for one: give --peer-cert-file and --peer-key-file");
+                "--peer-auto-tls makes certificates that no authority vouches for, but "
+                    + "--peer-trusted-ca-file asks for one: give --peer-cert-file and --peer-key-file"
+            );
         }
     }
 

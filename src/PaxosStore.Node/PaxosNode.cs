@@ -35,7 +35,10 @@ public sealed class PaxosNode : IAsyncDisposable
     private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
         var settings = start.Settings;
-        (_settings, _log, _directory, _throttler) = (settings, log, directory, throttler);
+        _settings = settings;
+        _log = log;
+        _directory = directory;
+        _throttler = throttler;
         _context = new NodeContext(settings, TimeProvider.System, meters);
         _context.Become(start.Identity);
         _progress = new NodeProgress(_state.View);
@@ -60,9 +63,13 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>Completes, with the reason, when the node must stop.</summary>
     public Task<string> Failed => _failed.Task;
 
-    /// <summary>Reads the data directory and starts a node. It serves once enough members of its cluster run; see <see cref="Ready"/>.</summary>
+    /// <summary>
+    /// Reads the data directory and starts a node. It serves once enough members of its cluster run; see
+    /// <see cref="Ready"/>.
+    /// </summary>
     /// <exception cref="NodeStartupException">The node can't start.</exception>
-    public static PaxosNode Start(NodeSettings settings, ILogger log, IMeterFactory? meters = null) => Start(settings, log, throttler: false, meters);
+    public static PaxosNode Start(NodeSettings settings, ILogger log, IMeterFactory? meters = null) =>
+        Start(settings, log, throttler: false, meters);
 
     internal static PaxosNode Start(NodeSettings settings, ILogger log, bool throttler, IMeterFactory? meters = null)
     {
@@ -82,25 +89,41 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Call before a planned stop: hands leadership to another voter if this node leads. Returns once another node leads, or after an election time-out.
+    /// Call before a planned stop: hands leadership to another voter if this node leads. Returns once another node
+    /// leads, or after an election time-out.
     /// </summary>
     public async Task HandOverAsync()
     {
-        if (_progress.Leader != _context.Self.Value || _context.Newest.Voters is [_]) return;
+        if (_progress.Leader != _context.Self.Value || _context.Newest.Voters is [_])
+        {
+            return;
+        }
+
         _context.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
-        for (var waited = TimeSpan.Zero; waited < _settings.ElectionTimeout && _progress.Leader == _context.Self.Value; waited += TimeSpan.FromMilliseconds(10))
+        for (
+            var waited = TimeSpan.Zero;
+            waited < _settings.ElectionTimeout && _progress.Leader == _context.Self.Value;
+            waited += TimeSpan.FromMilliseconds(10)
+        )
         {
             await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
         }
 
-        if (_progress.Leader is not 0 and var leader && leader != _context.Self.Value) _log.HandedOver(new NodeId(leader).ToString());
+        if (_progress.Leader is not 0 and var leader && leader != _context.Self.Value)
+        {
+            _log.HandedOver(new NodeId(leader).ToString());
+        }
     }
 
     /// <summary>Stops the roles, flushes the journal and leaves the cluster's network.</summary>
     public async ValueTask DisposeAsync()
     {
         // Both the host and the container call this.
-        if (Interlocked.Exchange(ref _disposed, 1) != 0) return;
+        if (Interlocked.Exchange(ref _disposed, 1) != 0)
+        {
+            return;
+        }
+
         await HandOverAsync().ConfigureAwait(false);
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _serving.ConfigureAwait(false);
@@ -115,8 +138,7 @@ public sealed class PaxosNode : IAsyncDisposable
         var system = CreateSystem();
         _ = WatchAsync(system);
         _context.Connect(system);
-        var parts = new NodeParts(
-            _state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
+        var parts = new NodeParts(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, parts)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
@@ -127,12 +149,24 @@ public sealed class PaxosNode : IAsyncDisposable
     {
         try
         {
-            return AkkaConfig.Start(_settings, _log, PeerTls.Open(_settings, _log, TimeProvider.System), _throttler, _directory, _context.Metrics);
+            return AkkaConfig.Start(
+                _settings,
+                _log,
+                PeerTls.Open(_settings, _log, TimeProvider.System),
+                _throttler,
+                _directory,
+                _context.Metrics
+            );
         }
-        catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is global::System.Net.Sockets.SocketException socket)
+        catch (Exception e)
+            when (e is not NodeStartupException
+                && e.GetBaseException() is global::System.Net.Sockets.SocketException socket
+            )
         {
             throw new NodeStartupException(
-                $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another node running there? Choose another port with --listen-peer-urls");
+                $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another node "
+                    + "running there? Choose another port with --listen-peer-urls"
+            );
         }
     }
 
@@ -142,27 +176,40 @@ public sealed class PaxosNode : IAsyncDisposable
         return _system.Terminate();
     }
 
-    /// <summary>Fails the node when the ActorSystem ends unexpectedly. Anyone with a reference to it can end it.</summary>
+    /// <summary>
+    /// Fails the node when the ActorSystem ends unexpectedly. Anyone with a reference to it can end it.
+    /// </summary>
     private async Task WatchAsync(ActorSystem system)
     {
         await system.WhenTerminated.ConfigureAwait(false);
-        if (!_ending) Fail("its ActorSystem has ended, though the node was not told to stop; start it again");
+        if (!_ending)
+        {
+            Fail("its ActorSystem has ended, though the node was not told to stop; start it again");
+        }
     }
 
     private async Task TerminateAsync()
     {
-        if (await Task.WhenAny(EndAsync(), Task.Delay(StopTimeout)).ConfigureAwait(false) is var first && !System.WhenTerminated.IsCompleted)
+        if (
+            await Task.WhenAny(EndAsync(), Task.Delay(StopTimeout)).ConfigureAwait(false) is var first
+            && !System.WhenTerminated.IsCompleted
+        )
         {
             _log.StopTimedOut(StopTimeout.TotalSeconds, first.Status.ToString());
         }
     }
 
-    /// <summary>Records where the journal ends, so that the next start takes no damage there for a torn write.</summary>
+    /// <summary>
+    /// Records where the journal ends, so that the next start takes no damage there for a torn write.
+    /// </summary>
     private void RecordJournalEnd()
     {
         try
         {
-            if (_context.LastWrite > 0) _directory.RequireWrite(_context.LastWrite);
+            if (_context.LastWrite > 0)
+            {
+                _directory.RequireWrite(_context.LastWrite);
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -170,11 +217,20 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Switches users and roles off if a marker in the data directory asks for it. Write access to the directory is proof enough.</summary>
+    /// <summary>
+    /// Switches users and roles off if a marker in the data directory asks for it. Write access to the directory is
+    /// proof enough.
+    /// </summary>
     private async Task SwitchAuthOffAsync()
     {
-        if (!_directory.Has(DataDirectory.AuthOffName)) return;
-        await _store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, _stopping.Token).ConfigureAwait(false);
+        if (!_directory.Has(DataDirectory.AuthOffName))
+        {
+            return;
+        }
+
+        await _store
+            .ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, _stopping.Token)
+            .ConfigureAwait(false);
         _directory.DeleteRequests(DataDirectory.AuthOffName);
         _log.AuthSwitchedOff();
     }
@@ -218,6 +274,9 @@ public sealed class PaxosNode : IAsyncDisposable
 
     private void Fail(string reason)
     {
-        if (!_stopping.IsCancellationRequested) _failed.TrySetResult(reason);
+        if (!_stopping.IsCancellationRequested)
+        {
+            _failed.TrySetResult(reason);
+        }
     }
 }

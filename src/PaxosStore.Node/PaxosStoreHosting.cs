@@ -8,10 +8,19 @@ namespace PaxosStore.Node;
 /// <summary>Registers a node in a .NET host.</summary>
 public static class PaxosStoreHosting
 {
-    /// <summary>Registers a node with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and stops with the host.</summary>
+    /// <summary>
+    /// Registers a node with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and stops
+    /// with the host.
+    /// </summary>
     public static IServiceCollection AddPaxosStore(this IServiceCollection services, NodeSettings settings)
     {
-        services.AddSingleton(provider => PaxosNode.Start(settings, provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"), provider.GetService<IMeterFactory>()));
+        services.AddSingleton(provider =>
+            PaxosNode.Start(
+                settings,
+                provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"),
+                provider.GetService<IMeterFactory>()
+            )
+        );
         services.AddSingleton(provider => provider.GetRequiredService<PaxosNode>().Store);
         services.AddSingleton(provider => provider.GetRequiredService<PaxosNode>().Admin);
         services.AddHostedService<NodeService>();

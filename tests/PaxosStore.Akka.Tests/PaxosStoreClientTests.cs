@@ -4,7 +4,9 @@ using static PaxosStore.Testing.Commands;
 
 namespace PaxosStore.AkkaNet.Tests;
 
-/// <summary>What the client repeats, what it does not, and what it says then; the member is the test, and so is the clock.</summary>
+/// <summary>
+/// What the client repeats, what it does not, and what it says then; the member is the test, and so is the clock.
+/// </summary>
 public sealed class PaxosStoreClientTests : PatientTestKit
 {
     private readonly Address _member;
@@ -77,7 +79,12 @@ public sealed class PaxosStoreClientTests : PatientTestKit
         Pass(_options.AttemptTimeout);
         Expect<FacadeRead>();
         Pass(_options.AttemptTimeout);
-        Reply(new FacadeResult(Expect<FacadeRead>().Id, new WriteResult(new RangeResult([], false, 0)) { Revision = 9, Term = 1 }));
+        Reply(
+            new FacadeResult(
+                Expect<FacadeRead>().Id,
+                new WriteResult(new RangeResult([], false, 0)) { Revision = 9, Term = 1 }
+            )
+        );
         Assert.Equal(9, (await read).Revision);
 
         var start = _time.GetTimestamp();
@@ -89,10 +96,20 @@ public sealed class PaxosStoreClientTests : PatientTestKit
     public async Task A_transaction_goes_as_a_read_when_it_writes_nothing()
     {
         var reading = _client.TxnAsync(new TxnOp([], [Range("key")], []));
-        Reply(new FacadeResult(Expect<FacadeRead>().Id, new WriteResult(new TxnResult(true, [])) { Revision = 9, Term = 1 }));
+        Reply(
+            new FacadeResult(
+                Expect<FacadeRead>().Id,
+                new WriteResult(new TxnResult(true, [])) { Revision = 9, Term = 1 }
+            )
+        );
         Assert.True((await reading).Result.Succeeded);
         var writing = _client.TxnAsync(new TxnOp([], [new PutOp(Bytes("key"), Bytes("value"))], []));
-        Reply(new FacadeResult(Expect<FacadeExecute>().Id, new WriteResult(new TxnResult(true, [])) { Revision = 9, Term = 1 }));
+        Reply(
+            new FacadeResult(
+                Expect<FacadeExecute>().Id,
+                new WriteResult(new TxnResult(true, [])) { Revision = 9, Term = 1 }
+            )
+        );
         Assert.True((await writing).Result.Succeeded);
     }
 
@@ -100,11 +117,24 @@ public sealed class PaxosStoreClientTests : PatientTestKit
     public async Task Too_many_and_too_large_requests_are_refused_here()
     {
         using var giveUp = new CancellationTokenSource();
-        Task[] pending = [_client.ExecuteAsync(Put("a", "1"), giveUp.Token), _client.RangeAsync(Range("b"), cancellationToken: giveUp.Token)];
-        Assert.Equal(KvErrorCode.Overloaded, (await Assert.ThrowsAsync<KvException>(() => _client.RangeAsync(Range("c")))).Code);
+        Task[] pending =
+        [
+            _client.ExecuteAsync(Put("a", "1"), giveUp.Token),
+            _client.RangeAsync(Range("b"), cancellationToken: giveUp.Token),
+        ];
+        Assert.Equal(
+            KvErrorCode.Overloaded,
+            (await Assert.ThrowsAsync<KvException>(() => _client.RangeAsync(Range("c")))).Code
+        );
         await giveUp.CancelAsync();
-        foreach (var task in pending) await Assert.ThrowsAnyAsync<OperationCanceledException>(() => task);
-        var large = await Assert.ThrowsAsync<KvException>(() => _client.ExecuteAsync(Put("key", new string('x', 2 << 20))));
+        foreach (var task in pending)
+        {
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => task);
+        }
+
+        var large = await Assert.ThrowsAsync<KvException>(() =>
+            _client.ExecuteAsync(Put("key", new string('x', 2 << 20)))
+        );
         Assert.Equal((KvErrorCode.RequestTooLarge, KvOutcome.DidNotHappen), (large.Code, large.Outcome));
     }
 
@@ -227,7 +257,10 @@ public sealed class PaxosStoreClientTests : PatientTestKit
         var hasty = _options with { RequestTimeout = TimeSpan.FromMilliseconds(300) };
         await using var nobody = new PaxosStoreClient(Sys, [Address.Parse("akka://elsewhere")], hasty, _time);
         Assert.Equal(KvErrorCode.Timeout, (await FailureAsync(nobody.RangeAsync(Range("key")), _time)).Code);
-        Assert.Equal(KvErrorCode.Timeout, (await FailureAsync(nobody.OpenWatchAsync(new WatchSpec(Prefix("w/"), 0)), _time)).Code);
+        Assert.Equal(
+            KvErrorCode.Timeout,
+            (await FailureAsync(nobody.OpenWatchAsync(new WatchSpec(Prefix("w/"), 0)), _time)).Code
+        );
     }
 
     protected override void AfterAll()
@@ -258,7 +291,8 @@ public sealed class PaxosStoreClientTests : PatientTestKit
         Assert.Equal(11, (await next).Revision);
     }
 
-    private T Expect<T>() where T : FacadeRequest => ExpectMsg<T>();
+    private T Expect<T>()
+        where T : FacadeRequest => ExpectMsg<T>();
 
     /// <summary>Lets time pass once the client has begun to wait for it.</summary>
     private void Pass(TimeSpan time)
@@ -273,7 +307,11 @@ public sealed class PaxosStoreClientTests : PatientTestKit
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         while (!request.IsCompleted)
         {
-            if (time.Next is { } next) time.Advance(next);
+            if (time.Next is { } next)
+            {
+                time.Advance(next);
+            }
+
             await Task.Delay(1, limit.Token);
         }
 
@@ -282,9 +320,11 @@ public sealed class PaxosStoreClientTests : PatientTestKit
 
     private void Reply(FacadeReply reply) => LastSender.Tell(reply);
 
-    private static FacadeResult Done(long id) => new(id, new WriteResult(new PutResult(null)) { Revision = 9, Term = 1 });
+    private static FacadeResult Done(long id) =>
+        new(id, new WriteResult(new PutResult(null)) { Revision = 9, Term = 1 });
 
-    private static KvEvent EventAt(long revision) => new(false, new KeyValue(Bytes("w/1"), Bytes("x"), revision, revision, 1, 0), null);
+    private static KvEvent EventAt(long revision) =>
+        new(false, new KeyValue(Bytes("w/1"), Bytes("x"), revision, revision, 1, 0), null);
 
     /// <summary>Stands where a member has its facade, and hands everything to the test.</summary>
     private sealed class Root : UntypedActor

@@ -18,7 +18,10 @@ internal sealed class Load : IDisposable
     public static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(1);
     private static readonly ByteString Prefix = ByteString.CopyFromUtf8("load/");
     private static readonly ByteString PrefixEnd = ByteString.CopyFromUtf8("load0");
-    private static readonly ByteString[] KeyBytes = [.. Enumerable.Range(0, Keys).Select(i => ByteString.CopyFromUtf8($"load/{i:x8}"))];
+    private static readonly ByteString[] KeyBytes =
+    [
+        .. Enumerable.Range(0, Keys).Select(i => ByteString.CopyFromUtf8($"load/{i:x8}")),
+    ];
     private readonly ByteString _value;
     private readonly LoadShape _shape;
     private readonly Connection[] _connections;
@@ -30,18 +33,32 @@ internal sealed class Load : IDisposable
         new Random(1).NextBytes(value);
         _value = ByteString.CopyFrom(value);
         _shape = shape;
-        _connections = [.. Enumerable.Range(0, shape.Connections).Select(i => new Connection(ClusterSystem.ClientPorts[i % ClusterSystem.ClientPorts.Count]))];
+        _connections =
+        [
+            .. Enumerable
+                .Range(0, shape.Connections)
+                .Select(i => new Connection(ClusterSystem.ClientPorts[i % ClusterSystem.ClientPorts.Count])),
+        ];
     }
 
     public async Task<Sample> RunAsync(TimeSpan measured, ClusterSystem system)
     {
         if (_shape.Operation is "range-l" or "range-s" or "mixed" or "txn")
+        {
             await FillAsync();
+        }
+
         using var watching = new CancellationTokenSource();
-        var watchers = _shape.Operation == "watch" ? Enumerable.Range(0, Watchers).Select(i => WatchAsync(i, watching.Token)).ToArray() : [];
+        var watchers =
+            _shape.Operation == "watch"
+                ? Enumerable.Range(0, Watchers).Select(i => WatchAsync(i, watching.Token)).ToArray()
+                : [];
         var start = Stopwatch.GetTimestamp() + (long)(WarmUp.TotalSeconds * Stopwatch.Frequency);
         var end = start + (long)(measured.TotalSeconds * Stopwatch.Frequency);
-        var clients = Enumerable.Range(0, _shape.Clients).Select(i => Task.Run(() => ClientAsync(i, start, end))).ToArray();
+        var clients = Enumerable
+            .Range(0, _shape.Clients)
+            .Select(i => Task.Run(() => ClientAsync(i, start, end)))
+            .ToArray();
         await Task.Delay(WarmUp);
         var before = Interlocked.Read(ref _delivered);
         var results = await Task.WhenAll(clients);
@@ -51,18 +68,32 @@ internal sealed class Load : IDisposable
 
         var latencies = results.SelectMany(r => r.Latencies).Order().ToArray();
         var count = _shape.Operation == "watch" ? delivered : latencies.Length;
-        return new Sample(count / measured.TotalSeconds, At(latencies, 0.5), At(latencies, 0.99), results.Sum(r => r.Errors), system.ResidentMegabytes());
+        return new Sample(
+            count / measured.TotalSeconds,
+            At(latencies, 0.5),
+            At(latencies, 0.99),
+            results.Sum(r => r.Errors),
+            system.ResidentMegabytes()
+        );
     }
 
     public void Dispose() => Array.ForEach(_connections, c => c.Dispose());
 
-    public static double At(double[] sorted, double part) => sorted.Length == 0 ? double.NaN : sorted[(int)(part * (sorted.Length - 1))];
+    public static double At(double[] sorted, double part) =>
+        sorted.Length == 0 ? double.NaN : sorted[(int)(part * (sorted.Length - 1))];
 
-    private Task FillAsync() => Task.WhenAll(Enumerable.Range(0, 50).Select(async worker =>
-    {
-        for (var i = worker; i < Keys; i += 50)
-            await _connections[worker % _connections.Length].Kv.PutAsync(Put(KeyBytes[i]));
-    }));
+    private Task FillAsync() =>
+        Task.WhenAll(
+            Enumerable
+                .Range(0, 50)
+                .Select(async worker =>
+                {
+                    for (var i = worker; i < Keys; i += 50)
+                    {
+                        await _connections[worker % _connections.Length].Kv.PutAsync(Put(KeyBytes[i]));
+                    }
+                })
+        );
 
     private async Task<(List<double> Latencies, long Errors)> ClientAsync(int index, long start, long end)
     {
@@ -74,14 +105,24 @@ internal sealed class Load : IDisposable
         {
             var began = Stopwatch.GetTimestamp();
             if (began >= end)
+            {
                 return (latencies, errors);
+            }
+
             var done = await TryAsync(connection, random);
             if (began < start)
+            {
                 continue;
+            }
+
             if (done)
+            {
                 latencies.Add(Stopwatch.GetElapsedTime(began).TotalMilliseconds);
+            }
             else
+            {
                 errors++;
+            }
         }
     }
 
@@ -130,9 +171,17 @@ internal sealed class Load : IDisposable
         try
         {
             using var call = _connections[index % _connections.Length].Watch.Watch(cancellationToken: stop);
-            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Prefix, RangeEnd = PrefixEnd } }, stop);
+            await call.RequestStream.WriteAsync(
+                new WatchRequest
+                {
+                    CreateRequest = new WatchCreateRequest { Key = Prefix, RangeEnd = PrefixEnd },
+                },
+                stop
+            );
             while (await call.ResponseStream.MoveNext(stop))
+            {
                 Interlocked.Add(ref _delivered, call.ResponseStream.Current.Events.Count);
+            }
         }
         catch (Exception e) when (stop.IsCancellationRequested && e is RpcException or OperationCanceledException)
         {
@@ -142,12 +191,22 @@ internal sealed class Load : IDisposable
 
     private PutRequest Put(ByteString key) => new() { Key = key, Value = _value };
 
-    private TxnRequest CompareAndPut(ByteString key) => new()
-    {
-        Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Version, Result = Compare.Types.CompareResult.Greater, Version = 0 } },
-        Success = { new RequestOp { RequestPut = Put(key) } },
-        Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
-    };
+    private TxnRequest CompareAndPut(ByteString key) =>
+        new()
+        {
+            Compare =
+            {
+                new Compare
+                {
+                    Key = key,
+                    Target = Compare.Types.CompareTarget.Version,
+                    Result = Compare.Types.CompareResult.Greater,
+                    Version = 0,
+                },
+            },
+            Success = { new RequestOp { RequestPut = Put(key) } },
+            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
+        };
 
     private sealed class Connection : IDisposable
     {
@@ -155,7 +214,10 @@ internal sealed class Load : IDisposable
 
         public Connection(int port)
         {
-            _channel = GrpcChannel.ForAddress($"http://127.0.0.1:{port}", new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler(), DisposeHttpClient = true });
+            _channel = GrpcChannel.ForAddress(
+                $"http://127.0.0.1:{port}",
+                new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler(), DisposeHttpClient = true }
+            );
             Kv = new KV.KVClient(_channel);
             Lease = new Lease.LeaseClient(_channel);
             Watch = new Watch.WatchClient(_channel);

@@ -4,10 +4,12 @@ namespace PaxosStore.Benchmarks;
 internal sealed record LoadShape(string Operation, int Clients, int Connections)
 {
     public const string All =
-        "put:1:1,put:100:10,put:1000:100,range-l:1:1,range-l:100:10,range-l:1000:100,range-s:1000:100,txn:100:10,mixed:100:10,watch:100:10,lease:100:10";
+        "put:1:1,put:100:10,put:1000:100,range-l:1:1,range-l:100:10,range-l:1000:100,range-s:1000:100,txn:100"
+        + ":10,mixed:100:10,watch:100:10,lease:100:10";
 
     public const string OfZooKeeper =
-        "getData:1,getData:100,getData:1000,setData:1,setData:100,setData:1000,multi:1,multi:100,multi:1000,create:1,create:100,create:1000";
+        "getData:1,getData:100,getData:1000,setData:1,setData:100,setData:1000,multi:1,multi:100,multi:1000,c"
+        + "reate:1,create:100,create:1000";
 
     public static LoadShape Parse(string text)
     {
@@ -19,7 +21,15 @@ internal sealed record LoadShape(string Operation, int Clients, int Connections)
 }
 
 /// <summary>The command line.</summary>
-internal sealed record Options(bool ZooKeeper, int Rounds, double Seconds, IReadOnlyList<LoadShape> Loads, string Up, string Down, bool Help)
+internal sealed record Options(
+    bool ZooKeeper,
+    int Rounds,
+    double Seconds,
+    IReadOnlyList<LoadShape> Loads,
+    string Up,
+    string Down,
+    bool Help
+)
 {
     public const string Usage = """
         Measures a three-node PaxosStore cluster against a three-node etcd or ZooKeeper on this machine, in turn (A B, B A, ...), each with fresh data.
@@ -40,7 +50,10 @@ internal sealed record Options(bool ZooKeeper, int Rounds, double Seconds, IRead
     {
         var given = new Dictionary<string, string>();
         for (var i = 0; i + 1 < arguments.Length; i += 2)
+        {
             given[arguments[i]] = arguments[i + 1];
+        }
+
         string Value(string name, string usual) => given.Remove(name, out var value) ? value : usual;
         var zooKeeper = Value("--against", "etcd") switch
         {
@@ -55,7 +68,8 @@ internal sealed record Options(bool ZooKeeper, int Rounds, double Seconds, IRead
             [.. Value("--loads", zooKeeper ? LoadShape.OfZooKeeper : LoadShape.All).Split(',').Select(LoadShape.Parse)],
             Value("--up", (zooKeeper ? "PAXOSSTORE_ZOOKEEPER=1 " : "") + "scripts/cluster.sh up 3"),
             Value("--down", "scripts/cluster.sh down"),
-            arguments.Length % 2 == 1);
+            arguments.Length % 2 == 1
+        );
         return given.Count == 0 ? options : throw new ArgumentException($"unknown option {given.Keys.First()}");
     }
 }

@@ -8,13 +8,19 @@ if (options.Help)
 }
 
 var samples = new Dictionary<(LoadShape Load, string System), List<Sample>>();
-ClusterSystem[] pair = [options.ZooKeeper ? new ZooKeeperSystem() : new EtcdSystem(), new CommandSystem(options.Up, options.Down)];
+ClusterSystem[] pair =
+[
+    options.ZooKeeper ? new ZooKeeperSystem() : new EtcdSystem(),
+    new CommandSystem(options.Up, options.Down),
+];
 try
 {
     for (var round = 0; round < options.Rounds; round++)
     {
         foreach (var system in round % 2 == 0 ? pair : pair.Reverse())
+        {
             await MeasureAsync(system, round);
+        }
     }
 }
 catch (InvalidOperationException e)
@@ -23,14 +29,20 @@ catch (InvalidOperationException e)
     return 1;
 }
 
-Console.WriteLine($"{"load",-18}{"theirs/s",10}{"ours/s",10}{"ratio",8}{"p50 ratio",11}{"p99 ratio",11}{"rss ratio",11}{"errors",8}");
+Console.WriteLine(
+    $"{"load", -18}{"theirs/s", 10}{"ours/s", 10}{"ratio", 8}{"p50 ratio", 11}{"p99 ratio", 11}"
+        + $"{"rss ratio", 11}{"errors", 8}"
+);
 foreach (var load in options.Loads)
 {
     double Ratio(Func<Sample, double> figure) => Median(load, pair[1], figure) / Median(load, pair[0], figure);
-    double theirs = Median(load, pair[0], s => s.PerSecond), ours = Median(load, pair[1], s => s.PerSecond);
+    double theirs = Median(load, pair[0], s => s.PerSecond),
+        ours = Median(load, pair[1], s => s.PerSecond);
     Console.WriteLine(
-        $"{load,-18}{theirs,10:F0}{ours,10:F0}{ours / theirs,8:F2}{Ratio(s => s.P50),11:F2}{Ratio(s => s.P99),11:F2}{Ratio(s => s.Megabytes),11:F2}"
-        + $"{Median(load, pair[1], s => s.Errors),8:F0}");
+        $"{load, -18}{theirs, 10:F0}{ours, 10:F0}{ours / theirs, 8:F2}"
+            + $"{Ratio(s => s.P50), 11:F2}{Ratio(s => s.P99), 11:F2}"
+            + $"{Ratio(s => s.Megabytes), 11:F2}{Median(load, pair[1], s => s.Errors), 8:F0}"
+    );
 }
 
 return 0;
@@ -42,14 +54,22 @@ async Task MeasureAsync(ClusterSystem system, int round)
     {
         await system.UpAsync();
         foreach (var shape in options.ZooKeeper ? options.Loads : [])
+        {
             await RunAsync(shape, seconds: 0.5, system);
+        }
+
         foreach (var shape in options.Loads)
         {
             var sample = await RunAsync(shape, options.Seconds, system);
             if (!samples.TryGetValue((shape, system.Name), out var list))
+            {
                 samples[(shape, system.Name)] = list = [];
+            }
+
             list.Add(sample);
-            var line = $"round {round} {system.Name,-10} {shape,-18} {sample.PerSecond,9:F0}/s p50 {sample.P50,8:F2} ms p99 {sample.P99,8:F2} ms errors {sample.Errors}";
+            var line =
+                $"round {round} {system.Name, -10} {shape, -18} {sample.PerSecond, 9:F0}/s p50 "
+                + $"{sample.P50, 8:F2} ms p99 {sample.P99, 8:F2} ms errors {sample.Errors}";
             await Console.Error.WriteLineAsync($"{line} rss {sample.Megabytes:F0} MB");
         }
     }
@@ -62,7 +82,10 @@ async Task MeasureAsync(ClusterSystem system, int round)
 async Task<Sample> RunAsync(LoadShape shape, double seconds, ClusterSystem system)
 {
     if (options.ZooKeeper)
+    {
         return await ZooKeeperLoad.RunAsync(shape, TimeSpan.FromSeconds(seconds), system);
+    }
+
     using var load = new Load(shape);
     return await load.RunAsync(TimeSpan.FromSeconds(seconds), system);
 }
@@ -70,5 +93,7 @@ async Task<Sample> RunAsync(LoadShape shape, double seconds, ClusterSystem syste
 double Median(LoadShape load, ClusterSystem system, Func<Sample, double> figure)
 {
     var sorted = samples[(load, system.Name)].Select(figure).Order().ToArray();
-    return sorted.Length % 2 == 1 ? sorted[sorted.Length / 2] : (sorted[sorted.Length / 2 - 1] + sorted[sorted.Length / 2]) / 2;
+    return sorted.Length % 2 == 1
+        ? sorted[sorted.Length / 2]
+        : (sorted[sorted.Length / 2 - 1] + sorted[sorted.Length / 2]) / 2;
 }

@@ -19,7 +19,11 @@ internal abstract class ClusterSystem(string name)
     {
         var taken = ClientPorts.Where(IsTaken).ToArray();
         if (taken.Length > 0)
-            throw new InvalidOperationException($"something listens on port {string.Join(", ", taken)} already; stop it first (scripts/cluster.sh down)");
+        {
+            throw new InvalidOperationException(
+                $"something listens on port {string.Join(", ", taken)} already; stop it first (scripts/cluster.sh down)"
+            );
+        }
     }
 
     /// <summary>Starts a fresh cluster.</summary>
@@ -50,7 +54,10 @@ internal abstract class ClusterSystem(string name)
             {
                 try
                 {
-                    await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("ready?") }, deadline: Clock.In(TimeSpan.FromSeconds(2)));
+                    await kv.RangeAsync(
+                        new RangeRequest { Key = ByteString.CopyFromUtf8("ready?") },
+                        deadline: Clock.In(TimeSpan.FromSeconds(2))
+                    );
                     break;
                 }
                 catch (RpcException) when (watch.Elapsed < TimeSpan.FromSeconds(60))
@@ -67,7 +74,10 @@ internal abstract class ClusterSystem(string name)
     private static double Resident(int pid)
     {
         if (!Directory.Exists($"/proc/{pid}"))
+        {
             throw new InvalidOperationException($"the node with process id {pid} died under load");
+        }
+
         var line = File.ReadLines($"/proc/{pid}/status").First(l => l.StartsWith("VmRSS:", StringComparison.Ordinal));
         return long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]) / 1024.0;
     }
@@ -79,11 +89,27 @@ internal sealed class EtcdSystem() : RealSystem("etcd")
     protected override string[] Prepare(int i, string directory)
     {
         var members = string.Join(',', ClientPorts.Select((p, j) => $"e{j}=http://127.0.0.1:{p + 1}"));
-        string client = $"http://127.0.0.1:{ClientPorts[i]}", peer = $"http://127.0.0.1:{ClientPorts[i] + 1}";
+        string client = $"http://127.0.0.1:{ClientPorts[i]}",
+            peer = $"http://127.0.0.1:{ClientPorts[i] + 1}";
         return
         [
-            "etcd", "--name", $"e{i}", "--data-dir", directory, "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", members, "--quota-backend-bytes", "8589934592",
+            "etcd",
+            "--name",
+            $"e{i}",
+            "--data-dir",
+            directory,
+            "--listen-client-urls",
+            client,
+            "--advertise-client-urls",
+            client,
+            "--listen-peer-urls",
+            peer,
+            "--initial-advertise-peer-urls",
+            peer,
+            "--initial-cluster",
+            members,
+            "--quota-backend-bytes",
+            "8589934592",
         ];
     }
 }
@@ -95,12 +121,29 @@ internal sealed class ZooKeeperSystem() : RealSystem("zookeeper")
     {
         var file = Path.Combine(Directory.CreateDirectory(directory).FullName, "zoo.cfg");
         File.WriteAllText(Path.Combine(directory, "myid"), $"{i + 1}");
-        File.WriteAllLines(file,
+        File.WriteAllLines(
+            file,
+            [
+                "tickTime=2000",
+                "initLimit=10",
+                "syncLimit=5",
+                "maxClientCnxns=0",
+                "admin.enableServer=false",
+                $"dataDir={directory}",
+                $"clientPort={ZooKeeperLoad.Ports[i]}",
+                "clientPortAddress=127.0.0.1",
+                .. ClientPorts.Select((p, j) => $"server.{j + 1}=127.0.0.1:{p}:{p + 1}"),
+            ]
+        );
+        return
         [
-            "tickTime=2000", "initLimit=10", "syncLimit=5", "maxClientCnxns=0", "admin.enableServer=false", $"dataDir={directory}",
-            $"clientPort={ZooKeeperLoad.Ports[i]}", "clientPortAddress=127.0.0.1", .. ClientPorts.Select((p, j) => $"server.{j + 1}=127.0.0.1:{p}:{p + 1}"),
-        ]);
-        return ["java", "-Xmx1000m", "-cp", "/usr/share/java/zookeeper.jar", "org.apache.zookeeper.server.quorum.QuorumPeerMain", file];
+            "java",
+            "-Xmx1000m",
+            "-cp",
+            "/usr/share/java/zookeeper.jar",
+            "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+            file,
+        ];
     }
 
     protected override Task WaitServingAsync() => ZooKeeperLoad.WaitServingAsync();
@@ -119,7 +162,15 @@ internal abstract class RealSystem(string name) : ClusterSystem(name)
     {
         _directory = Directory.CreateTempSubdirectory($"bench-{Name}-").FullName;
         for (var i = 0; i < ClientPorts.Count; i++)
-            _nodes.Add(Process.Start("/bin/sh", ["-c", "exec \"$@\" >/dev/null 2>&1", Name, .. Prepare(i, Path.Combine(_directory, $"{i}"))]));
+        {
+            _nodes.Add(
+                Process.Start(
+                    "/bin/sh",
+                    ["-c", "exec \"$@\" >/dev/null 2>&1", Name, .. Prepare(i, Path.Combine(_directory, $"{i}"))]
+                )
+            );
+        }
+
         return Task.CompletedTask;
     }
 
@@ -149,7 +200,9 @@ internal sealed class CommandSystem(string up, string down) : ClusterSystem("pax
     protected override IEnumerable<int> Pids()
     {
         var directory = Environment.GetEnvironmentVariable("PAXOSSTORE_DIR") ?? Path.Combine(".data", "cluster");
-        return Directory.Exists(directory) ? Directory.GetFiles(directory, "n*.pid").Select(f => int.Parse(File.ReadAllText(f))) : [];
+        return Directory.Exists(directory)
+            ? Directory.GetFiles(directory, "n*.pid").Select(f => int.Parse(File.ReadAllText(f)))
+            : [];
     }
 
     private static async Task RunAsync(string command)
@@ -157,7 +210,9 @@ internal sealed class CommandSystem(string up, string down) : ClusterSystem("pax
         using var process = Process.Start("/bin/sh", ["-c", command + " >&2"]);
         await process.WaitForExitAsync();
         if (process.ExitCode != 0)
+        {
             throw new InvalidOperationException($"\"{command}\" ended with {process.ExitCode}");
+        }
     }
 }
 

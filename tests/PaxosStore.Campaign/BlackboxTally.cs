@@ -41,16 +41,33 @@ internal sealed class BlackboxTally
         _events += run.WatchEvents;
         _leaderChanges += run.LeaderChanges;
         foreach (var (kind, times) in run.Faults)
+        {
             _faults[kind] = _faults.GetValueOrDefault(kind) + times;
+        }
     }
 
-    public BlackboxResult Result(double seconds) => new(
-        Results.Stamp(), Passed, Failed, Invalid, _operations, _acknowledged, _unknown, _events, _leaderChanges, seconds, new SortedDictionary<string, long>(_faults), [.. _failedSeeds]);
+    public BlackboxResult Result(double seconds) =>
+        new(
+            Results.Stamp(),
+            Passed,
+            Failed,
+            Invalid,
+            _operations,
+            _acknowledged,
+            _unknown,
+            _events,
+            _leaderChanges,
+            seconds,
+            new SortedDictionary<string, long>(_faults),
+            [.. _failedSeeds]
+        );
 
     public override string ToString() =>
         $"""
-        {Passed} passed, {Failed} failed, {Invalid} invalid{(_failedSeeds.Count > 0 ? $" (failed seeds: {string.Join(", ", _failedSeeds)})" : "")}
-        {_operations:N0} operations, {_acknowledged:N0} acknowledged, {_unknown:N0} of unknown outcome; {_events:N0} watch events; {_leaderChanges:N0} leader changes
-        faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value:N0}"))}
-        """;
+            {Passed} passed, {Failed} failed, {Invalid} invalid{(
+                _failedSeeds.Count > 0 ? $" (failed seeds: {string.Join(", ", _failedSeeds)})" : ""
+            )}
+            {_operations:N0} operations, {_acknowledged:N0} acknowledged, {_unknown:N0} of unknown outcome; {_events:N0} watch events; {_leaderChanges:N0} leader changes
+            faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value:N0}"))}
+            """;
 }

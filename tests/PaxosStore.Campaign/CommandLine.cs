@@ -5,8 +5,7 @@ namespace PaxosStore.Campaign;
 /// <summary>The commands of the program. People call scripts/campaign.sh.</summary>
 internal static class CommandLine
 {
-    private const string Help =
-        """
+    private const string Help = """
         Runs campaigns. Use scripts/campaign.sh, which builds everything and calls this program.
 
           blackbox [30m] [--runs N] [--seed N] [--plan FILE] [--least-rate R] [--keep]
@@ -37,7 +36,16 @@ internal static class CommandLine
                 Console.WriteLine(Results.NextSeed(options.Name ?? "protocol"));
                 return 0;
             case "note-sim":
-                Results.Add(new SimulatorResult(Results.Stamp(), options.Name ?? "protocol", options.From, options.Seeds, options.Violations, options.Seconds));
+                Results.Add(
+                    new SimulatorResult(
+                        Results.Stamp(),
+                        options.Name ?? "protocol",
+                        options.From,
+                        options.Seeds,
+                        options.Violations,
+                        options.Seconds
+                    )
+                );
                 return 0;
             case "report":
                 Report.Write();
@@ -54,7 +62,10 @@ internal static class CommandLine
     {
         var findings = Evidence.Judge(directory).ToArray();
         foreach (var finding in findings)
+        {
             Console.WriteLine(finding);
+        }
+
         Console.WriteLine(findings.Length == 0 ? "nothing found" : $"{findings.Length} findings");
         return findings.Length == 0 ? 0 : 1;
     }

@@ -35,7 +35,8 @@ internal sealed record Options
         var options = new Options();
         for (var i = 0; i < arguments.Count; i++)
         {
-            string Value() => ++i < arguments.Count ? arguments[i] : throw new FormatException($"{arguments[i - 1]} needs a value");
+            string Value() =>
+                ++i < arguments.Count ? arguments[i] : throw new FormatException($"{arguments[i - 1]} needs a value");
             options = arguments[i] switch
             {
                 "--seed" => options with { Seed = (int)Number(Value()) },
@@ -57,7 +58,9 @@ internal sealed record Options
     }
 
     private static long Number(string text) =>
-        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : throw new FormatException($"{text} is not a number");
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : throw new FormatException($"{text} is not a number");
 
     private static TimeSpan Duration(string text)
     {

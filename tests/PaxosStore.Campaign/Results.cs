@@ -13,7 +13,9 @@ internal sealed record RunStamp(string Date, string Commit);
 [JsonDerivedType(typeof(BrokenResult), "broken")]
 internal abstract record Result(RunStamp Stamp)
 {
-    /// <summary>Merges this result with one that continues it on the same day and commit; null if that is not possible.</summary>
+    /// <summary>
+    /// Merges this result with one that continues it on the same day and commit; null if that is not possible.
+    /// </summary>
     public virtual Result? With(Result next) => null;
 }
 
@@ -30,38 +32,63 @@ internal sealed record BlackboxResult(
     long LeaderChanges,
     double Seconds,
     SortedDictionary<string, long> Faults,
-    IReadOnlyList<int> FailedSeeds) : Result(Stamp)
+    IReadOnlyList<int> FailedSeeds
+) : Result(Stamp)
 {
     /// <inheritdoc/>
-    public override Result? With(Result next) => next is not BlackboxResult more || more.Stamp != Stamp ? null : this with
-    {
-        Passed = Passed + more.Passed,
-        Failed = Failed + more.Failed,
-        Invalid = Invalid + more.Invalid,
-        Operations = Operations + more.Operations,
-        Acknowledged = Acknowledged + more.Acknowledged,
-        Unknown = Unknown + more.Unknown,
-        WatchEvents = WatchEvents + more.WatchEvents,
-        LeaderChanges = LeaderChanges + more.LeaderChanges,
-        Seconds = Seconds + more.Seconds,
-        Faults = new(Faults.Concat(more.Faults).GroupBy(f => f.Key, f => f.Value).ToDictionary(g => g.Key, g => g.Sum()), StringComparer.Ordinal),
-        FailedSeeds = [.. FailedSeeds, .. more.FailedSeeds],
-    };
+    public override Result? With(Result next) =>
+        next is not BlackboxResult more || more.Stamp != Stamp
+            ? null
+            : this with
+            {
+                Passed = Passed + more.Passed,
+                Failed = Failed + more.Failed,
+                Invalid = Invalid + more.Invalid,
+                Operations = Operations + more.Operations,
+                Acknowledged = Acknowledged + more.Acknowledged,
+                Unknown = Unknown + more.Unknown,
+                WatchEvents = WatchEvents + more.WatchEvents,
+                LeaderChanges = LeaderChanges + more.LeaderChanges,
+                Seconds = Seconds + more.Seconds,
+                Faults = new(
+                    Faults.Concat(more.Faults).GroupBy(f => f.Key, f => f.Value).ToDictionary(g => g.Key, g => g.Sum()),
+                    StringComparer.Ordinal
+                ),
+                FailedSeeds = [.. FailedSeeds, .. more.FailedSeeds],
+            };
 }
 
 /// <summary>The result of a range of the simulator's seeds.</summary>
-internal sealed record SimulatorResult(RunStamp Stamp, string Name, long From, long Seeds, long Violations, double Seconds) : Result(Stamp)
+internal sealed record SimulatorResult(
+    RunStamp Stamp,
+    string Name,
+    long From,
+    long Seeds,
+    long Violations,
+    double Seconds
+) : Result(Stamp)
 {
     /// <inheritdoc/>
-    public override Result? With(Result next) => next is not SimulatorResult more || (more.Stamp, more.Name, more.From) != (Stamp, Name, From + Seeds) ? null
-        : this with { Seeds = Seeds + more.Seeds, Violations = Violations + more.Violations, Seconds = Seconds + more.Seconds };
+    public override Result? With(Result next) =>
+        next is not SimulatorResult more || (more.Stamp, more.Name, more.From) != (Stamp, Name, From + Seeds)
+            ? null
+            : this with
+            {
+                Seeds = Seeds + more.Seeds,
+                Violations = Violations + more.Violations,
+                Seconds = Seconds + more.Seconds,
+            };
 }
 
-/// <summary>The result of a server built with a mistake: the judges that caught it, or null, and the number of runs.</summary>
-internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, string? CaughtBy, int Runs) : Result(Stamp);
+/// <summary>
+/// The result of a server built with a mistake: the judges that caught it, or null, and the number of runs.
+/// </summary>
+internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, string? CaughtBy, int Runs)
+    : Result(Stamp);
 
 /// <summary>
-/// The results of all campaigns, one per line in docs/campaigns.jsonl. The file is part of the sources, because several machines run campaigns.
+/// The results of all campaigns, one per line in docs/campaigns.jsonl. The file is part of the sources, because several
+/// machines run campaigns.
 /// </summary>
 internal static class Results
 {
@@ -71,28 +98,41 @@ internal static class Results
     private static readonly JsonSerializerOptions Json = new() { PropertyNamingPolicy = JsonNamingPolicy.CamelCase };
 
     /// <summary>The folder for the files of campaigns.</summary>
-    public static string Folder { get; } = Directory.CreateDirectory(Path.Combine(Root(), "artifacts", "campaign")).FullName;
+    public static string Folder { get; } =
+        Directory.CreateDirectory(Path.Combine(Root(), "artifacts", "campaign")).FullName;
 
     private static string FilePath => Path.Combine(Root(), "docs", "campaigns.jsonl");
 
     /// <summary>The root of the working tree.</summary>
     public static string Root()
     {
-        for (var directory = new DirectoryInfo(AppContext.BaseDirectory); directory is not null; directory = directory.Parent)
+        for (
+            var directory = new DirectoryInfo(AppContext.BaseDirectory);
+            directory is not null;
+            directory = directory.Parent
+        )
         {
             if (File.Exists(Path.Combine(directory.FullName, "global.json")))
+            {
                 return directory.FullName;
+            }
         }
 
         throw new InvalidOperationException($"no global.json above {AppContext.BaseDirectory}");
     }
 
     /// <summary>Today's date and the commit of the working tree, with a plus if the sources differ from it.</summary>
-    public static RunStamp Stamp() => new(
-        DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"),
-        Git("rev-parse --short HEAD") + (Git("status --porcelain --untracked-files=no -- src").Length > 0 ? "+" : ""));
+    public static RunStamp Stamp() =>
+        new(
+            DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"),
+            Git("rev-parse --short HEAD")
+                + (Git("status --porcelain --untracked-files=no -- src").Length > 0 ? "+" : "")
+        );
 
-    /// <summary>Adds a result at once, so that an interrupted campaign loses only its last run. Several campaigns may run at the same time.</summary>
+    /// <summary>
+    /// Adds a result at once, so that an interrupted campaign loses only its last run. Several campaigns may run at the
+    /// same time.
+    /// </summary>
     public static void Add(Result result)
     {
         using var campaigns = new Mutex(false, "PaxosStore.Campaign.Results");
@@ -101,8 +141,15 @@ internal static class Results
         {
             var all = All().ToList();
             var last = all.FindLastIndex(r => r.With(result) is not null);
-            if (last < 0) all.Add(result);
-            else all[last] = all[last].With(result)!;
+            if (last < 0)
+            {
+                all.Add(result);
+            }
+            else
+            {
+                all[last] = all[last].With(result)!;
+            }
+
             var next = FilePath + ".next";
             File.WriteAllLines(next, all.Select(r => JsonSerializer.Serialize(r, Json)));
             File.Move(next, FilePath, overwrite: true);
@@ -114,10 +161,18 @@ internal static class Results
     }
 
     public static IReadOnlyList<Result> All() =>
-        File.Exists(FilePath) ? [.. File.ReadLines(FilePath).Select(l => JsonSerializer.Deserialize<Result>(l, Json)!)] : [];
+        File.Exists(FilePath)
+            ? [.. File.ReadLines(FilePath).Select(l => JsonSerializer.Deserialize<Result>(l, Json)!)]
+            : [];
 
     /// <summary>The first seed that no campaign of the simulator has run.</summary>
-    public static long NextSeed(string kind) => All().OfType<SimulatorResult>().Where(r => r.Name == kind).Select(r => r.From + r.Seeds).DefaultIfEmpty(FirstSeed).Max();
+    public static long NextSeed(string kind) =>
+        All()
+            .OfType<SimulatorResult>()
+            .Where(r => r.Name == kind)
+            .Select(r => r.From + r.Seeds)
+            .DefaultIfEmpty(FirstSeed)
+            .Max();
 
     private static string Git(string arguments)
     {

@@ -4,10 +4,24 @@ namespace PaxosStore.Cli.Tests;
 public sealed class ArgumentTests
 {
     public static TheoryData<string> Commands =>
-    [
-        "status", "member list", "member add", "member promote", "member update", "member remove", "move-leader", "snapshot save", "snapshot status",
-        "snapshot restore", "recover", "alarm list", "alarm disarm", "compact", "defrag", "hashkv",
-    ];
+        [
+            "status",
+            "member list",
+            "member add",
+            "member promote",
+            "member update",
+            "member remove",
+            "move-leader",
+            "snapshot save",
+            "snapshot status",
+            "snapshot restore",
+            "recover",
+            "alarm list",
+            "alarm disarm",
+            "compact",
+            "defrag",
+            "hashkv",
+        ];
 
     [Theory]
     [InlineData("say what to do")]
@@ -23,21 +37,69 @@ public sealed class ArgumentTests
     [InlineData("--endpoints needs a value: Addresses of members", "status", "--endpoints")]
     [InlineData("--learner takes no value", "member", "add", "http://127.0.0.1:1", "--learner=yes")]
     [InlineData("--write-out: 'xml' is neither table nor json", "snapshot", "status", "f", "-w", "xml")]
-    [InlineData("--timeout: 'soon' is not usable; expected a whole number from 1 to 86400", "member", "list", "--timeout", "soon")]
-    [InlineData("--endpoints: '127.0.0.1' is not usable; expected addresses such as 10.0.0.1:2379", "member", "list", "--endpoints", "127.0.0.1")]
-    [InlineData("--endpoints: 'ftp://127.0.0.1:1' is not usable; expected addresses such as", "status", "--endpoints", "ftp://127.0.0.1:1")]
-    [InlineData("--cert is given without --key: give both", "member", "list", "--endpoints", "https://127.0.0.1:1", "--cert", "x.crt")]
+    [InlineData(
+        "--timeout: 'soon' is not usable; expected a whole number from 1 to 86400",
+        "member",
+        "list",
+        "--timeout",
+        "soon"
+    )]
+    [InlineData(
+        "--endpoints: '127.0.0.1' is not usable; expected addresses such as 10.0.0.1:2379",
+        "member",
+        "list",
+        "--endpoints",
+        "127.0.0.1"
+    )]
+    [InlineData(
+        "--endpoints: 'ftp://127.0.0.1:1' is not usable; expected addresses such as",
+        "status",
+        "--endpoints",
+        "ftp://127.0.0.1:1"
+    )]
+    [InlineData(
+        "--cert is given without --key: give both",
+        "member",
+        "list",
+        "--endpoints",
+        "https://127.0.0.1:1",
+        "--cert",
+        "x.crt"
+    )]
     [InlineData("'snapshot status' has no option --cacert", "snapshot", "status", "f", "--cacert", "x.crt")]
     [InlineData("--endpoints: name at least one", "status", "--endpoints", ",")]
-    [InlineData("ID: 'n1' is no member id; expected hexadecimal digits as 'paxosctl member list' shows them", "member", "remove", "n1")]
+    [InlineData(
+        "ID: 'n1' is no member id; expected hexadecimal digits as 'paxosctl member list' shows them",
+        "member",
+        "remove",
+        "n1"
+    )]
     [InlineData("ID: '0' is no member id", "move-leader", "0")]
-    [InlineData("PEER-URL: '127.0.0.1:1' is not usable; expected an address such as http://10.0.0.4:2380", "member", "add", "127.0.0.1:1")]
+    [InlineData(
+        "PEER-URL: '127.0.0.1:1' is not usable; expected an address such as http://10.0.0.4:2380",
+        "member",
+        "add",
+        "127.0.0.1:1"
+    )]
     [InlineData("REVISION: '-1' is not usable; expected a whole number of at least 0", "compact", "-1")]
     [InlineData("--data-dir is needed", "snapshot", "restore", "f")]
-    [InlineData("--revision-bump: '-5' is not usable", "snapshot", "restore", "f", "--data-dir=d", "--revision-bump", "-5")]
+    [InlineData(
+        "--revision-bump: '-5' is not usable",
+        "snapshot",
+        "restore",
+        "f",
+        "--data-dir=d",
+        "--revision-bump",
+        "-5"
+    )]
     [InlineData(
         "--initial-cluster: 'n1' is not usable; expected members as name=http://host:port",
-        "snapshot", "restore", "f", "--data-dir=d", "--initial-cluster=n1")]
+        "snapshot",
+        "restore",
+        "f",
+        "--data-dir=d",
+        "--initial-cluster=n1"
+    )]
     [InlineData("--data-dir is needed", "recover")]
     public async Task Wrong_arguments_end_with_2_and_say_what_is_expected(string words, params string[] arguments)
     {

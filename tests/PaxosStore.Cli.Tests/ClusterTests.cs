@@ -42,8 +42,14 @@ public sealed class ClusterTests : IAsyncLifetime
         nonVoting.Store.IsNonVoting = true;
         var endpoints = $"127.0.0.1:{FreePorts.One()},http://127.0.0.1:{nonVoting.Port},127.0.0.1:{_api.Port}";
         var environment = new Dictionary<string, string> { ["PAXOSCTL_ENDPOINTS"] = endpoints };
-        Assert.Equal("22 one http://127.0.0.1:2380 http://127.0.0.1:2379 yes yes", (await Run.WithAsync(environment, null, "member", "list")).Done().Lines[1]);
-        (await Run.Async(nonVoting, "member", "list")).Failed(Ctl.Failure, "this member has no vote: name others with --endpoints");
+        Assert.Equal(
+            "22 one http://127.0.0.1:2380 http://127.0.0.1:2379 yes yes",
+            (await Run.WithAsync(environment, null, "member", "list")).Done().Lines[1]
+        );
+        (await Run.Async(nonVoting, "member", "list")).Failed(
+            Ctl.Failure,
+            "this member has no vote: name others with --endpoints"
+        );
     }
 
     [Fact]
@@ -51,7 +57,11 @@ public sealed class ClusterTests : IAsyncLifetime
     {
         var ports = FreePorts.Take(2);
         var run = await Run.Async("member", "list", "--endpoints", $"127.0.0.1:{ports[0]},127.0.0.1:{ports[1]}");
-        run.Failed(Ctl.Failure, $"no member answers (127.0.0.1:{ports[0]}: Connection refused; 127.0.0.1:{ports[1]}: Connection refused): are they running?");
+        run.Failed(
+            Ctl.Failure,
+            $"no member answers (127.0.0.1:{ports[0]}: Connection refused; 127.0.0.1:{ports[1]}: Connection "
+                + "refused): are they running?"
+        );
     }
 
     [Theory]
@@ -63,7 +73,11 @@ public sealed class ClusterTests : IAsyncLifetime
         var output = (await Run.Async(_api, ["member", "add", "http://127.0.0.1:2390", .. flag])).Done().Output;
         Assert.StartsWith("added member 100 at http://127.0.0.1:2390", output, StringComparison.Ordinal);
         Assert.Contains("--initial-cluster-state existing", output, StringComparison.Ordinal);
-        Assert.Contains("--initial-cluster one=http://127.0.0.1:2380,<NAME>=http://127.0.0.1:2390", output, StringComparison.Ordinal);
+        Assert.Contains(
+            "--initial-cluster one=http://127.0.0.1:2380,<NAME>=http://127.0.0.1:2390",
+            output,
+            StringComparison.Ordinal
+        );
         Assert.Contains(then, output, StringComparison.Ordinal);
         Assert.Equal("100 - http://127.0.0.1:2390 - no no", (await Run.Async(_api, "member", "list")).Done().Lines[2]);
     }
@@ -74,11 +88,22 @@ public sealed class ClusterTests : IAsyncLifetime
         (await Run.Async(_api, "member", "add", "http://127.0.0.1:2390")).Done();
         (await Run.Async(_api, "member", "update", "0x100", "http://127.0.0.1:2391/")).Done();
         Assert.Equal("http://127.0.0.1:2391", _api.Store.Members[1].PeerUrls[0]);
-        (await Run.Async(_api, "member", "promote", "100")).Failed(Ctl.Failure, "which is in sync with leader: start it if it does not run, and wait until");
+        (await Run.Async(_api, "member", "promote", "100")).Failed(
+            Ctl.Failure,
+            "which is in sync with leader: start it if it does not run, and wait until"
+        );
         (await Run.Async(_api, "member", "add", "http://127.0.0.1:2392")).Failed(
-            Ctl.Failure, "too many learner members in cluster: promote or remove the one there is");
-        (await Run.Async(_api, "member", "remove", "22")).Failed(Ctl.Failure, "not enough started members: start the members that are down");
-        (await Run.Async(_api, "member", "remove", "5")).Failed(Ctl.Failure, "member not found: 'paxosctl member list' shows the ids");
+            Ctl.Failure,
+            "too many learner members in cluster: promote or remove the one there is"
+        );
+        (await Run.Async(_api, "member", "remove", "22")).Failed(
+            Ctl.Failure,
+            "not enough started members: start the members that are down"
+        );
+        (await Run.Async(_api, "member", "remove", "5")).Failed(
+            Ctl.Failure,
+            "member not found: 'paxosctl member list' shows the ids"
+        );
         _api.Store.Members = [.. _api.Store.Members.Select(m => m with { Name = "started" })];
         (await Run.Async(_api, "member", "promote", "100")).Done();
         (await Run.Async(_api, "member", "remove", "100")).Done();
@@ -89,15 +114,26 @@ public sealed class ClusterTests : IAsyncLifetime
     public async Task The_leader_is_found_to_hand_over()
     {
         await using var leader = await ApiHost.StartAsync();
-        leader.Store.Members = [.. leader.Store.Members, new MemberInfo(0x44, "four", ["http://127.0.0.1:1"], [], false)];
+        leader.Store.Members =
+        [
+            .. leader.Store.Members,
+            new MemberInfo(0x44, "four", ["http://127.0.0.1:1"], [], false),
+        ];
         _api.Store.LeaderId = 0x33;
-        _api.Store.Members = [.. _api.Store.Members, new MemberInfo(0x33, "lead", ["http://127.0.0.1:2"], [leader.Endpoint], false)];
+        _api.Store.Members =
+        [
+            .. _api.Store.Members,
+            new MemberInfo(0x33, "lead", ["http://127.0.0.1:2"], [leader.Endpoint], false),
+        ];
         Assert.Equal("leadership moved from 33 to 44\n", (await Run.Async(_api, "move-leader", "44")).Done().Output);
         Assert.Equal(0x44ul, leader.Store.LeaderId);
         Assert.Equal("33 leads already\n", (await Run.Async(_api, "move-leader", "33")).Done().Output);
         (await Run.Async(leader, "move-leader", "55")).Failed(Ctl.Failure, "has not told where clients reach it");
         leader.Store.LeaderId = InMemoryKvStore.Self;
-        (await Run.Async(leader, "move-leader", "55")).Failed(Ctl.Failure, "bad leader transferee: only a member with a vote can lead");
+        (await Run.Async(leader, "move-leader", "55")).Failed(
+            Ctl.Failure,
+            "bad leader transferee: only a member with a vote can lead"
+        );
     }
 
     [Fact]
@@ -117,7 +153,10 @@ public sealed class ClusterTests : IAsyncLifetime
         await PutAsync(_api, "a");
         (await Run.Async(_api, "compact", "2")).Done();
         Assert.Equal(2, _api.Store.View.CompactRevision);
-        (await Run.Async(_api, "compact", "2")).Failed(Ctl.Failure, "has been compacted: 'paxosctl status' shows the current revision");
+        (await Run.Async(_api, "compact", "2")).Failed(
+            Ctl.Failure,
+            "has been compacted: 'paxosctl status' shows the current revision"
+        );
         var down = FreePorts.One();
         var run = await Run.Async("defrag", "--endpoints", $"127.0.0.1:{down},127.0.0.1:{_api.Port}");
         run.Failed(Ctl.Failure, $"error: 127.0.0.1:{down}:");
@@ -151,7 +190,14 @@ public sealed class ClusterTests : IAsyncLifetime
 
     private async Task AlarmAsync() =>
         await _api.Client.Maintenance.AlarmAsync(
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = InMemoryKvStore.Self });
+            new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Activate,
+                Alarm = AlarmType.Nospace,
+                MemberID = InMemoryKvStore.Self,
+            }
+        );
 
-    private static async Task PutAsync(ApiHost api, string key) => await api.Client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key) });
+    private static async Task PutAsync(ApiHost api, string key) =>
+        await api.Client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key) });
 }

@@ -14,9 +14,16 @@ public sealed class RecoverTests : IDisposable
         await File.WriteAllTextAsync(_folder.At("LOCK"), "");
         var run = (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Done();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
-        Assert.Equal(["LOCK", "recover.json"], Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["LOCK", "recover.json"],
+            Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal)
+        );
         Assert.Contains("ARE LOST", run.Error, StringComparison.Ordinal);
-        Assert.Contains($"PaxosStore.Server --data-dir {_folder.Path} <ALL OTHER FLAGS AS BEFORE>", run.Output, StringComparison.Ordinal);
+        Assert.Contains(
+            $"PaxosStore.Server --data-dir {_folder.Path} <ALL OTHER FLAGS AS BEFORE>",
+            run.Output,
+            StringComparison.Ordinal
+        );
         Assert.Contains("member add http://<OTHER ADDRESS>:2380", run.Output, StringComparison.Ordinal);
     }
 
@@ -28,8 +35,15 @@ public sealed class RecoverTests : IDisposable
     {
         AddJournal();
         var run = await Run.WithAsync([], typed, "recover", "--data-dir", _folder.Path);
-        if (done) run.Done();
-        else run.Failed(Ctl.Failure, "nothing was done");
+        if (done)
+        {
+            run.Done();
+        }
+        else
+        {
+            run.Failed(Ctl.Failure, "nothing was done");
+        }
+
         Assert.Equal(done, File.Exists(_folder.At("recover.json")));
     }
 
@@ -37,23 +51,40 @@ public sealed class RecoverTests : IDisposable
     public async Task Without_a_person_it_needs_the_flag()
     {
         AddJournal();
-        (await Run.Async("recover", "--data-dir", _folder.Path)).Failed(Ctl.Usage, "to go on, add --i-accept-data-loss");
+        (await Run.Async("recover", "--data-dir", _folder.Path)).Failed(
+            Ctl.Usage,
+            "to go on, add --i-accept-data-loss"
+        );
         Assert.False(File.Exists(_folder.At("recover.json")));
     }
 
     [Fact]
     public async Task A_directory_without_a_journal_is_none_to_recover_from()
     {
-        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(Ctl.Failure, "holds neither a journal nor snapshots");
-        (await Run.Async("recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).Failed(Ctl.Failure, "is not there");
+        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(
+            Ctl.Failure,
+            "holds neither a journal nor snapshots"
+        );
+        (await Run.Async("recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).Failed(
+            Ctl.Failure,
+            "is not there"
+        );
     }
 
     [Fact]
     public async Task A_node_that_runs_is_stopped_first()
     {
         AddJournal();
-        using var held = new FileStream(_folder.At("LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(Ctl.Failure, "is in use by a node that runs");
+        using var held = new FileStream(
+            _folder.At("LOCK"),
+            FileMode.OpenOrCreate,
+            FileAccess.ReadWrite,
+            FileShare.None
+        );
+        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(
+            Ctl.Failure,
+            "is in use by a node that runs"
+        );
         Assert.False(File.Exists(_folder.At("recover.json")));
     }
 

@@ -13,7 +13,11 @@ internal sealed record Run(int Code, string Output, string Error)
         WithAsync([], null, [.. arguments, $"--endpoints=127.0.0.1:{api.Port}"]);
 
     /// <summary>Runs it with an environment and, unless null, with a person's input.</summary>
-    internal static async Task<Run> WithAsync(Dictionary<string, string> environment, string? typed, params string[] arguments)
+    internal static async Task<Run> WithAsync(
+        Dictionary<string, string> environment,
+        string? typed,
+        params string[] arguments
+    )
     {
         using var input = new StringReader(typed ?? "");
         using var output = new StringWriter();
@@ -24,7 +28,11 @@ internal sealed record Run(int Code, string Output, string Error)
 
     /// <summary>The lines of the output, each with single blanks.</summary>
     internal string[] Lines =>
-        [.. Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => string.Join(' ', line.Split(' ', StringSplitOptions.RemoveEmptyEntries)))];
+        [
+            .. Output
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => string.Join(' ', line.Split(' ', StringSplitOptions.RemoveEmptyEntries))),
+        ];
 
     /// <summary>Asserts that the run succeeded, and returns it.</summary>
     internal Run Done()

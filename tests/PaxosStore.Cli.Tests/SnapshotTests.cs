@@ -18,7 +18,13 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         _api = await ApiHost.StartAsync();
         for (var i = 0; i < 3; i++)
         {
-            await _api.Client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k" + i), Value = ByteString.CopyFrom(new byte[100_000]) });
+            await _api.Client.Kv.PutAsync(
+                new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8("k" + i),
+                    Value = ByteString.CopyFrom(new byte[100_000]),
+                }
+            );
         }
     }
 
@@ -31,16 +37,28 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var file = _folder.At("backup");
         var run = (await Run.Async(_api, "snapshot", "save", file)).Done();
-        Assert.Contains($"{file}: revision 4, 0.3 MiB, from 127.0.0.1:{_api.Port}", run.Output, StringComparison.Ordinal);
+        Assert.Contains(
+            $"{file}: revision 4, 0.3 MiB, from 127.0.0.1:{_api.Port}",
+            run.Output,
+            StringComparison.Ordinal
+        );
         Assert.Equal(["backup"], Directory.GetFiles(_folder.Path).Select(Path.GetFileName));
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(32, bytes.Length % 512);
         Assert.Equal(SHA256.HashData(bytes.AsSpan(..^32)), bytes[^32..]);
 
-        var status = JsonDocument.Parse((await Run.Async("snapshot", "status", file, "-w", "json")).Done().Output).RootElement;
-        Assert.Equal((4L, 3L, bytes.Length), (Number(status, "revision"), Number(status, "keys"), (int)Number(status, "size")));
-        Assert.Equal(("PaxosStore", "right"), (status.GetProperty("written_by").GetString(), status.GetProperty("hash").GetString()));
+        var status = JsonDocument
+            .Parse((await Run.Async("snapshot", "status", file, "-w", "json")).Done().Output)
+            .RootElement;
+        Assert.Equal(
+            (4L, 3L, bytes.Length),
+            (Number(status, "revision"), Number(status, "keys"), (int)Number(status, "size"))
+        );
+        Assert.Equal(
+            ("PaxosStore", "right"),
+            (status.GetProperty("written_by").GetString(), status.GetProperty("hash").GetString())
+        );
         var table = (await Run.Async("snapshot", "status", file)).Done().Lines;
         Assert.StartsWith("written by revision compacted keys", table[0], StringComparison.Ordinal);
         Assert.StartsWith("PaxosStore 4 -1 3 0 0", table[1], StringComparison.Ordinal);
@@ -71,7 +89,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public async Task Where_a_backup_can_not_go_is_told_before_it_is_taken()
     {
         (await Run.Async(_api, "snapshot", "save", _folder.Path)).Failed(Ctl.Usage, "is a directory");
-        (await Run.Async(_api, "snapshot", "save", _folder.At("no/such"))).Failed(Ctl.Failure, "is not there: create it first");
+        (await Run.Async(_api, "snapshot", "save", _folder.At("no/such"))).Failed(
+            Ctl.Failure,
+            "is not there: create it first"
+        );
     }
 
     [Theory]
@@ -97,7 +118,11 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public async Task A_file_that_was_cut_off_is_found(int missing, string words)
     {
         var file = await SavedAsync();
-        using (var stream = File.OpenWrite(file)) stream.SetLength(Math.Max(0, stream.Length - missing));
+        using (var stream = File.OpenWrite(file))
+        {
+            stream.SetLength(Math.Max(0, stream.Length - missing));
+        }
+
         (await Run.Async("snapshot", "status", file)).Failed(Ctl.Failure, words);
     }
 
@@ -106,9 +131,17 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var file = await SavedAsync();
         var directory = _folder.At("n1.data");
-        var run = (await Run.Async(
-            "snapshot", "restore", file, "--data-dir", directory, "--revision-bump=500",
-            "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380")).Done();
+        var run = (
+            await Run.Async(
+                "snapshot",
+                "restore",
+                file,
+                "--data-dir",
+                directory,
+                "--revision-bump=500",
+                "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380"
+            )
+        ).Done();
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(bytes, await File.ReadAllBytesAsync(Path.Combine(directory, "restore.snapshot")));
@@ -117,18 +150,37 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Assert.Equal(2, Directory.GetFileSystemEntries(directory).Length);
 
         Assert.Contains("goes on above revision 504", run.Output, StringComparison.Ordinal);
-        Assert.Contains($"paxosctl snapshot restore {file} --data-dir <DIRECTORY>", run.Output, StringComparison.Ordinal);
         Assert.Contains(
-            $"PaxosStore.Server --name n1 --data-dir {directory} --initial-cluster-token restored-{sha256[..12]}", run.Output, StringComparison.Ordinal);
-        Assert.Contains("PaxosStore.Server --name n2 --data-dir <DIRECTORY OF n2>", run.Output, StringComparison.Ordinal);
-        Assert.Contains("--initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380", run.Output, StringComparison.Ordinal);
+            $"paxosctl snapshot restore {file} --data-dir <DIRECTORY>",
+            run.Output,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            $"PaxosStore.Server --name n1 --data-dir {directory} --initial-cluster-token restored-{sha256[..12]}",
+            run.Output,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "PaxosStore.Server --name n2 --data-dir <DIRECTORY OF n2>",
+            run.Output,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "--initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380",
+            run.Output,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public async Task The_revision_jumps_a_thousand_million_ahead_unless_told_otherwise()
     {
         (await Run.Async("snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1"))).Done();
-        Assert.StartsWith("""{"revisionBump":1000000000}""", await File.ReadAllTextAsync(_folder.At("n1/restore.json")), StringComparison.Ordinal);
+        Assert.StartsWith(
+            """{"revisionBump":1000000000}""",
+            await File.ReadAllTextAsync(_folder.At("n1/restore.json")),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -138,9 +190,14 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Directory.CreateDirectory(_folder.At("empty"));
         (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).Done();
         (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).Failed(
-            Ctl.Failure, "is not empty: choose an empty or a new directory");
+            Ctl.Failure,
+            "is not empty: choose an empty or a new directory"
+        );
         (await Run.Async("snapshot", "restore", file, "--data-dir", file)).Failed(Ctl.Failure, "is a file");
-        (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).Failed(Ctl.Failure, "is not there");
+        (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).Failed(
+            Ctl.Failure,
+            "is not there"
+        );
     }
 
     /// <summary>A node that started on half a backup would be empty.</summary>
@@ -149,12 +206,21 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     {
         var terminal = new Terminal(TextReader.Null, TextWriter.Null, TextWriter.Null, Interactive: false);
         string[] restore = ["snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1")];
-        Assert.Equal(Ctl.Failure, await Ctl.RunAsync(restore, new Dictionary<string, string>(), terminal, new CancellationToken(canceled: true)));
+        Assert.Equal(
+            Ctl.Failure,
+            await Ctl.RunAsync(
+                restore,
+                new Dictionary<string, string>(),
+                terminal,
+                new CancellationToken(canceled: true)
+            )
+        );
         Assert.Empty(Directory.GetFileSystemEntries(_folder.At("n1")));
     }
 
     /// <summary>
-    /// A database without a hash comes from an etcd's data directory. Its last writes may be only in etcd's log, which may be in another directory.
+    /// A database without a hash comes from an etcd's data directory. Its last writes may be only in etcd's log, which
+    /// may be in another directory.
     /// </summary>
     [Fact]
     public async Task A_database_without_its_log_is_not_taken_unasked()
@@ -164,7 +230,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Directory.CreateDirectory(_folder.At("etcd/member/wal"));
         foreach (var source in (string[])[file, _folder.At("etcd")])
         {
-            (await Run.Async("snapshot", "restore", source, "--data-dir", _folder.At("n1"))).Failed(Ctl.Failure, $"copy or link the log (etcd's --wal-dir) to {_folder.At("etcd/member/wal")}");
+            (await Run.Async("snapshot", "restore", source, "--data-dir", _folder.At("n1"))).Failed(
+                Ctl.Failure,
+                $"copy or link the log (etcd's --wal-dir) to {_folder.At("etcd/member/wal")}"
+            );
             Assert.False(Directory.Exists(_folder.At("n1")));
         }
 
@@ -185,9 +254,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
 
         public IEnumerable<ReadOnlyMemory<byte>> Pieces() => [content];
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 
     private sealed class BrokenBackup : IStoreBackup
@@ -200,8 +267,6 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
             throw new KvException(KvErrorCode.Stopped);
         }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

@@ -18,9 +18,21 @@ public sealed class TreeCopyTests
         using var ours = await ZkClient.ConnectAsync(host.Port);
         await ours.DoAsync(Auth(Ann));
         await theirs.DoAsync(Auth(Ann));
-        await theirs.DoAsync([Create("/queue", data: null), .. Enumerable.Repeat(Create("/queue/n", "x", ZkMode.Sequential), 450)]);
-        await theirs.DoAsync(Delete("/queue/n0000000000"), Create("/owner", mode: ZkMode.Ephemeral), SetData("/", "top"));
-        await theirs.DoAsync(Create("/sealed"), Create("/sealed/ä"), SetData("/sealed", "two"), SetAcl("/sealed", [ZkAcl.Digest(Ann, ZkAcl.Read | ZkAcl.Admin)]));
+        await theirs.DoAsync([
+            Create("/queue", data: null),
+            .. Enumerable.Repeat(Create("/queue/n", "x", ZkMode.Sequential), 450),
+        ]);
+        await theirs.DoAsync(
+            Delete("/queue/n0000000000"),
+            Create("/owner", mode: ZkMode.Ephemeral),
+            SetData("/", "top")
+        );
+        await theirs.DoAsync(
+            Create("/sealed"),
+            Create("/sealed/ä"),
+            SetData("/sealed", "two"),
+            SetAcl("/sealed", [ZkAcl.Digest(Ann, ZkAcl.Read | ZkAcl.Admin)])
+        );
 
         (await CopyAsync($"{host.Port}", $"{real.Port}")).Failed(Ctl.Failure, "is no PaxosStore");
         var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).Done();
@@ -29,7 +41,11 @@ public sealed class TreeCopyTests
         Assert.Contains("left out 1 ephemeral", run.Output, StringComparison.Ordinal);
         Assert.Equal("", run.Error);
         await theirs.DoAsync(Delete("/owner"));
-        foreach (var path in (string[])["/", "/queue", "/queue/n0000000449", "/sealed", "/sealed/ä"]) Assert.Equal(await ShowAsync(theirs, path), await ShowAsync(ours, path));
+        foreach (var path in (string[])["/", "/queue", "/queue/n0000000449", "/sealed", "/sealed/ä"])
+        {
+            Assert.Equal(await ShowAsync(theirs, path), await ShowAsync(ours, path));
+        }
+
         Assert.Equal("/queue/n0000000450", (await ours.DoAsync(Create("/queue/n", mode: ZkMode.Sequential))).Path);
     }
 
@@ -45,8 +61,17 @@ public sealed class TreeCopyTests
         using var store = new InMemoryKvStore();
         await using var host = await ZooKeeperHost.StartAsync(store);
         using var client = await ZkClient.ConnectAsync(host.Port);
-        await client.DoAsync(Create("/taken"), Create("/open"), Create("/open/free"), Create("/open/taken"), Create("/closed"));
-        await client.DoAsync(Create("/closed/below", acl: [ZkAcl.Digest(Ann)]), Create("/masked", acl: [ZkAcl.World(ZkAcl.Read), ZkAcl.Digest(Ann)]));
+        await client.DoAsync(
+            Create("/taken"),
+            Create("/open"),
+            Create("/open/free"),
+            Create("/open/taken"),
+            Create("/closed")
+        );
+        await client.DoAsync(
+            Create("/closed/below", acl: [ZkAcl.Digest(Ann)]),
+            Create("/masked", acl: [ZkAcl.World(ZkAcl.Read), ZkAcl.Digest(Ann)])
+        );
         var before = await ShowAsync(client, "/") + await ShowAsync(client, "/taken");
 
         (await CopyAsync(host.Port + from, host.Port + to)).Failed(Ctl.Failure, message);
@@ -61,11 +86,14 @@ public sealed class TreeCopyTests
         (await CopyAsync($"{FreePorts.One()}", "2181")).Failed(Ctl.Failure, "does not answer");
     }
 
-    private static Task<Run> CopyAsync(string from, string to, params string[] more) => Run.Async(["zookeeper", "copy", $"127.0.0.1:{from}", $"127.0.0.1:{to}", .. more]);
+    private static Task<Run> CopyAsync(string from, string to, params string[] more) =>
+        Run.Async(["zookeeper", "copy", $"127.0.0.1:{from}", $"127.0.0.1:{to}", .. more]);
 
     private static async Task<string> ShowAsync(ZkClient client, string path)
     {
-        var (node, acl) = (await client.DoAsync(GetData(path)), await client.DoAsync(GetAcl(path)));
-        return $"{node.Data ?? "null"} {node.Stat! with { Czxid = 0, Mzxid = 0, Pzxid = 0, Aversion = 0 }} {string.Join(',', acl.Acl!.AsEnumerable())}";
+        var node = await client.DoAsync(GetData(path));
+        var acl = await client.DoAsync(GetAcl(path));
+        return $"{node.Data ?? "null"} {node.Stat! with { Czxid = 0, Mzxid = 0, Pzxid = 0, Aversion = 0 }} "
+            + $"{string.Join(',', acl.Acl!.AsEnumerable())}";
     }
 }

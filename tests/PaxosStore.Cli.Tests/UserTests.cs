@@ -13,7 +13,11 @@ public sealed class UserTests : IAsyncLifetime
     {
         _api = await ApiHost.StartAsync();
         var auth = _api.Client.Auth;
-        foreach (var user in (string[])["root", "ann"]) await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "p:w" });
+        foreach (var user in (string[])["root", "ann"])
+        {
+            await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "p:w" });
+        }
+
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await auth.AuthEnableAsync(new AuthEnableRequest());
     }
@@ -32,7 +36,10 @@ public sealed class UserTests : IAsyncLifetime
     {
         var words = command.Split(' ');
         (await Run.Async(_api, [.. words, "--user=root:p:w"])).Done();
-        (await Run.Async(_api, words)).Failed(Ctl.Failure, "users are checked by this cluster: name one with --user NAME:PASSWORD or PAXOSCTL_USER");
+        (await Run.Async(_api, words)).Failed(
+            Ctl.Failure,
+            "users are checked by this cluster: name one with --user NAME:PASSWORD or PAXOSCTL_USER"
+        );
     }
 
     [Fact]
@@ -40,7 +47,10 @@ public sealed class UserTests : IAsyncLifetime
     {
         using var folder = new TemporaryFolder();
         (await Run.Async(_api, "snapshot", "save", folder.At("b"), "--user", "root:p:w")).Done();
-        (await Run.Async(_api, "snapshot", "save", folder.At("c"), "--user", "ann:p:w")).Failed(Ctl.Failure, "this needs a user with the role root");
+        (await Run.Async(_api, "snapshot", "save", folder.At("c"), "--user", "ann:p:w")).Failed(
+            Ctl.Failure,
+            "this needs a user with the role root"
+        );
     }
 
     [Fact]
@@ -48,17 +58,26 @@ public sealed class UserTests : IAsyncLifetime
     {
         var environment = new Dictionary<string, string> { ["PAXOSCTL_USER"] = "root:p:w" };
         (await Run.WithAsync(environment, null, "status", $"--endpoints=127.0.0.1:{_api.Port}")).Done();
-        var asked = (await Run.WithAsync([], "p:w\n", "status", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")).Done();
+        var asked = (
+            await Run.WithAsync([], "p:w\n", "status", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")
+        ).Done();
         Assert.Contains("Password of root: ", asked.Error, StringComparison.Ordinal);
         (await Run.Async(_api, "status", "--user", "root")).Failed(Ctl.Usage, "--user: give the password too");
-        (await Run.Async(_api, "status", "--user", "root:wrong")).Failed(Ctl.Failure, "is the name right, and the password?");
+        (await Run.Async(_api, "status", "--user", "root:wrong")).Failed(
+            Ctl.Failure,
+            "is the name right, and the password?"
+        );
     }
 
     [Fact]
     public async Task A_cluster_that_checks_nobody_says_so()
     {
         await _api.Store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, default);
-        Assert.Contains("--user has no effect", (await Run.Async(_api, "status", "--user", "root:p:w")).Done().Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "--user has no effect",
+            (await Run.Async(_api, "status", "--user", "root:p:w")).Done().Error,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -24,10 +24,20 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             await etcd.PutAsync("a/2", "two");
             await etcd.PutAsync("b", "other");
             Assert.Equal("one", await etcd.GetValAsync("a/1"));
-            Assert.Equal(new Dictionary<string, string> { ["a/1"] = "one", ["a/2"] = "two" }, await etcd.GetRangeValAsync("a/"));
+            Assert.Equal(
+                new Dictionary<string, string> { ["a/1"] = "one", ["a/2"] = "two" },
+                await etcd.GetRangeValAsync("a/")
+            );
 
             var before = await etcd.GetAsync("a/1");
-            var put = await etcd.PutAsync(new PutRequest { Key = Bytes("a/1"), Value = Bytes("three"), PrevKv = true });
+            var put = await etcd.PutAsync(
+                new PutRequest
+                {
+                    Key = Bytes("a/1"),
+                    Value = Bytes("three"),
+                    PrevKv = true,
+                }
+            );
             Assert.Equal("one", put.PrevKv.Value.ToStringUtf8());
             Assert.Equal(before.Header.Revision + 1, put.Header.Revision);
             var old = await etcd.GetAsync(new RangeRequest { Key = Bytes("a/1"), Revision = before.Header.Revision });
@@ -36,8 +46,13 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             Assert.Equal(2, (await etcd.DeleteRangeAsync("a/")).Deleted);
             Assert.Equal("", await etcd.GetValAsync("a/1"));
             await etcd.CompactAsync(new CompactionRequest { Revision = put.Header.Revision });
-            var compacted = await Assert.ThrowsAsync<RpcException>(() => etcd.GetAsync(new RangeRequest { Key = Bytes("a/1"), Revision = 2 }));
-            Assert.Equal((StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted"), (compacted.StatusCode, compacted.Status.Detail));
+            var compacted = await Assert.ThrowsAsync<RpcException>(() =>
+                etcd.GetAsync(new RangeRequest { Key = Bytes("a/1"), Revision = 2 })
+            );
+            Assert.Equal(
+                (StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted"),
+                (compacted.StatusCode, compacted.Status.Detail)
+            );
         });
     }
 
@@ -64,7 +79,11 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             var watch = await etcd.WatchRangeAsync("w/", (WatchResponse response) =>
             {
                 foreach (var change in response.Events)
-                    seen.Writer.TryWrite($"{change.Type} {change.Kv.Key.ToStringUtf8()} {change.Kv.Value.ToStringUtf8()}");
+                {
+                    seen.Writer.TryWrite(
+                        $"{change.Type} {change.Kv.Key.ToStringUtf8()} {change.Kv.Value.ToStringUtf8()}"
+                    );
+                }
             });
             await etcd.PutAsync("w/2", "now");
             await etcd.DeleteAsync("w/1");
@@ -72,11 +91,16 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             Assert.Equal("Delete w/1 ", await NextAsync(seen));
             etcd.CancelWatch(watch);
 
-            var request = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("w/1"), StartRevision = first } };
+            var request = new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = Bytes("w/1"), StartRevision = first },
+            };
             await etcd.WatchAsync(request, (WatchResponse response) =>
             {
                 foreach (var change in response.Events)
+                {
                     seen.Writer.TryWrite($"again {change.Type} {change.Kv.ModRevision - first}");
+                }
             });
             Assert.Equal("again Put 0", await NextAsync(seen));
             Assert.Equal("again Delete 2", await NextAsync(seen));
@@ -89,7 +113,14 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
         await OnClusterAsync(async etcd =>
         {
             var lease = (await etcd.LeaseGrantAsync(new LeaseGrantRequest { TTL = 2 })).ID;
-            await etcd.PutAsync(new PutRequest { Key = Bytes("mortal"), Value = Bytes("v"), Lease = lease });
+            await etcd.PutAsync(
+                new PutRequest
+                {
+                    Key = Bytes("mortal"),
+                    Value = Bytes("v"),
+                    Lease = lease,
+                }
+            );
             var live = await etcd.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true });
             Assert.Equal("mortal", Assert.Single(live.Keys).ToStringUtf8());
             Assert.Contains((await etcd.LeaseLeasesAsync()).Leases, l => l.ID == lease);
@@ -106,7 +137,10 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             // Nobody keeps the lease alive any more, so its key expires.
             using var limit = new CancellationTokenSource(Limit);
             while (await etcd.GetValAsync("mortal") != "")
+            {
                 await Task.Delay(100, limit.Token);
+            }
+
             var second = (await etcd.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 })).ID;
             await etcd.PutAsync(new PutRequest { Key = Bytes("revoked"), Lease = second });
             await etcd.LeaseRevokeAsync(new LeaseRevokeRequest { ID = second });
@@ -146,11 +180,18 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             await open.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
             await open.UserAddAsync(new AuthUserAddRequest { Name = "alice", Password = "wonder" });
             await open.RoleAddAsync(new AuthRoleAddRequest { Name = "reader" });
-            await open.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest
-            {
-                Name = "reader",
-                Perm = new Authpb.Permission { Key = Bytes("a/"), RangeEnd = Bytes("a0"), PermType = Authpb.Permission.Types.Type.Read },
-            });
+            await open.RoleGrantPermissionAsync(
+                new AuthRoleGrantPermissionRequest
+                {
+                    Name = "reader",
+                    Perm = new Authpb.Permission
+                    {
+                        Key = Bytes("a/"),
+                        RangeEnd = Bytes("a0"),
+                        PermType = Authpb.Permission.Types.Type.Read,
+                    },
+                }
+            );
             await open.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "alice", Role = "reader" });
             await open.AuthEnableAsync(new AuthEnableRequest());
 
@@ -159,10 +200,26 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             using var nobody = new EtcdClient(Endpoints(cluster), "alice", "wrong");
             await root.PutAsync("a/1", "one");
             Assert.Equal("one", await alice.GetValAsync("a/1"));
-            await AssertRefusedAsync(() => alice.PutAsync("a/1", "two"), StatusCode.PermissionDenied, "etcdserver: permission denied");
-            await AssertRefusedAsync(() => alice.GetValAsync("b"), StatusCode.PermissionDenied, "etcdserver: permission denied");
-            await AssertRefusedAsync(() => open.GetValAsync("a/1"), StatusCode.InvalidArgument, "etcdserver: user name is empty");
-            await AssertRefusedAsync(() => nobody.GetValAsync("a/1"), StatusCode.InvalidArgument, "etcdserver: authentication failed, invalid user ID or password");
+            await AssertRefusedAsync(
+                () => alice.PutAsync("a/1", "two"),
+                StatusCode.PermissionDenied,
+                "etcdserver: permission denied"
+            );
+            await AssertRefusedAsync(
+                () => alice.GetValAsync("b"),
+                StatusCode.PermissionDenied,
+                "etcdserver: permission denied"
+            );
+            await AssertRefusedAsync(
+                () => open.GetValAsync("a/1"),
+                StatusCode.InvalidArgument,
+                "etcdserver: user name is empty"
+            );
+            await AssertRefusedAsync(
+                () => nobody.GetValAsync("a/1"),
+                StatusCode.InvalidArgument,
+                "etcdserver: authentication failed, invalid user ID or password"
+            );
             Assert.Equal(["alice", "root"], (await root.UserListAsync(new AuthUserListRequest())).Users.Order());
             await root.AuthDisableAsync(new AuthDisableRequest());
             await open.PutAsync("a/1", "free");
@@ -180,7 +237,9 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             await etcd.WatchAsync("k", (WatchEvent[] events) =>
             {
                 foreach (var change in events)
+                {
                     seen.Writer.TryWrite(change.Value);
+                }
             });
             await etcd.PutAsync("k", "before");
             Assert.Equal("before", await NextAsync(seen));
@@ -191,8 +250,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             do
             {
                 next = await NextAsync(seen);
-            }
-            while (next != "after");
+            } while (next != "after");
         });
     }
 
@@ -211,12 +269,27 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
 
     private static string Endpoints(TestCluster cluster) => string.Join(',', cluster.Nodes.Select(n => n.ClientUrl));
 
-    private static TxnRequest Swap(string from, string to) => new()
-    {
-        Compare = { new Compare { Key = Bytes("counter"), Target = Compare.Types.CompareTarget.Value, Value = Bytes(from) } },
-        Success = { new RequestOp { RequestPut = new PutRequest { Key = Bytes("counter"), Value = Bytes(to) } } },
-        Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes("counter") } } },
-    };
+    private static TxnRequest Swap(string from, string to) =>
+        new()
+        {
+            Compare =
+            {
+                new Compare
+                {
+                    Key = Bytes("counter"),
+                    Target = Compare.Types.CompareTarget.Value,
+                    Value = Bytes(from),
+                },
+            },
+            Success =
+            {
+                new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = Bytes("counter"), Value = Bytes(to) },
+                },
+            },
+            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes("counter") } } },
+        };
 
     private static async Task<string> NextAsync(Channel<string> seen)
     {
@@ -242,7 +315,9 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
         public async Task DisposeAsync()
         {
             if (Cluster.IsValueCreated)
+            {
                 await (await Cluster.Value).DisposeAsync();
+            }
         }
     }
 }

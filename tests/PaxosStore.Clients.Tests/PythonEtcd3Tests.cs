@@ -16,7 +16,9 @@ public class PythonEtcd3Tests
         await cluster.RunAsync(async () =>
         {
             foreach (var part in (string[])["keys", "txn", "watch", "lease", "lock", "members", "snapshot"])
+            {
                 await DriveAsync(cluster, part, []);
+            }
         });
     }
 
@@ -26,17 +28,32 @@ public class PythonEtcd3Tests
     {
         await RequireAsync();
         using var certificates = new TestCertificates();
-        var plan = new ClusterPlan("python-auth", 3, "--cert-file", certificates.At("server.crt"), "--key-file", certificates.At("server.key"))
+        var plan = new ClusterPlan(
+            "python-auth",
+            3,
+            "--cert-file",
+            certificates.At("server.crt"),
+            "--key-file",
+            certificates.At("server.key")
+        )
         {
-            ClientScheme = "https", Tls = certificates.Client,
+            ClientScheme = "https",
+            Tls = certificates.Client,
         };
         await using var cluster = await TestCluster.StartAsync(plan);
-        await cluster.RunAsync(() => DriveAsync(cluster, "auth", new() { ["ETCD_TRUSTED_CA_FILE"] = certificates.At("ca.crt") }));
+        await cluster.RunAsync(() =>
+            DriveAsync(cluster, "auth", new() { ["ETCD_TRUSTED_CA_FILE"] = certificates.At("ca.crt") })
+        );
     }
 
     private static async Task DriveAsync(TestCluster cluster, string part, Dictionary<string, string> environment)
     {
-        string[] arguments = [Path.Combine(AppContext.BaseDirectory, "python_etcd3.py"), part, .. cluster.Nodes.Select(n => $"{n.Ports.Client}")];
+        string[] arguments =
+        [
+            Path.Combine(AppContext.BaseDirectory, "python_etcd3.py"),
+            part,
+            .. cluster.Nodes.Select(n => $"{n.Ports.Client}"),
+        ];
         var result = await Programs.RunAsync(Python, arguments, environment: environment, timeout: Limit);
         Assert.True(result.ExitCode == 0 && result.Output == $"{part}: ok\n", $"{part}: {result}");
     }
@@ -45,6 +62,9 @@ public class PythonEtcd3Tests
     private static async Task RequireAsync()
     {
         var found = File.Exists(Python) && (await Programs.RunAsync(Python, ["-c", "import etcd3"])).ExitCode == 0;
-        Skip.IfNot(Programs.Found(found, "python3-etcd3"), "python3-etcd3 is not installed (scripts/install-test-tools.sh)");
+        Skip.IfNot(
+            Programs.Found(found, "python3-etcd3"),
+            "python3-etcd3 is not installed (scripts/install-test-tools.sh)"
+        );
     }
 }

@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Consensus.Tests;
 
-/// <summary>Sends every sequence of up to four messages over three ballots and two slots, and checks that the acceptor keeps its promises.</summary>
+/// <summary>
+/// Sends every sequence of up to four messages over three ballots and two slots, and checks that the acceptor keeps its
+/// promises.
+/// </summary>
 public class AcceptorSpaceTests
 {
     private static readonly Ballot[] Ballots = [new(1, new NodeId(1)), new(1, new NodeId(2)), new(2, new NodeId(1))];
@@ -11,7 +14,10 @@ public class AcceptorSpaceTests
     private static readonly Message[] Alphabet =
     [
         .. Ballots.Select(b => new Prepare(b, Slot.Zero)),
-        .. Ballots.SelectMany(b => new long[] { 1, 2 }, (b, slot) => new Accept(b, new Slot(slot), [ValueOf(b)], Slot.Zero)),
+        .. Ballots.SelectMany(
+            b => new long[] { 1, 2 },
+            (b, slot) => new Accept(b, new Slot(slot), [ValueOf(b)], Slot.Zero)
+        ),
         .. Ballots.Select(b => new Confirm(b, 1, Slot.Zero, TimeSpan.Zero)),
     ];
 
@@ -31,7 +37,11 @@ public class AcceptorSpaceTests
             path.Add(message);
             Replay(path);
             sequences++;
-            if (path.Count < 4) Explore(path, ref sequences);
+            if (path.Count < 4)
+            {
+                Explore(path, ref sequences);
+            }
+
             path.RemoveAt(path.Count - 1);
         }
     }
@@ -47,7 +57,11 @@ public class AcceptorSpaceTests
             var effects = acceptor.Step(new NodeId(1), message, TimeSpan.Zero);
             journal.AddRange(effects.Records);
             Assert.True(acceptor.Promised >= promised, "the promise went back");
-            foreach (var record in effects.Records.OfType<AcceptRecord>()) Assert.True(record.Ballot >= promised, "voted below the promise");
+            foreach (var record in effects.Records.OfType<AcceptRecord>())
+            {
+                Assert.True(record.Ballot >= promised, "voted below the promise");
+            }
+
             CheckAnswer(message, promised, effects);
             foreach (var ballot in effects.AfterDurable.Select(o => Spoken(o.Message)))
             {
@@ -83,13 +97,14 @@ public class AcceptorSpaceTests
         }
     }
 
-    private static object? Rejection(Message message) => message switch
-    {
-        PrepareRejected m => m.Promised,
-        AcceptRejected m => m.Promised,
-        ConfirmRejected m => m.Promised,
-        _ => null,
-    };
+    private static object? Rejection(Message message) =>
+        message switch
+        {
+            PrepareRejected m => m.Promised,
+            AcceptRejected m => m.Promised,
+            ConfirmRejected m => m.Promised,
+            _ => null,
+        };
 
     private static Ballot Spoken(Message message) => message is Promise p ? p.Ballot : ((Accepted)message).Ballot;
 
@@ -102,12 +117,18 @@ public class AcceptorSpaceTests
 
     private static Acceptor Started(PaxosOptions? options = null)
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration([new NodeId(1), new NodeId(2), Self])), options ?? new PaxosOptions(), incarnation: 1);
+        var acceptor = new Acceptor(
+            Self,
+            LogBase.Initial(new Configuration([new NodeId(1), new NodeId(2), Self])),
+            options ?? new PaxosOptions(),
+            incarnation: 1
+        );
         acceptor.Recover([new AdmittedRecord()]);
         return acceptor;
     }
 
-    private static Value ValueOf(Ballot ballot) => new(ballot.Round, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Node.Value }]);
+    private static Value ValueOf(Ballot ballot) =>
+        new(ballot.Round, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Node.Value }]);
 
     [Fact]
     public void A_promise_raised_by_a_vote_for_a_chosen_slot_is_on_disk_before_it_is_spoken_for()
@@ -117,7 +138,11 @@ public class AcceptorSpaceTests
         acceptor.Step(new NodeId(1), new Accept(Ballots[0], new Slot(1), [value], Slot.Zero), TimeSpan.Zero);
         acceptor.Step(Self, new Learned(new Slot(1), []), TimeSpan.Zero);
 
-        var effects = acceptor.Step(new NodeId(1), new Accept(Ballots[2], new Slot(1), [value], Slot.Zero), TimeSpan.Zero);
+        var effects = acceptor.Step(
+            new NodeId(1),
+            new Accept(Ballots[2], new Slot(1), [value], Slot.Zero),
+            TimeSpan.Zero
+        );
 
         Assert.Contains(new PromiseRecord(Ballots[2]), effects.Records);
     }

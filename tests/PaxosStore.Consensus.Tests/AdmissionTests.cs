@@ -7,7 +7,9 @@ public class AdmissionTests
 {
     private static readonly NodeId Self = new(1);
 
-    /// <summary>The founders that lose their disks at once, this one included, are no more than a quorum can do without.</summary>
+    /// <summary>
+    /// The founders that lose their disks at once, this one included, are no more than a quorum can do without.
+    /// </summary>
     [Fact]
     public void Whatever_groups_answer_a_founder_that_lost_its_journal_is_never_admitted_again()
     {
@@ -16,10 +18,17 @@ public class AdmissionTests
             var groups = 1 << (voters - 1);
             for (var lost = 0; lost < groups; lost++)
             {
-                if (int.PopCount(lost) > Math.Max(0, (voters - 1) / 2 - 1)) continue;
+                if (int.PopCount(lost) > Math.Max(0, (voters - 1) / 2 - 1))
+                {
+                    continue;
+                }
+
                 for (var first = 0; first < groups; first++)
                 {
-                    for (var second = 0; second < groups; second++) LosesItsJournal(voters, first, lost, second);
+                    for (var second = 0; second < groups; second++)
+                    {
+                        LosesItsJournal(voters, first, lost, second);
+                    }
                 }
             }
         }
@@ -29,14 +38,33 @@ public class AdmissionTests
     {
         var others = Others(voters);
         var (admitted, _) = Introduce(incarnation: 10, others, first);
-        Assert.Equal(int.PopCount(first) >= (voters switch { 2 => 1, 3 or 4 => 2, 5 => 3, 6 => 4, _ => 5 }), admitted);
+        Assert.Equal(
+            int.PopCount(first)
+                >= (
+                    voters switch
+                    {
+                        2 => 1,
+                        3 or 4 => 2,
+                        5 => 3,
+                        6 => 4,
+                        _ => 5,
+                    }
+                ),
+            admitted
+        );
         for (var i = 0; i < others.Length; i++)
         {
-            if ((lost & (1 << i)) != 0) others[i] = Other(i);
+            if ((lost & (1 << i)) != 0)
+            {
+                others[i] = Other(i);
+            }
         }
 
         var (again, stop) = Introduce(incarnation: 11, others, second);
-        Assert.False(admitted && again, $"{voters} voters: known to {first:b}, {lost:b} lost their disks as well, admitted anew by {second:b}");
+        Assert.False(
+            admitted && again,
+            $"{voters} voters: known to {first:b}, {lost:b} lost their disks as well, admitted anew by {second:b}"
+        );
         Assert.Equal((first & second & ~lost) != 0, stop == StopReason.JournalLost);
     }
 
@@ -73,25 +101,51 @@ public class AdmissionTests
         Assert.False(Vouches(stranger, forgetful: false));
     }
 
-    /// <summary>Members that joined later never met this node when it became a member, but they can still tell it what it forgot.</summary>
+    /// <summary>
+    /// Members that joined later never met this node when it became a member, but they can still tell it what it
+    /// forgot.
+    /// </summary>
     [Fact]
     public void Who_never_met_a_forgetful_voter_tells_it_what_it_knows()
     {
         var later = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter));
         var effects = new Effects();
-        Others(2)[0].OnHello(Self, new Hello(10, Forgetful: true), later, changeAccepted: false, new Ballot(3, Self), new Slot(7), effects);
+        Others(2)[0]
+            .OnHello(
+                Self,
+                new Hello(10, Forgetful: true),
+                later,
+                changeAccepted: false,
+                new Ballot(3, Self),
+                new Slot(7),
+                effects
+            );
 
-        Assert.Equal(new Welcome(10, new Ballot(3, Self), new Slot(7), Welcome.OfNone), Assert.Single(effects.AfterDurable).Message);
+        Assert.Equal(
+            new Welcome(10, new Ballot(3, Self), new Slot(7), Welcome.OfNone),
+            Assert.Single(effects.AfterDurable).Message
+        );
     }
 
     [Fact]
     public void A_node_that_forgot_votes_again_once_the_others_have_answered_twice()
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration([Self, new NodeId(2)])), new PaxosOptions(), incarnation: 10, forgetful: true, nonce: 5);
+        var acceptor = new Acceptor(
+            Self,
+            LogBase.Initial(new Configuration([Self, new NodeId(2)])),
+            new PaxosOptions(),
+            incarnation: 10,
+            forgetful: true,
+            nonce: 5
+        );
         Effects Answer()
         {
             var hello = Assert.IsType<Hello>(Assert.Single(acceptor.Tick(TimeSpan.Zero).Now).Message);
-            return acceptor.Step(new NodeId(2), new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.OfNone, hello.Nonce), TimeSpan.Zero);
+            return acceptor.Step(
+                new NodeId(2),
+                new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.OfNone, hello.Nonce),
+                TimeSpan.Zero
+            );
         }
 
         Assert.Empty(Answer().Records);
@@ -104,8 +158,26 @@ public class AdmissionTests
         foreach (var version in (long[])[0, 1])
         {
             var effects = new Effects();
-            Others(2)[0].OnHello(Self, new Hello(10, Forgetful: true), Governing(version, (2, MemberKind.Voter)), changeAccepted: false, Ballot.None, Slot.Zero, effects);
-            Others(2)[0].OnHello(Self, new Hello(10, Forgetful: false), Governing(version, (2, MemberKind.Voter)), changeAccepted: false, Ballot.None, Slot.Zero, effects);
+            Others(2)[0]
+                .OnHello(
+                    Self,
+                    new Hello(10, Forgetful: true),
+                    Governing(version, (2, MemberKind.Voter)),
+                    changeAccepted: false,
+                    Ballot.None,
+                    Slot.Zero,
+                    effects
+                );
+            Others(2)[0]
+                .OnHello(
+                    Self,
+                    new Hello(10, Forgetful: false),
+                    Governing(version, (2, MemberKind.Voter)),
+                    changeAccepted: false,
+                    Ballot.None,
+                    Slot.Zero,
+                    effects
+                );
             Assert.Empty(effects.Records);
             Assert.Empty(effects.AfterDurable);
         }
@@ -121,14 +193,16 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// A member that lost its disk catches up, and none of the remaining voters has met it. Nobody can tell it that it has voted, but its vote in the changed
-    /// cluster shows it.
+    /// A member that lost its disk catches up, and none of the remaining voters has met it. Nobody can tell it that it
+    /// has voted, but its vote in the changed cluster shows it.
     /// </summary>
     [Fact]
     public void Who_finds_itself_a_voter_of_a_changed_cluster_has_lost_its_votes()
     {
-        var (alone, oneOfTwo) = (Governing(2, (1, MemberKind.Voter), (2, MemberKind.NonVoting)), Governing(2, (1, MemberKind.Voter), (2, MemberKind.Voter)));
-        var (added, founder) = (Node(joined: true, founders: 0), Node(founders: 3));
+        var alone = Governing(2, (1, MemberKind.Voter), (2, MemberKind.NonVoting));
+        var oneOfTwo = Governing(2, (1, MemberKind.Voter), (2, MemberKind.Voter));
+        var added = Node(joined: true, founders: 0);
+        var founder = Node(founders: 3);
         Assert.True(added.HasLostItsVotes(alone));
         Assert.True(added.HasLostItsVotes(oneOfTwo));
         Assert.True(founder.HasLostItsVotes(alone));
@@ -141,50 +215,97 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// Two founders that both lost their disks would take each other for a new cluster, but members that joined later contact them. If a founder is merely
-    /// late, another founder that has made promises since remembers it.
+    /// Two founders that both lost their disks would take each other for a new cluster, but members that joined later
+    /// contact them. If a founder is merely late, another founder that has made promises since remembers it.
     /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_founder_led_by_whom_the_cluster_was_not_founded_with_votes_only_if_another_founder_remembers_it(bool remembered)
+    public void A_founder_led_by_whom_the_cluster_was_not_founded_with_votes_only_if_another_founder_remembers_it(
+        bool remembered
+    )
     {
-        var (known, later, options) = (new NodeId(2), new NodeId(3), new PaxosOptions());
-        Message[] signs = [new Probe(1), new Prepare(new Ballot(4, later), Slot.Zero), new Confirm(new Ballot(4, later), 1, Slot.Zero, TimeSpan.Zero)];
+        var known = new NodeId(2);
+        var later = new NodeId(3);
+        var options = new PaxosOptions();
+        Message[] signs =
+        [
+            new Probe(1),
+            new Prepare(new Ballot(4, later), Slot.Zero),
+            new Confirm(new Ballot(4, later), 1, Slot.Zero, TimeSpan.Zero),
+        ];
         foreach (var sign in signs)
         {
             var founder = Founder(2);
             founder.Tick(TimeSpan.Zero);
             Assert.Equal(StopReason.None, founder.Step(later, sign, TimeSpan.Zero).Stop);
-            founder.Step(known, new Welcome(10, remembered ? new Ballot(1, known) : Ballot.None, Slot.Zero, 0), TimeSpan.Zero);
+            founder.Step(
+                known,
+                new Welcome(10, remembered ? new Ballot(1, known) : Ballot.None, Slot.Zero, 0),
+                TimeSpan.Zero
+            );
             Assert.Equal(remembered ? 1 : 0, founder.Tick(options.Listening).Records.OfType<AdmittedRecord>().Count());
-            Assert.Equal(remembered ? 1 : 0, founder.Step(known, new Hello(20, false), options.Listening).AfterDurable.Count);
-            Assert.Equal(StopReason.None, founder.Tick(10 * options.ElectionTimeout - TimeSpan.FromMilliseconds(1)).Stop);
-            Assert.Equal(remembered ? StopReason.None : StopReason.JournalLost, founder.Tick(10 * options.ElectionTimeout).Stop);
+            Assert.Equal(
+                remembered ? 1 : 0,
+                founder.Step(known, new Hello(20, false), options.Listening).AfterDurable.Count
+            );
+            Assert.Equal(
+                StopReason.None,
+                founder.Tick(10 * options.ElectionTimeout - TimeSpan.FromMilliseconds(1)).Stop
+            );
+            Assert.Equal(
+                remembered ? StopReason.None : StopReason.JournalLost,
+                founder.Tick(10 * options.ElectionTimeout).Stop
+            );
         }
     }
 
     [Fact]
     public void Members_that_came_later_are_news_only_to_a_founder_that_never_voted()
     {
-        var (known, later, probe) = (new NodeId(2), new NodeId(3), new Probe(1));
+        var known = new NodeId(2);
+        var later = new NodeId(3);
+        var probe = new Probe(1);
         Assert.True(Founder(2).ShowsMissedHistory(later, probe));
         Assert.False(Founder(2).ShowsMissedHistory(known, probe));
         Assert.False(Founder(2, new AdmittedRecord()).ShowsMissedHistory(later, probe));
     }
 
-    /// <summary>What it has written since its return does not matter: nobody else could have joined without its vote.</summary>
+    /// <summary>
+    /// What it has written since its return does not matter: nobody else could have joined without its vote.
+    /// </summary>
     [Fact]
     public void Who_founded_a_cluster_alone_and_knows_of_no_other_member_has_lost_its_journal_when_one_wants_to_lead()
     {
-        var (later, first) = (new NodeId(3), new Configuration([Self]));
-        var joined = new Value(1, TimeSpan.Zero, 0, [], first.With([.. first.Members, new Member(later, MemberKind.Voter)], 1));
+        var later = new NodeId(3);
+        var first = new Configuration([Self]);
+        var joined = new Value(
+            1,
+            TimeSpan.Zero,
+            0,
+            [],
+            first.With([.. first.Members, new Member(later, MemberKind.Voter)], 1)
+        );
         var written = new Value(1, TimeSpan.Zero, 0, [new byte[] { 7 }]);
         var ballot = new Ballot(1, Self);
         Assert.True(Founder(1).ShowsMissedHistory(later, new Probe(1)));
-        Assert.True(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, written)).ShowsMissedHistory(later, new Probe(1)));
-        Assert.False(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined)).ShowsMissedHistory(later, new Probe(1)));
-        Assert.False(Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined), new ChosenRecord(new Slot(1))).ShowsMissedHistory(later, new Probe(1)));
+        Assert.True(
+            Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, written))
+                .ShowsMissedHistory(later, new Probe(1))
+        );
+        Assert.False(
+            Founder(1, new AdmittedRecord(), new AcceptRecord(new Slot(1), ballot, joined))
+                .ShowsMissedHistory(later, new Probe(1))
+        );
+        Assert.False(
+            Founder(
+                    1,
+                    new AdmittedRecord(),
+                    new AcceptRecord(new Slot(1), ballot, joined),
+                    new ChosenRecord(new Slot(1))
+                )
+                .ShowsMissedHistory(later, new Probe(1))
+        );
     }
 
     /// <summary>Meanwhile, members that went on without it can contact it.</summary>
@@ -196,7 +317,11 @@ public class AdmissionTests
         var founder = Founder(founders);
         var listening = new PaxosOptions().Listening;
         founder.Tick(TimeSpan.FromHours(1));
-        if (founders == 2) founder.Step(new NodeId(2), new Welcome(10, Ballot.None, Slot.Zero, 0), TimeSpan.FromHours(1));
+        if (founders == 2)
+        {
+            founder.Step(new NodeId(2), new Welcome(10, Ballot.None, Slot.Zero, 0), TimeSpan.FromHours(1));
+        }
+
         Assert.Empty(founder.Tick(TimeSpan.FromHours(1) + listening - TimeSpan.FromMilliseconds(1)).Records);
         Assert.Equal([new AdmittedRecord()], founder.Tick(TimeSpan.FromHours(1) + listening).Records);
     }
@@ -212,17 +337,25 @@ public class AdmissionTests
         Assert.Single(founder.Step(new NodeId(2), new Hello(20, false), TimeSpan.Zero).AfterDurable);
     }
 
-    /// <summary>The cluster may change before a founder arrives. Answers given while the cluster was formed stay valid, and nobody can give new ones.</summary>
+    /// <summary>
+    /// The cluster may change before a founder arrives. Answers given while the cluster was formed stay valid, and
+    /// nobody can give new ones.
+    /// </summary>
     [Fact]
     public void A_founder_may_come_late_if_it_was_met_in_time()
     {
-        var (first, later) = (Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter)), Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter)));
-        var (founder, others) = (Node(founders: 3), Others(3));
+        var first = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter));
+        var later = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter));
+        var founder = Node(founders: 3);
+        var others = Others(3);
         Welcome Ask(int other, ImmutableArray<Governing> governing)
         {
             var effects = new Effects();
-            others[other].OnHello(Self, new Hello(10, false), governing, changeAccepted: false, Ballot.None, Slot.Zero, effects);
-            return effects.AfterDurable is [{ Message: Welcome welcome }] ? welcome : new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone);
+            others[other]
+                .OnHello(Self, new Hello(10, false), governing, changeAccepted: false, Ballot.None, Slot.Zero, effects);
+            return effects.AfterDurable is [{ Message: Welcome welcome }]
+                ? welcome
+                : new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone);
         }
 
         Ask(0, first);
@@ -240,7 +373,11 @@ public class AdmissionTests
         var governing = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter));
         bool Hears(ulong nonce)
         {
-            admission.OnWelcome(new NodeId(2), new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone, nonce), new Effects());
+            admission.OnWelcome(
+                new NodeId(2),
+                new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone, nonce),
+                new Effects()
+            );
             admission.AskAgain(governing);
             return admission.MayAdmit(governing, Slot.Zero);
         }
@@ -264,7 +401,12 @@ public class AdmissionTests
     [Fact]
     public void A_node_takes_part_only_once_its_admission_is_on_disk()
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration([Self])), new PaxosOptions { Listening = TimeSpan.Zero }, incarnation: 10);
+        var acceptor = new Acceptor(
+            Self,
+            LogBase.Initial(new Configuration([Self])),
+            new PaxosOptions { Listening = TimeSpan.Zero },
+            incarnation: 10
+        );
         var effects = acceptor.Tick(TimeSpan.Zero);
 
         Assert.IsType<AdmittedRecord>(Assert.Single(effects.Records));
@@ -275,19 +417,30 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// A member that lags knows a node as a candidate, but has accepted the change that gives it a vote. A stranger with that node's id may be the voter
-    /// without its journal.
+    /// A member that lags knows a node as a candidate, but has accepted the change that gives it a vote. A stranger
+    /// with that node's id may be the voter without its journal.
     /// </summary>
     [Fact]
     public void Who_accepted_that_a_node_is_to_vote_vouches_for_no_stranger_under_its_id()
     {
-        var (leader, candidate) = (new NodeId(2), new NodeId(3));
+        var leader = new NodeId(2);
+        var candidate = new NodeId(3);
         var before = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Candidate));
-        var acceptor = new Acceptor(Self, new LogBase(Slot.Zero, TimeSpan.Zero, before), new PaxosOptions(), incarnation: 10);
+        var acceptor = new Acceptor(
+            Self,
+            new LogBase(Slot.Zero, TimeSpan.Zero, before),
+            new PaxosOptions(),
+            incarnation: 10
+        );
         acceptor.Recover([new AdmittedRecord()]);
         Assert.Single(acceptor.Step(candidate, new Hello(30, false), TimeSpan.Zero).AfterDurable);
 
-        var further = new Acceptor(Self, new LogBase(Slot.Zero, TimeSpan.Zero, before), new PaxosOptions(), incarnation: 10);
+        var further = new Acceptor(
+            Self,
+            new LogBase(Slot.Zero, TimeSpan.Zero, before),
+            new PaxosOptions(),
+            incarnation: 10
+        );
         further.Recover([new AdmittedRecord()]);
         var promotion = new Value(1, TimeSpan.Zero, 0, [], before[0].Configuration.With(candidate, MemberKind.Voter));
         further.Step(leader, new Accept(new Ballot(1, leader), new Slot(1), [promotion], Slot.Zero), TimeSpan.Zero);
@@ -297,8 +450,9 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// A cluster changes a few times and gives one node a vote. Each member knows a different part of the changes. The node returns without its journal, and
-    /// any member tells it of the cluster. It must not be admitted, whoever answers. If it lost its journal before it had a vote, it may be admitted.
+    /// A cluster changes a few times and gives one node a vote. Each member knows a different part of the changes. The
+    /// node returns without its journal, and any member tells it of the cluster. It must not be admitted, whoever
+    /// answers. If it lost its journal before it had a vote, it may be admitted.
     /// </summary>
     [Fact]
     public void Whoever_tells_a_voter_without_its_journal_of_the_cluster_it_is_not_admitted_again()
@@ -309,22 +463,37 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void Whoever_has_accepted_a_change_must_not_vouch() => Assert.NotNull(Search(new VouchesDuringChange()).Wrongly);
+    public void Whoever_has_accepted_a_change_must_not_vouch() =>
+        Assert.NotNull(Search(new VouchesDuringChange()).Wrongly);
 
     [Fact]
-    public void A_word_given_in_another_configuration_must_not_count() => Assert.NotNull(Search(new CountsEveryWord()).Wrongly);
+    public void A_word_given_in_another_configuration_must_not_count() =>
+        Assert.NotNull(Search(new CountsEveryWord()).Wrongly);
 
     private static (int Admitted, string? Wrongly, int Asked) Search(SafetyRules rules)
     {
-        var (admitted, asked) = (0, 0);
+        var admitted = 0;
+        var asked = 0;
         for (var seed = 0; seed < 40000; seed++)
         {
             var cluster = new ChangingCluster(new Random(seed), Self, rules);
             foreach (var told in Enumerable.Range(cluster.Joined, cluster.Chosen - cluster.Joined + 1))
             {
                 asked++;
-                if (!cluster.Admits(told)) continue;
-                if (cluster.HadVote) return (admitted, $"seed {seed}: admitted anew, told of configuration {told} of {cluster.Chosen}", asked);
+                if (!cluster.Admits(told))
+                {
+                    continue;
+                }
+
+                if (cluster.HadVote)
+                {
+                    return (
+                        admitted,
+                        $"seed {seed}: admitted anew, told of configuration {told} of {cluster.Chosen}",
+                        asked
+                    );
+                }
+
                 admitted++;
             }
         }
@@ -342,34 +511,58 @@ public class AdmissionTests
         public override bool StandsFor(long newest, long given) => given != Welcome.OfNone;
     }
 
-    /// <summary>The asking node may have voted for the proposal at once and forgotten the vote, so it must wait for the outcome of that slot.</summary>
+    /// <summary>
+    /// The asking node may have voted for the proposal at once and forgotten the vote, so it must wait for the outcome
+    /// of that slot.
+    /// </summary>
     [Theory]
     [InlineData(1, 0)]
     [InlineData(2, 4)]
     public void A_leader_whose_disk_is_behind_tells_what_it_proposed(ulong leader, long last)
     {
         NodeId[] nodes = [new(1), new(2), new(3)];
-        var acceptor = new Acceptor(new NodeId(2), LogBase.Initial(new Configuration(nodes)), new PaxosOptions(), incarnation: 2);
+        var acceptor = new Acceptor(
+            new NodeId(2),
+            LogBase.Initial(new Configuration(nodes)),
+            new PaxosOptions(),
+            incarnation: 2
+        );
         acceptor.Recover([new AdmittedRecord(), new MetRecord(Self, 10)]);
-        var proposal = new Accept(new Ballot(1, new NodeId(leader)), new Slot(3), [new Value(1, TimeSpan.Zero, 0, []), new Value(1, TimeSpan.Zero, 0, [])], Slot.Zero);
+        var proposal = new Accept(
+            new Ballot(1, new NodeId(leader)),
+            new Slot(3),
+            [new Value(1, TimeSpan.Zero, 0, []), new Value(1, TimeSpan.Zero, 0, [])],
+            Slot.Zero
+        );
         Assert.True(acceptor.DropsWhileBehind(new NodeId(leader), proposal));
 
-        var welcome = Assert.Single(acceptor.Step(Self, new Hello(10, Forgetful: true), TimeSpan.Zero).AfterDurable).Message;
+        var welcome = Assert
+            .Single(acceptor.Step(Self, new Hello(10, Forgetful: true), TimeSpan.Zero).AfterDurable)
+            .Message;
         Assert.Equal(new Slot(last), Assert.IsType<Welcome>(welcome).Last);
     }
 
     /// <summary>
-    /// The node may have lost a vote of a higher ballot. The record takes that vote's place, because the older vote alone may lose against another value in
-    /// phase 1.
+    /// The node may have lost a vote of a higher ballot. The record takes that vote's place, because the older vote
+    /// alone may lose against another value in phase 1.
     /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void Only_who_lost_votes_writes_down_as_decided_a_value_that_it_holds_a_vote_for(bool forgetful)
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration([Self, new NodeId(2), new NodeId(3)])), new PaxosOptions(), incarnation: 10, forgetful);
+        var acceptor = new Acceptor(
+            Self,
+            LogBase.Initial(new Configuration([Self, new NodeId(2), new NodeId(3)])),
+            new PaxosOptions(),
+            incarnation: 10,
+            forgetful
+        );
         var value = new Value(1, TimeSpan.Zero, 0, [new byte[] { 7 }]);
-        acceptor.Recover([.. forgetful ? [] : new JournalRecord[] { new AdmittedRecord() }, new AcceptRecord(new Slot(1), new Ballot(1, new NodeId(2)), value)]);
+        acceptor.Recover([
+            .. forgetful ? [] : new JournalRecord[] { new AdmittedRecord() },
+            new AcceptRecord(new Slot(1), new Ballot(1, new NodeId(2)), value),
+        ]);
         var effects = acceptor.Step(Self, new Learned(new Slot(1), [(new Slot(1), value)]), TimeSpan.Zero);
 
         Assert.Equal(forgetful ? [new LearnRecord(new Slot(1), value)] : [], effects.Records.OfType<LearnRecord>());
@@ -378,40 +571,91 @@ public class AdmissionTests
     private static Admission[] Others(int voters)
     {
         var others = Enumerable.Range(0, voters - 1).Select(Other).ToArray();
-        foreach (var other in others) other.Admit();
+        foreach (var other in others)
+        {
+            other.Admit();
+        }
+
         return others;
     }
 
-    private static Admission Node(ulong incarnation = 10, bool forgetful = false, bool joined = false, int founders = 1, ulong nonce = 0) =>
-        new(Self, incarnation, forgetful, joined, [.. Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i))], nonce, TimeSpan.Zero, SafetyRules.Paxos);
+    private static Admission Node(
+        ulong incarnation = 10,
+        bool forgetful = false,
+        bool joined = false,
+        int founders = 1,
+        ulong nonce = 0
+    ) =>
+        new(
+            Self,
+            incarnation,
+            forgetful,
+            joined,
+            [.. Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i))],
+            nonce,
+            TimeSpan.Zero,
+            SafetyRules.Paxos
+        );
 
     private static Acceptor Founder(int founders, params JournalRecord[] journal)
     {
-        var acceptor = new Acceptor(Self, LogBase.Initial(new Configuration(Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i)))), new PaxosOptions(), incarnation: 10);
+        var acceptor = new Acceptor(
+            Self,
+            LogBase.Initial(new Configuration(Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i)))),
+            new PaxosOptions(),
+            incarnation: 10
+        );
         acceptor.Recover(journal);
         return acceptor;
     }
 
-    private static Admission Other(int index) => new(new NodeId((ulong)index + 2), (ulong)index + 2, false, false, [], 0, TimeSpan.Zero, SafetyRules.Paxos);
+    private static Admission Other(int index) =>
+        new(new NodeId((ulong)index + 2), (ulong)index + 2, false, false, [], 0, TimeSpan.Zero, SafetyRules.Paxos);
 
     private static (bool Admitted, StopReason Stop) Introduce(
-        ulong incarnation, Admission[] others, int group, bool forgetful = false, long last = 0, long chosen = 0)
+        ulong incarnation,
+        Admission[] others,
+        int group,
+        bool forgetful = false,
+        long last = 0,
+        long chosen = 0
+    )
     {
         ImmutableArray<NodeId> voters = [.. Enumerable.Range(1, others.Length + 1).Select(i => new NodeId((ulong)i))];
         ImmutableArray<Governing> governing = [new(new Slot(1), new Configuration(voters))];
         var self = Node(incarnation, forgetful, founders: others.Length + 1);
-        if (forgetful) foreach (var other in others) other.Recover(new MetRecord(Self, incarnation));
+        if (forgetful)
+        {
+            foreach (var other in others)
+            {
+                other.Recover(new MetRecord(Self, incarnation));
+            }
+        }
+
         for (var time = 0; time < (forgetful ? 2 : 1); time++)
         {
             var question = new Effects();
             self.Tick(voters, TimeSpan.Zero, TimeSpan.FromMilliseconds(1), question);
             foreach (var hello in question.Now.Where(h => (group & (1 << (int)(h.To.Value - 2))) != 0))
             {
-                var (answer, heard) = (new Effects(), new Effects());
-                others[hello.To.Value - 2].OnHello(Self, (Hello)hello.Message, governing, changeAccepted: false, Ballot.None, new Slot(last), answer);
+                var answer = new Effects();
+                var heard = new Effects();
+                others[hello.To.Value - 2]
+                    .OnHello(
+                        Self,
+                        (Hello)hello.Message,
+                        governing,
+                        changeAccepted: false,
+                        Ballot.None,
+                        new Slot(last),
+                        answer
+                    );
                 Assert.False(forgetful && time == 0 && self.MayAdmit(governing, new Slot(chosen)));
                 self.OnWelcome(hello.To, Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message), heard);
-                if (heard.Stop != StopReason.None) return (false, heard.Stop);
+                if (heard.Stop != StopReason.None)
+                {
+                    return (false, heard.Stop);
+                }
             }
 
             self.AskAgain(governing);

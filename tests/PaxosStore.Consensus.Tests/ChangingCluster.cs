@@ -1,9 +1,9 @@
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
-/// The acceptors of a cluster whose members have changed one at a time. Change i is in slot 2i, governs from the next slot on, and was accepted by a quorum of
-/// configuration i − 1. Each acceptor knows some of the changes to be chosen, and has accepted others without knowing it. Fewer than a quorum may have accepted
-/// the last change.
+/// The acceptors of a cluster whose members have changed one at a time. Change i is in slot 2i, governs from the next
+/// slot on, and was accepted by a quorum of configuration i − 1. Each acceptor knows some of the changes to be chosen,
+/// and has accepted others without knowing it. Fewer than a quorum may have accepted the last change.
 /// </summary>
 internal sealed class ChangingCluster
 {
@@ -15,15 +15,30 @@ internal sealed class ChangingCluster
 
     public ChangingCluster(Random random, NodeId stranger, SafetyRules rules)
     {
-        (_stranger, _rules) = (stranger, rules);
-        _configurations = [new Configuration(0, 1, Enumerable.Range(2, random.Next(2, 6)).Select(i => new Member(new NodeId((ulong)i), MemberKind.Voter)))];
+        _stranger = stranger;
+        _rules = rules;
+        _configurations =
+        [
+            new Configuration(
+                0,
+                1,
+                Enumerable.Range(2, random.Next(2, 6)).Select(i => new Member(new NodeId((ulong)i), MemberKind.Voter))
+            ),
+        ];
         var length = random.Next(1, 6);
         Joined = random.Next(1, length + 1);
-        for (var i = 1; i <= length; i++) _configurations.Add(_configurations[^1].With(Change(random, i == Joined), change: 0));
+        for (var i = 1; i <= length; i++)
+        {
+            _configurations.Add(_configurations[^1].With(Change(random, i == Joined), change: 0));
+        }
 
         // The last change may or may not be chosen.
         Chosen = length - random.Next(2);
-        if (Chosen < Joined) Chosen = length;
+        if (Chosen < Joined)
+        {
+            Chosen = length;
+        }
+
         Build(random, length);
     }
 
@@ -37,13 +52,27 @@ internal sealed class ChangingCluster
     public bool HadVote => _configurations.Take(Chosen + 1).Any(c => c.IsVoter(_stranger));
 
     /// <summary>
-    /// Whether the members admit a new journal under the stranger's id, if the stranger knows the changes up to <paramref name="told"/> and all members answer.
+    /// Whether the members admit a new journal under the stranger's id, if the stranger knows the changes up to
+    /// <paramref name="told"/> and all members answer.
     /// </summary>
     public bool Admits(int told)
     {
-        var self = new Acceptor(_stranger, BaseAt(told), new PaxosOptions(), incarnation: 99, forgetful: false, joinedAt: told, nonce: 0, _rules);
+        var self = new Acceptor(
+            _stranger,
+            BaseAt(told),
+            new PaxosOptions(),
+            incarnation: 99,
+            forgetful: false,
+            joinedAt: told,
+            nonce: 0,
+            _rules
+        );
         var effects = self.Tick(TimeSpan.Zero);
-        if (effects.Stop != StopReason.None) return false;
+        if (effects.Stop != StopReason.None)
+        {
+            return false;
+        }
+
         Outgoing[] hellos = [.. effects.Now];
         foreach (var hello in hellos)
         {
@@ -51,8 +80,15 @@ internal sealed class ChangingCluster
             foreach (var answer in answers)
             {
                 var heard = self.Step(hello.To, answer.Message, TimeSpan.Zero);
-                if (heard.Stop != StopReason.None) return false;
-                if (heard.Records.OfType<AdmittedRecord>().Any()) return true;
+                if (heard.Stop != StopReason.None)
+                {
+                    return false;
+                }
+
+                if (heard.Records.OfType<AdmittedRecord>().Any())
+                {
+                    return true;
+                }
             }
         }
 
@@ -62,7 +98,11 @@ internal sealed class ChangingCluster
     private IEnumerable<Member> Change(Random random, bool joins)
     {
         var members = _configurations[^1].Members;
-        if (joins) return [.. members, new Member(_stranger, MemberKind.Candidate)];
+        if (joins)
+        {
+            return [.. members, new Member(_stranger, MemberKind.Candidate)];
+        }
+
         var others = members.Where(m => m.Id != _stranger).ToList();
         var candidate = members.FirstOrDefault(m => m.Id == _stranger && m.Kind == MemberKind.Candidate);
         var leaves = others.Count == 0 ? default : others[random.Next(others.Count)].Id;
@@ -70,7 +110,10 @@ internal sealed class ChangingCluster
         {
             0 when candidate is not null => [.. others, candidate with { Kind = MemberKind.Voter }],
             1 or 0 => [.. members, new Member(new NodeId((ulong)(10 + _configurations.Count)), MemberKind.Voter)],
-            _ when others.Count > 1 || members.Any(m => m.Id == _stranger && m.Kind == MemberKind.Voter) => [.. members.Where(m => m.Id != leaves)],
+            _ when others.Count > 1 || members.Any(m => m.Id == _stranger && m.Kind == MemberKind.Voter) =>
+            [
+                .. members.Where(m => m.Id != leaves),
+            ],
             _ => members.Select(m => m with { Address = "moved" }),
         };
     }
@@ -82,8 +125,13 @@ internal sealed class ChangingCluster
         for (var i = 1; i <= length; i++)
         {
             var voters = _configurations[i - 1].Voters;
-            var quorum = voters.OrderBy(_ => random.Next()).Take(i <= Chosen ? voters.Length / 2 + 1 : random.Next(voters.Length / 2 + 1));
-            foreach (var voter in quorum.Where(v => v != _stranger)) accepted[voter].Add(i);
+            var quorum = voters
+                .OrderBy(_ => random.Next())
+                .Take(i <= Chosen ? voters.Length / 2 + 1 : random.Next(voters.Length / 2 + 1));
+            foreach (var voter in quorum.Where(v => v != _stranger))
+            {
+                accepted[voter].Add(i);
+            }
         }
 
         foreach (var node in nodes)
@@ -91,13 +139,26 @@ internal sealed class ChangingCluster
             // A node that was added later knows the configuration that added it.
             var first = _configurations.FindIndex(c => c.Nodes.Contains(node));
             var knows = first >= Chosen ? Chosen : random.Next(first, Chosen + 1);
-            var acceptor = new Acceptor(node, BaseAt(knows), new PaxosOptions(), incarnation: node.Value, forgetful: false, joinedAt: null, nonce: 0, _rules);
-            acceptor.Recover([new AdmittedRecord(), .. accepted[node].Where(i => i > knows).Select(i => new AcceptRecord(SlotOf(i), Leader, ValueOf(i)))]);
+            var acceptor = new Acceptor(
+                node,
+                BaseAt(knows),
+                new PaxosOptions(),
+                incarnation: node.Value,
+                forgetful: false,
+                joinedAt: null,
+                nonce: 0,
+                _rules
+            );
+            acceptor.Recover([
+                new AdmittedRecord(),
+                .. accepted[node].Where(i => i > knows).Select(i => new AcceptRecord(SlotOf(i), Leader, ValueOf(i))),
+            ]);
             _acceptors[node] = acceptor;
         }
     }
 
-    private LogBase BaseAt(int change) => new(SlotOf(change), TimeSpan.Zero, [new Governing(SlotOf(change).Next, _configurations[change])]);
+    private LogBase BaseAt(int change) =>
+        new(SlotOf(change), TimeSpan.Zero, [new Governing(SlotOf(change).Next, _configurations[change])]);
 
     private Value ValueOf(int change) => new(1, TimeSpan.Zero, 0, [], _configurations[change]);
 

@@ -2,14 +2,18 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Consensus.Tests;
 
-/// <summary>Which configuration governs which slot. Tries all places of two changes in a short log, and all pairs of voter sets in phase 1.</summary>
+/// <summary>
+/// Which configuration governs which slot. Tries all places of two changes in a short log, and all pairs of voter sets
+/// in phase 1.
+/// </summary>
 public class ConfigurationHistoryTests
 {
     private const int Slots = 12;
     private static readonly NodeId Self = new(1);
     private static readonly Ballot Mine = new(9, Self);
 
-    private static Configuration Version(long version, int alpha) => new(version, alpha, [new Member(Self, MemberKind.Voter)]);
+    private static Configuration Version(long version, int alpha) =>
+        new(version, alpha, [new Member(Self, MemberKind.Voter)]);
 
     [Fact]
     public void A_change_governs_from_alpha_slots_further_on_and_the_second_of_two_successors_is_void()
@@ -24,10 +28,16 @@ public class ConfigurationHistoryTests
                     {
                         var history = new ConfigurationHistory(LogBase.Initial(Version(0, alpha)).Configurations);
                         Assert.True(history.Add(new Slot(first), Version(1, alpha), SafetyRules.Paxos));
-                        Assert.Equal(version == 2, history.Add(new Slot(second), Version(version, alpha), SafetyRules.Paxos));
+                        Assert.Equal(
+                            version == 2,
+                            history.Add(new Slot(second), Version(version, alpha), SafetyRules.Paxos)
+                        );
                         for (var slot = 1; slot <= Slots + 4; slot++)
                         {
-                            var expected = version == 2 && slot >= second + alpha ? 2 : slot >= first + alpha ? 1 : 0;
+                            var expected =
+                                version == 2 && slot >= second + alpha ? 2
+                                : slot >= first + alpha ? 1
+                                : 0;
                             Assert.Equal(expected, history.At(new Slot(slot)).Version);
                             Assert.Equal(expected, history.From(new Slot(slot))[0].Configuration.Version);
                         }
@@ -67,8 +77,19 @@ public class ConfigurationHistoryTests
                     for (var self = 0; self < 4; self++)
                     {
                         var leads = both && (old & next & promised & (1 << self)) != 0;
-                        Assert.Equal(leads, Prepare(self, [new(new Slot(1), Of(0, old)), new(new Slot(3), Of(1, next))], promised, reported: null));
-                        Assert.Equal(leads, Prepare(self, [new(new Slot(1), Of(0, old))], promised, reported: Of(1, next)));
+                        Assert.Equal(
+                            leads,
+                            Prepare(
+                                self,
+                                [new(new Slot(1), Of(0, old)), new(new Slot(3), Of(1, next))],
+                                promised,
+                                reported: null
+                            )
+                        );
+                        Assert.Equal(
+                            leads,
+                            Prepare(self, [new(new Slot(1), Of(0, old))], promised, reported: Of(1, next))
+                        );
                     }
                 }
             }
@@ -82,20 +103,35 @@ public class ConfigurationHistoryTests
         Assert.True(Prepare(self: 0, [new(new Slot(1), Of(5, 0b0111))], 0b0111, reported: null));
     }
 
-    private static Configuration Of(long version, int voters) => new(version, 2, Nodes(voters).Select(n => new Member(n, MemberKind.Voter)));
+    private static Configuration Of(long version, int voters) =>
+        new(version, 2, Nodes(voters).Select(n => new Member(n, MemberKind.Voter)));
 
-    private static IEnumerable<NodeId> Nodes(int set) => Enumerable.Range(0, 4).Where(i => (set & (1 << i)) != 0).Select(i => new NodeId((ulong)i + 1));
+    private static IEnumerable<NodeId> Nodes(int set) =>
+        Enumerable.Range(0, 4).Where(i => (set & (1 << i)) != 0).Select(i => new NodeId((ulong)i + 1));
 
-    private static bool HasQuorum(int voters, int promised) => int.PopCount(voters & promised) * 2 > int.PopCount(voters);
+    private static bool HasQuorum(int voters, int promised) =>
+        int.PopCount(voters & promised) * 2 > int.PopCount(voters);
 
-    /// <summary>Whether this node's phase 1 is complete after these nodes have promised, one of which reports a change in slot 1.</summary>
+    /// <summary>
+    /// Whether this node's phase 1 is complete after these nodes have promised, one of which reports a change in slot
+    /// 1.
+    /// </summary>
     private static bool Prepare(int self, ImmutableArray<Governing> governing, int promised, Configuration? reported)
     {
         var preparation = new Preparation(new NodeId((ulong)self + 1), governing, SafetyRules.Paxos);
         foreach (var node in Nodes(promised))
         {
-            ImmutableArray<AcceptedEntry> votes = reported is null || node != Nodes(promised).Last() ? []
-                : [new AcceptedEntry(new Slot(1), new Ballot(1, Self), new Value(1, TimeSpan.Zero, 0, [], reported))];
+            ImmutableArray<AcceptedEntry> votes =
+                reported is null || node != Nodes(promised).Last()
+                    ? []
+                    :
+                    [
+                        new AcceptedEntry(
+                            new Slot(1),
+                            new Ballot(1, Self),
+                            new Value(1, TimeSpan.Zero, 0, [], reported)
+                        ),
+                    ];
             preparation.Add(node, new Promise(Mine, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, votes, governing));
         }
 

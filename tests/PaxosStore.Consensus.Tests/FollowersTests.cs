@@ -61,6 +61,9 @@ public sealed class FollowersTests
 
     private void Ask(params long[] numbers)
     {
-        foreach (var number in numbers) _followers.Asked(number, new Slot(100 * number));
+        foreach (var number in numbers)
+        {
+            _followers.Asked(number, new Slot(100 * number));
+        }
     }
 }

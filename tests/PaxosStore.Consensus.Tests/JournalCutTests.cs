@@ -47,5 +47,6 @@ public class JournalCutTests
 
     private static AcceptRecord Vote(long slot) => new(new Slot(slot), Ballot, NoOp);
 
-    private static BaseRecord Base(long through) => new(LogBase.Initial(Alone) with { Through = new Slot(through) }, Ballot, new Slot(through), []);
+    private static BaseRecord Base(long through) =>
+        new(LogBase.Initial(Alone) with { Through = new Slot(through) }, Ballot, new Slot(through), []);
 }

@@ -26,7 +26,9 @@ public class LeaderClockTests
         Assert.Equal(S(101.7), clock.Read(S(3601.2)));
     }
 
-    /// <summary>Answers that arrived during a sleep say nothing about the time since: another leader may have counted it.</summary>
+    /// <summary>
+    /// Answers that arrived during a sleep say nothing about the time since: another leader may have counted it.
+    /// </summary>
     [Fact]
     public void An_answer_to_what_was_told_before_a_sleep_does_not_start_the_clock_again()
     {

@@ -11,7 +11,13 @@ public class LeaderTests
     private static readonly NodeId Newcomer = new(4);
     private static readonly ImmutableArray<Governing> Three = [new(new Slot(1), new Configuration([N1, N2, N3]))];
 
-    private readonly Dictionary<NodeId, List<Accept>> _sent = new() { [N1] = [], [N2] = [], [N3] = [], [Newcomer] = [] };
+    private readonly Dictionary<NodeId, List<Accept>> _sent = new()
+    {
+        [N1] = [],
+        [N2] = [],
+        [N3] = [],
+        [Newcomer] = [],
+    };
     private readonly List<Message> _toClients = [];
     private readonly List<NodeId> _told = [];
     private long _confirmed;
@@ -21,10 +27,21 @@ public class LeaderTests
     // Makes the proposer lead. Its opening no-op is in flight in slot 1.
     private void Lead(PaxosOptions options, ImmutableArray<Governing>? governing = null)
     {
-        foreach (var sent in _sent.Values) sent.Clear();
+        foreach (var sent in _sent.Values)
+        {
+            sent.Clear();
+        }
+
         _leader = new Proposer(N1, governing ?? Three, options, Ballot.None, seed: 1);
         Step(N2, new TakeOver(Ballot.None));
-        foreach (var voter in new[] { N1, N2 }) Step(voter, new Promise(_leader.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], governing ?? Three));
+        foreach (var voter in new[] { N1, N2 })
+        {
+            Step(
+                voter,
+                new Promise(_leader.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], governing ?? Three)
+            );
+        }
+
         Assert.Equal(ProposerPhase.Leading, _leader.Phase);
         Assert.True(Assert.Single(Assert.Single(Sent(N2)).Values).IsNoOp);
         Sent(N1);
@@ -45,10 +62,22 @@ public class LeaderTests
     {
         foreach (var (to, role, message) in effects.Now)
         {
-            if (message is Accept accept) _sent[to].Add(accept);
-            else if (role == Role.Client) _toClients.Add(message);
-            else if (message is ChosenUpTo) _told.Add(to);
-            else if (message is Confirm confirm) _confirmed = confirm.Number;
+            if (message is Accept accept)
+            {
+                _sent[to].Add(accept);
+            }
+            else if (role == Role.Client)
+            {
+                _toClients.Add(message);
+            }
+            else if (message is ChosenUpTo)
+            {
+                _told.Add(to);
+            }
+            else if (message is Confirm confirm)
+            {
+                _confirmed = confirm.Number;
+            }
         }
     }
 
@@ -59,19 +88,30 @@ public class LeaderTests
         return sent;
     }
 
-    private void Propose(params int[] sizes) => Step(N1, new Propose(7, [.. sizes.Select(s => (ReadOnlyMemory<byte>)new byte[s])]));
+    private void Propose(params int[] sizes) =>
+        Step(N1, new Propose(7, [.. sizes.Select(s => (ReadOnlyMemory<byte>)new byte[s])]));
 
     private void Choose(long slot)
     {
-        foreach (var voter in new[] { N1, N2 }) Step(voter, new Accepted(_leader.Ballot, new Slot(slot), 1));
+        foreach (var voter in new[] { N1, N2 })
+        {
+            Step(voter, new Accepted(_leader.Ballot, new Slot(slot), 1));
+        }
     }
 
     /// <summary>Checks the proposals since the last check: slots, and the sizes of the commands.</summary>
     private void AssertProposed(params string[] batches) =>
-        Assert.Equal(batches, Sent(N2).Select(a => $"{a.First.Number}: {string.Join(' ', Assert.Single(a.Values).Commands.Select(c => c.Length))}"));
+        Assert.Equal(
+            batches,
+            Sent(N2)
+                .Select(a =>
+                    $"{a.First.Number}: {string.Join(' ', Assert.Single(a.Values).Commands.Select(c => c.Length))}"
+                )
+        );
 
     /// <summary>
-    /// After a sleep, another node may lead and count the time. The old leader waits until a quorum answers, or until it learns that it is replaced.
+    /// After a sleep, another node may lead and count the time. The old leader waits until a quorum answers, or until
+    /// it learns that it is replaced.
     /// </summary>
     [Fact]
     public void Who_was_not_heard_for_an_election_timeout_proposes_nothing_until_it_is()
@@ -89,18 +129,27 @@ public class LeaderTests
         Choose(2);
         AssertProposed();
 
-        foreach (var voter in new[] { N1, N2 }) Step(voter, new Confirmed(_leader.Ballot, 2, new Slot(2)));
+        foreach (var voter in new[] { N1, N2 })
+        {
+            Step(voter, new Confirmed(_leader.Ballot, 2, new Slot(2)));
+        }
+
         AssertProposed("3: 2");
     }
 
     /// <summary>
-    /// A follower that counts votes itself may answer its client before the leader does. A slow disk must delay neither reads nor the other followers.
+    /// A follower that counts votes itself may answer its client before the leader does. A slow disk must delay neither
+    /// reads nor the other followers.
     /// </summary>
     [Fact]
     public void Learners_are_told_of_votes_as_long_as_all_disks_write()
     {
         Lead(new PaxosOptions { EagerSlots = 1 });
-        foreach (var voter in new[] { N1, N2, N3 }) Step(voter, new Accepted(_leader.Ballot, new Slot(1), 1));
+        foreach (var voter in new[] { N1, N2, N3 })
+        {
+            Step(voter, new Accepted(_leader.Ballot, new Slot(1), 1));
+        }
+
         Propose(1);
         Assert.True(Assert.Single(Sent(N2)).TellsLearners);
         Assert.Equal(new Slot(1), Read());
@@ -123,7 +172,11 @@ public class LeaderTests
     {
         _toClients.Clear();
         Step(N1, new ReadBarrierRequest(1));
-        foreach (var voter in new[] { N1, N2 }) Step(voter, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero));
+        foreach (var voter in new[] { N1, N2 })
+        {
+            Step(voter, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero));
+        }
+
         return Assert.IsType<ReadBarrier>(Assert.Single(_toClients)).Slot;
     }
 
@@ -141,7 +194,10 @@ public class LeaderTests
         AssertProposed("3: 2 3");
     }
 
-    /// <summary>Clients with an answer are likely to send their next request at once. If the leader waits for it, one slot carries what would need two.</summary>
+    /// <summary>
+    /// Clients with an answer are likely to send their next request at once. If the leader waits for it, one slot
+    /// carries what would need two.
+    /// </summary>
     [Fact]
     public void Who_was_just_answered_may_join_the_next_batch()
     {
@@ -296,7 +352,11 @@ public class LeaderTests
     {
         Lead(new PaxosOptions());
         Step(N3, new ReadBarrierRequest(5));
-        for (var ms = 100; ms <= 600; ms += 100) TickAt(ms);
+        for (var ms = 100; ms <= 600; ms += 100)
+        {
+            TickAt(ms);
+        }
+
         Assert.Equal(ProposerPhase.Leading, _leader.Phase);
         Assert.Empty(_toClients);
 
@@ -311,13 +371,17 @@ public class LeaderTests
     {
         foreach (var answers in new[] { 1, 2 })
         {
-            (_ms, var number) = (0, 0L);
+            _ms = 0;
+            var number = 0L;
             Lead(new PaxosOptions());
             for (var ms = 100; ms <= 3_000; ms += 100)
             {
                 TickAt(ms);
                 number++;
-                foreach (var voter in new[] { N1, N2 }.Take(answers)) Step(voter, new Confirmed(_leader.Ballot, number, Slot.Zero));
+                foreach (var voter in new[] { N1, N2 }.Take(answers))
+                {
+                    Step(voter, new Confirmed(_leader.Ballot, number, Slot.Zero));
+                }
             }
 
             Assert.Equal(answers == 2, _leader.Phase == ProposerPhase.Leading);
@@ -325,8 +389,8 @@ public class LeaderTests
     }
 
     /// <summary>
-    /// Between two heartbeats, a busy leader decides more slots than a new member may lack. So it must compare an answer with its log at the time of that
-    /// heartbeat.
+    /// Between two heartbeats, a busy leader decides more slots than a new member may lack. So it must compare an
+    /// answer with its log at the time of that heartbeat.
     /// </summary>
     [Theory]
     [InlineData(0, true)]
@@ -334,7 +398,11 @@ public class LeaderTests
     [InlineData(Configuration.UsualAlpha + 1, false)]
     public void A_newcomer_that_keeps_up_gets_its_vote_however_fast_the_log_grows(int lacks, bool hasCaughtUp)
     {
-        var members = Three[0].Configuration.With([.. Three[0].Configuration.Members, new Member(Newcomer, MemberKind.Candidate)], change: 1);
+        var members = Three[0]
+            .Configuration.With(
+                [.. Three[0].Configuration.Members, new Member(Newcomer, MemberKind.Candidate)],
+                change: 1
+            );
         Lead(new PaxosOptions(), [new Governing(new Slot(1), members)]);
         Choose(1);
         var chosen = new Slot(1);
@@ -343,7 +411,11 @@ public class LeaderTests
         for (var heartbeat = 2; heartbeat <= 6; heartbeat++)
         {
             TickAt(100 * heartbeat);
-            foreach (var node in new[] { N1, N2 }) Step(node, new Confirmed(_leader.Ballot, heartbeat, chosen));
+            foreach (var node in new[] { N1, N2 })
+            {
+                Step(node, new Confirmed(_leader.Ballot, heartbeat, chosen));
+            }
+
             Step(Newcomer, new Confirmed(_leader.Ballot, heartbeat, chosen + -lacks));
             for (var i = 0; i < 2 * Configuration.UsualAlpha; i++)
             {
@@ -352,6 +424,9 @@ public class LeaderTests
             }
         }
 
-        Assert.Equal(hasCaughtUp, Sent(N2).SelectMany(a => a.Values).Any(v => v.Next is { } next && next.IsVoter(Newcomer)));
+        Assert.Equal(
+            hasCaughtUp,
+            Sent(N2).SelectMany(a => a.Values).Any(v => v.Next is { } next && next.IsVoter(Newcomer))
+        );
     }
 }

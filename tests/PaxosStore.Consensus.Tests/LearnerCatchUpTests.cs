@@ -9,17 +9,24 @@ public class LearnerCatchUpTests
     private static readonly NodeId N2 = new(2);
     private static readonly NodeId N3 = new(3);
     private static readonly Ballot Leader = new(2, N2);
-    private static readonly Configuration Three = new(0, 1, [new(N1, MemberKind.Voter), new(N2, MemberKind.Voter), new(N3, MemberKind.Voter)]);
+    private static readonly Configuration Three = new(
+        0,
+        1,
+        [new(N1, MemberKind.Voter), new(N2, MemberKind.Voter), new(N3, MemberKind.Voter)]
+    );
 
     private Learner _learner = new(N1, LogBase.Initial(Three), new PaxosOptions());
 
-    private static Value V(int number, Configuration? next = null, int logTime = 0) => new(number, TimeSpan.FromSeconds(logTime), 0, [], next);
+    private static Value V(int number, Configuration? next = null, int logTime = 0) =>
+        new(number, TimeSpan.FromSeconds(logTime), 0, [], next);
 
-    private Effects Step(NodeId from, Message message, int ms = 0) => _learner.Step(from, message, TimeSpan.FromMilliseconds(ms));
+    private Effects Step(NodeId from, Message message, int ms = 0) =>
+        _learner.Step(from, message, TimeSpan.FromMilliseconds(ms));
 
     private Effects Tick(int ms) => _learner.Tick(TimeSpan.FromMilliseconds(ms));
 
-    private static (NodeId To, long From)[] Fetches(Effects effects) => [.. effects.Now.Where(o => o.Message is Fetch).Select(o => (o.To, ((Fetch)o.Message).From.Number))];
+    private static (NodeId To, long From)[] Fetches(Effects effects) =>
+        [.. effects.Now.Where(o => o.Message is Fetch).Select(o => (o.To, ((Fetch)o.Message).From.Number))];
 
     private static long[] Delivered(Effects effects) => [.. effects.Deliver.Select(d => d.Slot.Number)];
 
@@ -29,7 +36,9 @@ public class LearnerCatchUpTests
         Assert.Empty(Delivered(Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3)], Slot.Zero))));
         var effects = Step(N2, new ChosenUpTo(Leader, new Slot(2)));
         Assert.Equal([1, 2], Delivered(effects));
-        Assert.Contains(effects.Now, o => o.To == N1 && o.Message is Learned { Through.Number: 2, Missing.IsEmpty: true });
+        Assert.Contains(effects.Now, o =>
+            o.To == N1 && o.Message is Learned { Through.Number: 2, Missing.IsEmpty: true }
+        );
         Assert.Empty(Delivered(Step(N2, new ChosenUpTo(new Ballot(1, N3), new Slot(2)))));
         Assert.Equal(new Slot(2), _learner.Delivered);
     }
@@ -39,7 +48,10 @@ public class LearnerCatchUpTests
     {
         Step(N2, new ChosenUpTo(Leader, new Slot(2)));
         Step(N3, new ChosenUpTo(new Ballot(1, N3), new Slot(3)));
-        Assert.Equal([1, 2], Delivered(Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3)], Slot.Zero))));
+        Assert.Equal(
+            [1, 2],
+            Delivered(Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3)], Slot.Zero)))
+        );
         Assert.Equal(new Slot(3), _learner.Known);
     }
 
@@ -103,7 +115,10 @@ public class LearnerCatchUpTests
             var next = _learner.Delivered.Next;
             var effects = Step(helper, new Entries(next, [V((int)next.Number)], new Slot(9)), 120);
             Assert.Equal([(helper, next.Number + 1)], Fetches(effects));
-            Assert.Equal((next, V((int)next.Number)), Assert.Single(Assert.Single(effects.Now.Select(o => o.Message).OfType<Learned>()).Missing));
+            Assert.Equal(
+                (next, V((int)next.Number)),
+                Assert.Single(Assert.Single(effects.Now.Select(o => o.Message).OfType<Learned>()).Missing)
+            );
         }
 
         Assert.Empty(Fetches(Step(N3, new Entries(new Slot(3), [], new Slot(9)), 130)));
@@ -128,10 +143,19 @@ public class LearnerCatchUpTests
     {
         Assert.Empty(Step(N2, new Truncated(Slot.Zero, Slot.Zero)).Now);
         var effects = Step(N2, new Truncated(new Slot(5), new Slot(7)));
-        Assert.Equal((N2, new Slot(0)), (Assert.Single(effects.Now).To, Assert.IsType<SnapshotRequest>(effects.Now[0].Message).Above));
+        Assert.Equal(
+            (N2, new Slot(0)),
+            (Assert.Single(effects.Now).To, Assert.IsType<SnapshotRequest>(effects.Now[0].Message).Above)
+        );
         Assert.Equal(new Slot(7), _learner.Known);
         Assert.Empty(Fetches(Tick(Heartbeat)));
-        var piece = new SnapshotPiece(new LogBase(new Slot(6), TimeSpan.FromSeconds(4), [new Governing(new Slot(1), Three)]), 1, 0, new byte[] { 1 }, new byte[] { 2 });
+        var piece = new SnapshotPiece(
+            new LogBase(new Slot(6), TimeSpan.FromSeconds(4), [new Governing(new Slot(1), Three)]),
+            1,
+            0,
+            new byte[] { 1 },
+            new byte[] { 2 }
+        );
         Assert.True(_learner.Awaits(N2, piece));
         Assert.False(_learner.Awaits(N3, piece));
     }
@@ -155,9 +179,19 @@ public class LearnerCatchUpTests
         var effects = _learner.Install(snapshot, TimeSpan.Zero);
         Assert.Contains(effects.Now, o => o.To == N1 && o.Message.Equals(new Installed(snapshot)));
         Assert.Equal([4], Delivered(effects));
-        Assert.Equal((new Slot(4), TimeSpan.FromSeconds(5), next), (_learner.Delivered, _learner.LogTime, _learner.Governing[^1].Configuration));
+        Assert.Equal(
+            (new Slot(4), TimeSpan.FromSeconds(5), next),
+            (_learner.Delivered, _learner.LogTime, _learner.Governing[^1].Configuration)
+        );
 
-        Assert.Empty(_learner.Install(new LogBase(new Slot(4), TimeSpan.FromSeconds(9), [new Governing(new Slot(1), Three)]), TimeSpan.Zero).Now);
+        Assert.Empty(
+            _learner
+                .Install(
+                    new LogBase(new Slot(4), TimeSpan.FromSeconds(9), [new Governing(new Slot(1), Three)]),
+                    TimeSpan.Zero
+                )
+                .Now
+        );
         Assert.Equal(next, _learner.Governing[^1].Configuration);
     }
 
@@ -166,9 +200,15 @@ public class LearnerCatchUpTests
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, logTime: 5), V(2, logTime: 3)], new Slot(2)));
         Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
-        _learner.Install(new LogBase(new Slot(4), TimeSpan.FromSeconds(2), [new Governing(new Slot(1), Three)]), TimeSpan.Zero);
+        _learner.Install(
+            new LogBase(new Slot(4), TimeSpan.FromSeconds(2), [new Governing(new Slot(1), Three)]),
+            TimeSpan.Zero
+        );
         Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
-        Assert.Equal(new LogBase(new Slot(4), TimeSpan.FromSeconds(5), [new Governing(new Slot(1), Three)]), _learner.Base);
+        Assert.Equal(
+            new LogBase(new Slot(4), TimeSpan.FromSeconds(5), [new Governing(new Slot(1), Three)]),
+            _learner.Base
+        );
     }
 
     [Fact]
@@ -177,7 +217,9 @@ public class LearnerCatchUpTests
         var without = Three.With([.. Three.Members.Where(m => m.Id != N1)], change: 0);
         var effects = Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, without), V(2)], new Slot(2)), 1000);
         Assert.Equal(StopReason.None, effects.Stop);
-        Assert.Contains(effects.Now, o => o.Message is Configured { Governing: [var only] } && only.Configuration.Equals(without));
+        Assert.Contains(effects.Now, o =>
+            o.Message is Configured { Governing: [var only] } && only.Configuration.Equals(without)
+        );
 
         Assert.Equal([(N2, 3L), (N3, 3L)], Fetches(Tick(1001)));
         Assert.Empty(Fetches(Tick(1000 + (2 * Heartbeat))));
@@ -196,7 +238,15 @@ public class LearnerCatchUpTests
 
         // The node joined with a later configuration, so an earlier one does not remove it.
         _learner = new Learner(N1, LogBase.Initial(Three), new PaxosOptions(), memberSince: 2);
-        Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, Three.With([.. Three.Members.Where(m => m.Id != N1)], change: 0)), V(2)], new Slot(2)));
+        Step(
+            N1,
+            new LocallyAccepted(
+                Leader,
+                new Slot(1),
+                [V(1, Three.With([.. Three.Members.Where(m => m.Id != N1)], change: 0)), V(2)],
+                new Slot(2)
+            )
+        );
         Step(N2, new NotMember(5));
         Assert.Equal(StopReason.None, Step(N3, new NotMember(5)).Stop);
     }

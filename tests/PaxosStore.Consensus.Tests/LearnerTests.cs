@@ -10,8 +10,9 @@ public class LearnerTests
     private static readonly LogBase Start = LogBase.Initial(new Configuration([N1, N2, new NodeId(3)]));
 
     /// <summary>
-    /// Messages of two leaderships arrive in any order, repeated and with gaps. The second leader may propose another value for a slot that was not chosen
-    /// under the first, and that value becomes chosen. The learner must deliver the chosen values only, in order and once.
+    /// Messages of two leaderships arrive in any order, repeated and with gaps. The second leader may propose another
+    /// value for a slot that was not chosen under the first, and that value becomes chosen. The learner must deliver
+    /// the chosen values only, in order and once.
     /// </summary>
     [Fact]
     public void A_learner_hands_on_what_is_chosen_in_order_and_once()
@@ -19,7 +20,10 @@ public class LearnerTests
         var whole = 0;
         for (ulong seed = 0; seed < 2_000; seed++)
         {
-            if (Run(new SplitMix(seed)) == Slots) whole++;
+            if (Run(new SplitMix(seed)) == Slots)
+            {
+                whole++;
+            }
         }
 
         Assert.True(whole > 100, $"only {whole} learned everything");
@@ -29,12 +33,18 @@ public class LearnerTests
     {
         var chosenUnderFirst = random.Below(Slots + 1);
         var first = Enumerable.Range(1, Slots).Select(s => new Value(1, TimeSpan.Zero, s, [])).ToArray();
-        var second = first.Select((v, i) => i < chosenUnderFirst || random.Below(2) == 0 ? v : v with { Round = 2 }).ToArray();
+        var second = first
+            .Select((v, i) => i < chosenUnderFirst || random.Below(2) == 0 ? v : v with { Round = 2 })
+            .ToArray();
         var learner = new Learner(new NodeId(3), Start, new PaxosOptions { LearnerWindow = 1 + random.Below(Slots) });
         var delivered = 0L;
         for (var step = 0; step < 40; step++)
         {
-            var effects = learner.Step(N2, Say(random, chosenUnderFirst, first, second), TimeSpan.FromMilliseconds(step * 10));
+            var effects = learner.Step(
+                N2,
+                Say(random, chosenUnderFirst, first, second),
+                TimeSpan.FromMilliseconds(step * 10)
+            );
             foreach (var chosen in effects.Deliver)
             {
                 Assert.Equal(new Slot(++delivered), chosen.Slot);
@@ -50,7 +60,8 @@ public class LearnerTests
 
     private static Message Say(SplitMix random, int chosenUnderFirst, Value[] first, Value[] second)
     {
-        var (isFirst, from) = (random.Below(2) == 0, random.Below(Slots));
+        var isFirst = random.Below(2) == 0;
+        var from = random.Below(Slots);
         var length = 1 + random.Below(Slots - from);
         var (ballot, values, most) = isFirst ? (First, first, chosenUnderFirst) : (Second, second, Slots);
         var chosen = new Slot(random.Below(most + 1));
@@ -58,7 +69,11 @@ public class LearnerTests
         {
             0 => new LocallyAccepted(ballot, new Slot(from + 1), [.. values.Skip(from).Take(length)], chosen),
             1 => new ChosenUpTo(ballot, chosen),
-            _ => new Entries(new Slot(from + 1), [.. second.Skip(from).Take(random.Below(3))], new Slot(Math.Max(from, chosen.Number))),
+            _ => new Entries(
+                new Slot(from + 1),
+                [.. second.Skip(from).Take(random.Below(3))],
+                new Slot(Math.Max(from, chosen.Number))
+            ),
         };
     }
 
@@ -73,7 +88,11 @@ public class LearnerTests
         {
             foreach (var (to, _, message) in learner.Tick(TimeSpan.FromMilliseconds(ms)).Now)
             {
-                if (message is not Fetch fetch || to == N1) continue;
+                if (message is not Fetch fetch || to == N1)
+                {
+                    continue;
+                }
+
                 Assert.Equal(new Slot(1), fetch.From);
                 asked.Add(to);
             }

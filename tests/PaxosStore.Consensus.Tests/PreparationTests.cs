@@ -10,11 +10,24 @@ public class PreparationTests
     private static readonly ImmutableArray<Governing> Three = [new(new Slot(1), new Configuration([N1, N2, N3]))];
     private static readonly Ballot Mine = new(9, N1);
 
-    private static Value Named(string name, long logTime = 0) => new(1, TimeSpan.FromTicks(logTime), 0, [System.Text.Encoding.UTF8.GetBytes(name)]);
+    private static Value Named(string name, long logTime = 0) =>
+        new(1, TimeSpan.FromTicks(logTime), 0, [System.Text.Encoding.UTF8.GetBytes(name)]);
 
-    private static Promise Part(long chosen, long first, long? last, params (long Slot, long Round, Value Value)[] votes) =>
-        new(Mine, new Slot(chosen), TimeSpan.Zero, new Slot(first), last is { } l ? new Slot(l) : Slot.End,
-            [.. votes.Select(v => new AcceptedEntry(new Slot(v.Slot), new Ballot(v.Round, N2), v.Value))], Three);
+    private static Promise Part(
+        long chosen,
+        long first,
+        long? last,
+        params (long Slot, long Round, Value Value)[] votes
+    ) =>
+        new(
+            Mine,
+            new Slot(chosen),
+            TimeSpan.Zero,
+            new Slot(first),
+            last is { } l ? new Slot(l) : Slot.End,
+            [.. votes.Select(v => new AcceptedEntry(new Slot(v.Slot), new Ballot(v.Round, N2), v.Value))],
+            Three
+        );
 
     private static ImmutableArray<Value> Adopt(Preparation p) => [.. p.Adopted(Mine, 0)];
 
@@ -30,8 +43,14 @@ public class PreparationTests
                 p.Add(N2, b == 0 ? Part(0, 1, null) : Part(0, 1, null, (1, b, Named($"v{b}"))));
                 Assert.True(p.HasQuorum);
                 var highest = Math.Max(a, b);
-                if (highest == 0) Assert.Empty(Adopt(p));
-                else Assert.Equal(Named($"v{highest}"), Assert.Single(Adopt(p)));
+                if (highest == 0)
+                {
+                    Assert.Empty(Adopt(p));
+                }
+                else
+                {
+                    Assert.Equal(Named($"v{highest}"), Assert.Single(Adopt(p)));
+                }
             }
         }
     }
@@ -55,7 +74,10 @@ public class PreparationTests
         p.Add(N1, Part(2, 3, null, (4, 1, Named("x"))));
         p.Add(N3, Part(0, 3, null, (6, 1, Named("y"))));
 
-        Assert.Equal(["NoOp", "x", "NoOp", "y"], Adopt(p).Select(v => v.IsNoOp ? "NoOp" : System.Text.Encoding.UTF8.GetString(v.Commands[0].Span)));
+        Assert.Equal(
+            ["NoOp", "x", "NoOp", "y"],
+            Adopt(p).Select(v => v.IsNoOp ? "NoOp" : System.Text.Encoding.UTF8.GetString(v.Commands[0].Span))
+        );
     }
 
     [Fact]
@@ -78,9 +100,20 @@ public class PreparationTests
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N1, Part(0, 1, null));
-        if (third) p.Add(N2, Part(0, 5, null));
-        if (second) p.Add(N2, Part(0, 3, 4));
-        if (first) p.Add(N2, Part(0, 1, 2));
+        if (third)
+        {
+            p.Add(N2, Part(0, 5, null));
+        }
+
+        if (second)
+        {
+            p.Add(N2, Part(0, 3, 4));
+        }
+
+        if (first)
+        {
+            p.Add(N2, Part(0, 1, 2));
+        }
 
         Assert.Equal(whole, p.HasQuorum);
     }
@@ -88,8 +121,8 @@ public class PreparationTests
     [Fact]
     public void Parts_of_two_sendings_cut_differently_do_not_hide_a_slot_between_them()
     {
-        // The first report has the parts [1..3] [4..6] [7..]. The second, sent after more slots were chosen, has [6..8] [9..].
-        // The first part of one report and the last part of the other do not make a complete report.
+        // The first report has the parts [1..3] [4..6] [7..]. The second, sent after more slots were chosen, has [6..8]
+        // [9..]. The first part of one report and the last part of the other do not make a complete report.
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N1, Part(0, 1, null));
         p.Add(N2, Part(0, 1, 3));

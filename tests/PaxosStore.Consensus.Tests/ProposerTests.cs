@@ -19,7 +19,8 @@ public class ProposerTests
     private static Proposer Fresh(ulong seed = 1, long promised = 0, ImmutableArray<Governing>? governing = null) =>
         new(N1, governing ?? Three, new PaxosOptions(), new Ballot(promised, N1), seed);
 
-    private void Step(NodeId from, Message message) => Take(_proposer.Step(from, message, new Instant(TimeSpan.FromMilliseconds(_ms), 0)));
+    private void Step(NodeId from, Message message) =>
+        Take(_proposer.Step(from, message, new Instant(TimeSpan.FromMilliseconds(_ms), 0)));
 
     private void TickAt(long ms)
     {
@@ -40,7 +41,11 @@ public class ProposerTests
     /// <summary>Advances time in steps of 10 ms until the proposer reaches another phase.</summary>
     private long UntilPhase(ProposerPhase phase, long limit)
     {
-        for (var begin = _ms; _proposer.Phase != phase; TickAt(_ms + 10)) Assert.True(_ms - begin <= limit, $"still {_proposer.Phase} after {_ms - begin} ms");
+        for (var begin = _ms; _proposer.Phase != phase; TickAt(_ms + 10))
+        {
+            Assert.True(_ms - begin <= limit, $"still {_proposer.Phase} after {_ms - begin} ms");
+        }
+
         return _ms;
     }
 
@@ -60,7 +65,10 @@ public class ProposerTests
     }
 
     private void Promises(NodeId from, long held = 0) =>
-        Step(from, new Promise(_proposer.Ballot, new Slot(held), TimeSpan.Zero, new Slot(held + 1), Slot.End, [], Three));
+        Step(
+            from,
+            new Promise(_proposer.Ballot, new Slot(held), TimeSpan.Zero, new Slot(held + 1), Slot.End, [], Three)
+        );
 
     private void Leads()
     {
@@ -77,7 +85,8 @@ public class ProposerTests
         var times = new List<long>();
         for (ulong seed = 0; seed < 20; seed++)
         {
-            (_proposer, _ms) = (Fresh(seed), 0);
+            _proposer = Fresh(seed);
+            _ms = 0;
             TickAt(0);
             times.Add(UntilPhase(ProposerPhase.Probing, 2 * Timeout));
             Assert.Equal([N1, N2, N3], Sent<Probe>().Select(p => p.To));
@@ -99,7 +108,11 @@ public class ProposerTests
     public void Who_has_no_vote_asks_nobody()
     {
         _proposer = Fresh(governing: [new(new Slot(1), new Configuration([N2, N3], [N1]))]);
-        for (var ms = 0; ms < 10 * Timeout; ms += 50) TickAt(ms);
+        for (var ms = 0; ms < 10 * Timeout; ms += 50)
+        {
+            TickAt(ms);
+        }
+
         Step(N2, new TakeOver(Ballot.None));
         Assert.Empty(_sent);
     }
@@ -123,7 +136,11 @@ public class ProposerTests
         Probes();
         Step(N2, new ProbeAnswer(Sent<Probe>()[0].Message.Number, true, 0));
         var first = _ms;
-        while (_sent.Count == 0) TickAt(_ms + 10);
+        while (_sent.Count == 0)
+        {
+            TickAt(_ms + 10);
+        }
+
         Assert.InRange(_ms - first, Timeout / 2, (Timeout / 2) + (2 * Heartbeat));
         Step(N1, new ProbeAnswer(Sent<Probe>()[0].Message.Number, true, 0));
         Assert.Equal(ProposerPhase.Probing, _proposer.Phase);
@@ -132,7 +149,9 @@ public class ProposerTests
     [Fact]
     public void Every_configuration_that_governs_has_to_agree_to_the_attempt()
     {
-        _proposer = Fresh(governing: [Three[0], new(new Slot(9), new Configuration([N1, new NodeId(4), new NodeId(5)]))]);
+        _proposer = Fresh(
+            governing: [Three[0], new(new Slot(9), new Configuration([N1, new NodeId(4), new NodeId(5)]))]
+        );
         Probes();
         var number = Sent<Probe>()[0].Message.Number;
         Step(N1, new ProbeAnswer(number, true, 0));
@@ -172,7 +191,10 @@ public class ProposerTests
         Prepares();
         Assert.Equal([(N1, new Prepare(_proposer.Ballot, Slot.End))], Sent<Prepare>());
         Promises(N1, held: 5);
-        Assert.Equal([(N2, new Prepare(_proposer.Ballot, new Slot(5))), (N3, new Prepare(_proposer.Ballot, new Slot(5)))], Sent<Prepare>());
+        Assert.Equal(
+            [(N2, new Prepare(_proposer.Ballot, new Slot(5))), (N3, new Prepare(_proposer.Ballot, new Slot(5)))],
+            Sent<Prepare>()
+        );
     }
 
     [Fact]
@@ -200,7 +222,11 @@ public class ProposerTests
             Prepares();
             var begin = _ms;
             UntilPhase(ProposerPhase.Probing, Timeout + (17 * Heartbeat));
-            Assert.InRange(_ms - begin, Timeout + (Heartbeat / 2), Timeout + (Heartbeat * (1.5 + (1 << Math.Min(attempt, 4)))));
+            Assert.InRange(
+                _ms - begin,
+                Timeout + (Heartbeat / 2),
+                Timeout + (Heartbeat * (1.5 + (1 << Math.Min(attempt, 4))))
+            );
             longest = Math.Max(longest, _ms - begin);
         }
 
@@ -233,12 +259,21 @@ public class ProposerTests
     {
         Leads();
         Assert.Equal(N1, _proposer.Leader);
-        var (own, newer) = (_proposer.Ballot, new Ballot(9, N3));
+        var own = _proposer.Ballot;
+        var newer = new Ballot(9, N3);
         Step(N2, new AcceptRejected(new Ballot(0, N1), newer));
         Step(N2, new AcceptRejected(own, own));
         Assert.Equal(ProposerPhase.Leading, _proposer.Phase);
 
-        Step(N2, what switch { "prepare" => new PrepareRejected(own, newer), "accept" => new AcceptRejected(own, newer), _ => new ConfirmRejected(own, newer) });
+        Step(
+            N2,
+            what switch
+            {
+                "prepare" => new PrepareRejected(own, newer),
+                "accept" => new AcceptRejected(own, newer),
+                _ => new ConfirmRejected(own, newer),
+            }
+        );
         Assert.Equal(ProposerPhase.Idle, _proposer.Phase);
         Assert.Null(_proposer.Leader);
         _sent.Clear();
@@ -366,10 +401,20 @@ public class ProposerTests
         Prepares();
         Promises(N1);
         Sent<Message>();
-        var change = new Value(1, TimeSpan.Zero, 0, [], Three[0].Configuration.With(keep.Select(n => new Member(new NodeId((ulong)n), MemberKind.Voter)), 1));
+        var change = new Value(
+            1,
+            TimeSpan.Zero,
+            0,
+            [],
+            Three[0].Configuration.With(keep.Select(n => new Member(new NodeId((ulong)n), MemberKind.Voter)), 1)
+        );
         var held = new AcceptedEntry(new Slot(1), new Ballot(1, N3), change);
         Step(N3, new Promise(_proposer.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [held], Three));
-        if (keep.Length == 2) Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
+        if (keep.Length == 2)
+        {
+            Assert.Equal(ProposerPhase.Preparing, _proposer.Phase);
+        }
+
         Promises(N2);
 
         Assert.Equal((new NodeId((ulong)keep[0]), new TakeOver(_proposer.Ballot)), Assert.Single(Sent<TakeOver>()));
@@ -393,8 +438,13 @@ public class ProposerTests
         Step(N2, new ReadBarrierRequest(5));
         Step(N2, new Reconfigure(6, Three[0].Configuration));
         Assert.Equal(
-            [new ProposeRejected(4, Rejection.NotLeader), new ReadBarrierRejected(5, Rejection.NotLeader), new ReconfigureRejected(6, Rejection.NotLeader)],
-            Sent<Message>().Select(s => s.Message));
+            [
+                new ProposeRejected(4, Rejection.NotLeader),
+                new ReadBarrierRejected(5, Rejection.NotLeader),
+                new ReconfigureRejected(6, Rejection.NotLeader),
+            ],
+            Sent<Message>().Select(s => s.Message)
+        );
     }
 
     private ProbeAnswer Answer(NodeId to)

@@ -16,7 +16,10 @@ public class ReplicaTests
         var first = Accept(1);
         Assert.Single(first.Write.OfType<AcceptRecord>());
         Assert.DoesNotContain(first.Send, o => o.Message is Accepted);
-        for (var slot = 2; slot <= 4; slot++) Assert.Empty(Accept(slot).Write);
+        for (var slot = 2; slot <= 4; slot++)
+        {
+            Assert.Empty(Accept(slot).Write);
+        }
 
         var done = _replica.Written();
         Assert.Equal([1L], Votes(done));
@@ -28,24 +31,40 @@ public class ReplicaTests
     public void A_disk_that_is_behind_takes_in_no_more_and_the_learner_does_not_catch_up()
     {
         var large = new byte[1 << 20];
-        for (var slot = 1; !_replica.DiskIsBehind; slot++) Accept(slot, large);
+        for (var slot = 1; !_replica.DiskIsBehind; slot++)
+        {
+            Accept(slot, large);
+        }
+
         Assert.Empty(Accept(1_000).Send);
         var entries = new Entries(new Slot(1), [Value(large)], new Slot(1));
         Assert.Empty(Step(Role.Learner, entries).Apply);
 
         // Heartbeats still get an answer.
-        Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero, TimeSpan.Zero)).Send, o => o.Message is Confirmed);
-        while (_replica.DiskIsBehind) _replica.Written();
+        Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero, TimeSpan.Zero)).Send, o =>
+            o.Message is Confirmed
+        );
+        while (_replica.DiskIsBehind)
+        {
+            _replica.Written();
+        }
+
         Assert.Single(Step(Role.Learner, entries).Apply);
     }
 
-    /// <summary>A message that waits for the disk counts towards the backlog even without a new record, such as a repeated vote.</summary>
+    /// <summary>
+    /// A message that waits for the disk counts towards the backlog even without a new record, such as a repeated vote.
+    /// </summary>
     [Fact]
     public void Repeated_messages_do_not_pile_up_behind_a_write()
     {
         Accept(1);
         var most = new PaxosOptions().BacklogBytes / new PromiseRecord(Ballot).Size;
-        for (var i = 0; i < most + 1_000; i++) Accept(1);
+        for (var i = 0; i < most + 1_000; i++)
+        {
+            Accept(1);
+        }
+
         Assert.True(_replica.DiskIsBehind);
         Assert.InRange(_replica.Written().Send.Count, 1, most);
     }
@@ -56,10 +75,15 @@ public class ReplicaTests
         var later = Beginning with { Through = new Slot(9) };
         var hollow = Start(new BaseRecord(later, Ballot, new Slot(9), []));
         Assert.True(hollow.LacksState);
-        for (var second = 1; second < 60; second++) Assert.Empty(hollow.Tick(Role.Proposer, At(second)).Send);
+        for (var second = 1; second < 60; second++)
+        {
+            Assert.Empty(hollow.Tick(Role.Proposer, At(second)).Send);
+        }
 
         hollow.Install(later, TimeSpan.FromSeconds(60));
-        Assert.Contains(Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).Send.ToArray()), o => o.Message is Probe);
+        Assert.Contains(Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).Send.ToArray()), o =>
+            o.Message is Probe
+        );
     }
 
     [Fact]
@@ -67,23 +91,56 @@ public class ReplicaTests
     {
         var fresh = new Replica(new ReplicaStart(Self, Beginning, 10), new PaxosOptions());
         fresh.Begin();
-        Assert.Equal(StopReason.JournalLost, fresh.Step(Role.Acceptor, Leader, new Welcome(11, Ballot, new Slot(3), 0), At(1)).Stop);
+        Assert.Equal(
+            StopReason.JournalLost,
+            fresh.Step(Role.Acceptor, Leader, new Welcome(11, Ballot, new Slot(3), 0), At(1)).Stop
+        );
         Assert.Empty(fresh.Written().Send);
-        Assert.Empty(fresh.Step(Role.Learner, Leader, new Entries(new Slot(1), [Value([1])], new Slot(1)), At(1)).Apply);
+        Assert.Empty(
+            fresh.Step(Role.Learner, Leader, new Entries(new Slot(1), [Value([1])], new Slot(1)), At(1)).Apply
+        );
     }
 
-    /// <summary>Its snapshot dates from a cluster of one. With that configuration it would lead at once and depose the real leader.</summary>
+    /// <summary>
+    /// Its snapshot dates from a cluster of one. With that configuration it would lead at once and depose the real
+    /// leader.
+    /// </summary>
     [Fact]
     public void A_founder_that_starts_again_asks_the_members_that_came_later()
     {
-        var (alone, later) = (LogBase.Initial(new Configuration([Self])), new NodeId(7));
-        var grown = new Value(1, TimeSpan.Zero, 0, [], alone.Configurations[0].Configuration.With([new Member(Self, MemberKind.Voter), new Member(later, MemberKind.Voter)], change: 1));
-        var noOps = Enumerable.Range(2, Configuration.UsualAlpha).Select(s => new AcceptRecord(new Slot(s), Ballot, new Value(1, TimeSpan.Zero, 0, [])));
-        var journal = new JournalWrite(1, [new AdmittedRecord(), new AcceptRecord(new Slot(1), Ballot, grown), .. noOps, new ChosenRecord(new Slot(Configuration.UsualAlpha + 1))]);
+        var alone = LogBase.Initial(new Configuration([Self]));
+        var later = new NodeId(7);
+        var grown = new Value(
+            1,
+            TimeSpan.Zero,
+            0,
+            [],
+            alone
+                .Configurations[0]
+                .Configuration.With(
+                    [new Member(Self, MemberKind.Voter), new Member(later, MemberKind.Voter)],
+                    change: 1
+                )
+        );
+        var noOps = Enumerable
+            .Range(2, Configuration.UsualAlpha)
+            .Select(s => new AcceptRecord(new Slot(s), Ballot, new Value(1, TimeSpan.Zero, 0, [])));
+        var journal = new JournalWrite(
+            1,
+            [
+                new AdmittedRecord(),
+                new AcceptRecord(new Slot(1), Ballot, grown),
+                .. noOps,
+                new ChosenRecord(new Slot(Configuration.UsualAlpha + 1)),
+            ]
+        );
         var founder = new Replica(new ReplicaStart(Self, alone, 10) { Journal = [journal] }, new PaxosOptions());
 
         Assert.Empty(founder.Tick(Role.Proposer, At(1)).Send);
-        Assert.Equal([Self, later], founder.Tick(Role.Proposer, At(9)).Send.Where(o => o.Message is Probe).Select(o => o.To));
+        Assert.Equal(
+            [Self, later],
+            founder.Tick(Role.Proposer, At(9)).Send.Where(o => o.Message is Probe).Select(o => o.To)
+        );
     }
 
     /// <summary>A peer that lags sent a snapshot from before the node joined.</summary>
@@ -93,7 +150,14 @@ public class ReplicaTests
         var four = new NodeId(4);
         var before = Beginning.Configurations[0].Configuration.With(new NodeId(3), MemberKind.NonVoting);
         var joined = before.With([.. before.Members, new Member(four, MemberKind.NonVoting)], change: 1);
-        var start = new ReplicaStart(four, new LogBase(Slot.Zero, TimeSpan.Zero, [new Governing(new Slot(1), joined)]), 10) { JoinedAt = joined.Version };
+        var start = new ReplicaStart(
+            four,
+            new LogBase(Slot.Zero, TimeSpan.Zero, [new Governing(new Slot(1), joined)]),
+            10
+        )
+        {
+            JoinedAt = joined.Version,
+        };
         var first = new Replica(start, new PaxosOptions());
         var journal = new List<JournalWrite> { new(1, first.Begin().Write) };
         var snapshot = new LogBase(new Slot(9), TimeSpan.Zero, [new Governing(new Slot(1), before)]);
@@ -101,7 +165,10 @@ public class ReplicaTests
         journal.Add(new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).Write));
 
         var second = new Replica(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
-        foreach (var voter in before.Voters) Assert.Equal(StopReason.None, second.Step(Role.Learner, voter, new NotMember(before.Version), At(1)).Stop);
+        foreach (var voter in before.Voters)
+        {
+            Assert.Equal(StopReason.None, second.Step(Role.Learner, voter, new NotMember(before.Version), At(1)).Stop);
+        }
     }
 
     private static Replica Start(params JournalRecord[] records)
@@ -110,7 +177,8 @@ public class ReplicaTests
         return new Replica(new ReplicaStart(Self, Beginning, 10) { Journal = [journal] }, new PaxosOptions());
     }
 
-    private Ready Accept(int slot, byte[]? command = null) => Step(Role.Acceptor, new Accept(Ballot, new Slot(slot), [Value(command ?? [1])], Slot.Zero));
+    private Ready Accept(int slot, byte[]? command = null) =>
+        Step(Role.Acceptor, new Accept(Ballot, new Slot(slot), [Value(command ?? [1])], Slot.Zero));
 
     private Ready Step(Role role, Message message) => _replica.Step(role, Leader, message, At(0));
 
@@ -118,5 +186,6 @@ public class ReplicaTests
 
     private static Instant At(int second) => new(TimeSpan.FromSeconds(second), 0);
 
-    private static long[] Votes(Ready ready) => [.. ready.Send.Select(o => o.Message).OfType<Accepted>().Select(a => a.First.Number)];
+    private static long[] Votes(Ready ready) =>
+        [.. ready.Send.Select(o => o.Message).OfType<Accepted>().Select(a => a.First.Number)];
 }

@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
-/// Scripts with reviewed output. A line at the left margin is a step; the indented lines after it are its effects. PAXOSSTORE_UPDATE_SCENARIOS=1 writes the
-/// current output into the scripts; review the difference.
+/// Scripts with reviewed output. A line at the left margin is a step; the indented lines after it are its effects.
+/// PAXOSSTORE_UPDATE_SCENARIOS=1 writes the current output into the scripts; review the difference.
 /// </summary>
 public class ScenarioTests
 {
@@ -25,9 +25,16 @@ public class ScenarioTests
         var path = Path.Combine(SourceFolder(), "Scenarios", name + ".txt");
         var reviewed = File.ReadAllLines(path);
 
-        var actual = Script.Run(reviewed.Where(l => !l.StartsWith("  ", StringComparison.Ordinal))).TrimEnd().Split(Environment.NewLine);
+        var actual = Script
+            .Run(reviewed.Where(l => !l.StartsWith("  ", StringComparison.Ordinal)))
+            .TrimEnd()
+            .Split(Environment.NewLine);
 
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_UPDATE_SCENARIOS") == "1") File.WriteAllLines(path, actual);
+        if (Environment.GetEnvironmentVariable("PAXOSSTORE_UPDATE_SCENARIOS") == "1")
+        {
+            File.WriteAllLines(path, actual);
+        }
+
         Assert.Equal(string.Join('\n', reviewed), string.Join('\n', actual));
     }
 

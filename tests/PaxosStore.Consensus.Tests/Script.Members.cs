@@ -18,11 +18,19 @@ internal sealed partial class Script
         return _options;
     }
 
-    /// <summary>Requests a change of the members, in the form <c>n4:candidate</c>. It follows the newest configuration of the asked node.</summary>
+    /// <summary>
+    /// Requests a change of the members, in the form <c>n4:candidate</c>. It follows the newest configuration of the
+    /// asked node.
+    /// </summary>
     private void Change(Node asked, string[] members)
     {
         var newest = asked.Replica.Learner.Governing[^1].Configuration;
-        var next = newest.With(members.Select(m => m.Split(':')).Select(m => new Member(IdOf(m[0]), Enum.Parse<MemberKind>(m[1], ignoreCase: true))), change: (ulong)++_number);
+        var next = newest.With(
+            members
+                .Select(m => m.Split(':'))
+                .Select(m => new Member(IdOf(m[0]), Enum.Parse<MemberKind>(m[1], ignoreCase: true))),
+            change: (ulong)++_number
+        );
         Into(asked, asked.Id, Role.Proposer, new Reconfigure(_number, next));
     }
 
@@ -31,7 +39,14 @@ internal sealed partial class Script
     private void Join(string name, Node teller)
     {
         var told = new LogBase(Slot.Zero, TimeSpan.Zero, teller.Replica.Learner.Governing);
-        Start(_nodes[IdOf(name).Value] = new Node(IdOf(name), told, told.Configurations[^1].Configuration.Version, admitted: false));
+        Start(
+            _nodes[IdOf(name).Value] = new Node(
+                IdOf(name),
+                told,
+                told.Configurations[^1].Configuration.Version,
+                admitted: false
+            )
+        );
     }
 
     private void TakeSnapshot(Node node)
@@ -46,77 +61,93 @@ internal sealed partial class Script
     {
         if (ready.Serve is var (to, request))
         {
-            Message answer = node.Snapshot is { } snapshot && snapshot.Through > request.Above
-                ? new SnapshotPiece(snapshot, 2, request.Index, default, default)
-                : new SnapshotGone(request.Slot);
+            Message answer =
+                node.Snapshot is { } snapshot && snapshot.Through > request.Above
+                    ? new SnapshotPiece(snapshot, 2, request.Index, default, default)
+                    : new SnapshotGone(request.Slot);
             _waiting.Add((node.Id, new Outgoing(to, Role.Learner, answer)));
         }
 
-        if (ready.Store is not { } piece) return;
+        if (ready.Store is not { } piece)
+        {
+            return;
+        }
+
         Perform(node, node.Replica.Stored(piece, _now));
-        if (piece.Index + 1 < piece.Count) return;
+        if (piece.Index + 1 < piece.Count)
+        {
+            return;
+        }
+
         node.Snapshot = piece.Base;
         _out.AppendLine($"    n{node.Id} has a snapshot of {piece.Base.Through} and installs it");
         Perform(node, node.Replica.Install(piece.Base, _now));
     }
 
-    private static string Text(Value value) => value.IsNoOp ? $"NoOp@{value.Round}"
+    private static string Text(Value value) =>
+        value.IsNoOp ? $"NoOp@{value.Round}"
         : value.Next is { } next ? $"{next}@{value.Round}"
         : $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]@{value.Round}";
 
-    private static string Text(AcceptedEntry e, Slot chosen) => $"{e.Slot} {(e.Slot <= chosen ? "chosen" : e.Ballot)} {Text(e.Value)}";
+    private static string Text(AcceptedEntry e, Slot chosen) =>
+        $"{e.Slot} {(e.Slot <= chosen ? "chosen" : e.Ballot)} {Text(e.Value)}";
 
-    private static string Text(JournalRecord record) => record switch
-    {
-        PromiseRecord r => $"promise {r.Ballot}",
-        AcceptRecord r => $"vote {r.Ballot} {r.Slot} {Text(r.Value)}",
-        LearnRecord r => $"learn {r.Slot} {Text(r.Value)}",
-        ChosenRecord r => $"chosen {r.Chosen}",
-        BaseRecord r => $"base {r.Base.Through} promised {r.Promised} chosen {r.Chosen}",
-        MetRecord r => $"met n{r.Node} as {r.Incarnation}",
-        AdmittedRecord => "admitted",
-        _ => record.ToString(),
-    };
+    private static string Text(JournalRecord record) =>
+        record switch
+        {
+            PromiseRecord r => $"promise {r.Ballot}",
+            AcceptRecord r => $"vote {r.Ballot} {r.Slot} {Text(r.Value)}",
+            LearnRecord r => $"learn {r.Slot} {Text(r.Value)}",
+            ChosenRecord r => $"chosen {r.Chosen}",
+            BaseRecord r => $"base {r.Base.Through} promised {r.Promised} chosen {r.Chosen}",
+            MetRecord r => $"met n{r.Node} as {r.Incarnation}",
+            AdmittedRecord => "admitted",
+            _ => record.ToString(),
+        };
 
-    private static string Text(Message message) => message switch
-    {
-        Prepare m => $"Prepare {m.Ballot}",
-        Promise m => $"Promise {m.Ballot} chosen {m.Chosen} [{string.Join(", ", m.Entries.Select(e => Text(e, m.Chosen)))}]",
-        PrepareRejected m => $"PrepareRejected {m.Ballot} promised {m.Promised}",
-        Accept m => $"Accept {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
-        Accepted m => $"Accepted {m.Ballot} {m.First}{(m.Count > 1 ? $"..{m.First + (m.Count - 1)}" : "")}",
-        AcceptRejected m => $"AcceptRejected {m.Ballot} promised {m.Promised}",
-        Confirm m => $"Confirm {m.Ballot} number {m.Number} chosen {m.Chosen}",
-        Confirmed m => $"Confirmed {m.Ballot} number {m.Number}",
-        ConfirmRejected m => $"ConfirmRejected {m.Ballot} promised {m.Promised}",
-        ChosenUpTo m => $"ChosenUpTo {m.Ballot} {m.Chosen}",
-        Probe m => $"Probe {m.Number}",
-        ProbeAnswer m => $"ProbeAnswer {m.Number} {(m.Granted ? "granted" : "refused")} round {m.Round}",
-        Fetch m => $"Fetch from {m.From}",
-        Truncated m => $"Truncated through {m.Base} chosen {m.Chosen}",
-        SnapshotRequest m => $"SnapshotRequest above {m.Above} piece {m.Index}",
-        SnapshotPiece m => $"SnapshotPiece {m.Index + 1}/{m.Count} of {m.Base.Through}",
-        SnapshotGone m => $"SnapshotGone {m.Slot}",
-        Hello m => $"Hello incarnation {m.Incarnation}{(m.Forgetful ? " forgetful" : "")}",
-        Welcome m => $"Welcome incarnation {m.Incarnation} promised {m.Promised} last {m.Last}",
-        AdmissionDurable => "AdmissionDurable",
-        NotMember m => $"NotMember v{m.Version}",
-        TakeOver m => $"TakeOver {m.Ballot}",
-        HandOver m => $"HandOver{(m.To is { } to ? $" to n{to}" : "")}",
-        Truncate m => $"Truncate {m.Base.Through}",
-        Installed m => $"Installed {m.Base.Through}",
-        Configured m => $"Configured {string.Join(", ", m.Governing.Select(g => $"{g.Configuration} from {g.From}"))}",
-        Reconfigure m => $"Reconfigure {m.Number} {m.Next}",
-        ReconfigureRejected m => $"ReconfigureRejected {m.Number} {m.Reason}",
-        Entries m => $"Entries {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
-        LocallyAccepted m => $"LocallyAccepted {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
-        Learned m => $"Learned {m.Through}{(m.Missing.IsEmpty ? "" : $" missing {m.Missing.Length}")}",
-        LeaderSeen m => $"LeaderSeen {m.Ballot}",
-        Propose m => $"Propose {m.Batch} x{m.Commands.Length}",
-        ProposeRejected m => $"ProposeRejected {m.Batch} {m.Reason}",
-        ReadBarrierRequest m => $"ReadBarrierRequest {m.Number}",
-        ReadBarrier m => $"ReadBarrier {m.Number} {m.Slot}",
-        ReadBarrierRejected m => $"ReadBarrierRejected {m.Number} {m.Reason}",
-        _ => message.ToString(),
-    };
+    private static string Text(Message message) =>
+        message switch
+        {
+            Prepare m => $"Prepare {m.Ballot}",
+            Promise m =>
+                $"Promise {m.Ballot} chosen {m.Chosen} [{string.Join(", ", m.Entries.Select(e => Text(e, m.Chosen)))}]",
+            PrepareRejected m => $"PrepareRejected {m.Ballot} promised {m.Promised}",
+            Accept m => $"Accept {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
+            Accepted m => $"Accepted {m.Ballot} {m.First}{(m.Count > 1 ? $"..{m.First + (m.Count - 1)}" : "")}",
+            AcceptRejected m => $"AcceptRejected {m.Ballot} promised {m.Promised}",
+            Confirm m => $"Confirm {m.Ballot} number {m.Number} chosen {m.Chosen}",
+            Confirmed m => $"Confirmed {m.Ballot} number {m.Number}",
+            ConfirmRejected m => $"ConfirmRejected {m.Ballot} promised {m.Promised}",
+            ChosenUpTo m => $"ChosenUpTo {m.Ballot} {m.Chosen}",
+            Probe m => $"Probe {m.Number}",
+            ProbeAnswer m => $"ProbeAnswer {m.Number} {(m.Granted ? "granted" : "refused")} round {m.Round}",
+            Fetch m => $"Fetch from {m.From}",
+            Truncated m => $"Truncated through {m.Base} chosen {m.Chosen}",
+            SnapshotRequest m => $"SnapshotRequest above {m.Above} piece {m.Index}",
+            SnapshotPiece m => $"SnapshotPiece {m.Index + 1}/{m.Count} of {m.Base.Through}",
+            SnapshotGone m => $"SnapshotGone {m.Slot}",
+            Hello m => $"Hello incarnation {m.Incarnation}{(m.Forgetful ? " forgetful" : "")}",
+            Welcome m => $"Welcome incarnation {m.Incarnation} promised {m.Promised} last {m.Last}",
+            AdmissionDurable => "AdmissionDurable",
+            NotMember m => $"NotMember v{m.Version}",
+            TakeOver m => $"TakeOver {m.Ballot}",
+            HandOver m => $"HandOver{(m.To is { } to ? $" to n{to}" : "")}",
+            Truncate m => $"Truncate {m.Base.Through}",
+            Installed m => $"Installed {m.Base.Through}",
+            Configured m =>
+                $"Configured {string.Join(", ", m.Governing.Select(g => $"{g.Configuration} from {g.From}"))}",
+            Reconfigure m => $"Reconfigure {m.Number} {m.Next}",
+            ReconfigureRejected m => $"ReconfigureRejected {m.Number} {m.Reason}",
+            Entries m => $"Entries {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
+            LocallyAccepted m =>
+                $"LocallyAccepted {m.Ballot} {m.First} {string.Join(' ', m.Values.Select(Text))} chosen {m.Chosen}",
+            Learned m => $"Learned {m.Through}{(m.Missing.IsEmpty ? "" : $" missing {m.Missing.Length}")}",
+            LeaderSeen m => $"LeaderSeen {m.Ballot}",
+            Propose m => $"Propose {m.Batch} x{m.Commands.Length}",
+            ProposeRejected m => $"ProposeRejected {m.Batch} {m.Reason}",
+            ReadBarrierRequest m => $"ReadBarrierRequest {m.Number}",
+            ReadBarrier m => $"ReadBarrier {m.Number} {m.Slot}",
+            ReadBarrierRejected m => $"ReadBarrierRejected {m.Number} {m.Reason}",
+            _ => message.ToString(),
+        };
 }

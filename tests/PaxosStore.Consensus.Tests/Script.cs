@@ -4,11 +4,13 @@ using System.Text;
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
-/// A small cluster driven by a script, one line a step; every step prints what it caused. Messages wait in the order sent until delivered or dropped. Steps:
-/// <c>nodes 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>; <c>deliver [n1&gt;n2] [Type]</c> (the first that fits), <c>deliver all</c> (until nothing
-/// that fits waits), <c>deliver all within</c> (within nodes only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
-/// <c>crash n1</c>, <c>start n1</c>, <c>wipe n1</c> (empty disks, another incarnation); <c>state</c>; <c>change n1 n2:voter…</c> (asks n1 for these members),
-/// <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot n1</c> (takes one and cuts the log below it).
+/// A small cluster driven by a script, one line a step; every step prints what it caused. Messages wait in the order
+/// sent until delivered or dropped. Steps: <c>nodes 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>; <c>deliver
+/// [n1&gt;n2] [Type]</c> (the first that fits), <c>deliver all</c> (until nothing that fits waits), <c>deliver all
+/// within</c> (within nodes only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
+/// <c>crash n1</c>, <c>start n1</c>, <c>wipe n1</c> (empty disks, another incarnation); <c>state</c>; <c>change n1
+/// n2:voter…</c> (asks n1 for these members), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot n1</c>
+/// (takes one and cuts the log below it).
 /// </summary>
 internal sealed partial class Script
 {
@@ -27,7 +29,10 @@ internal sealed partial class Script
         foreach (var line in lines)
         {
             script._out.AppendLine(line);
-            if (line.Length > 0 && line[0] != '#') script.Do(line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+            if (line.Length > 0 && line[0] != '#')
+            {
+                script.Do(line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+            }
         }
 
         return script._out.ToString();
@@ -37,22 +42,63 @@ internal sealed partial class Script
     {
         switch (words[0])
         {
-            case "nodes": Create(words); break;
-            case "time": _now += TimeSpan.FromMilliseconds(double.Parse(words[1], CultureInfo.InvariantCulture)); break;
-            case "tick": Tick(Of(words[1])); break;
-            case "deliver": Deliver(words[1..]); break;
-            case "drop": Drop(words[1..]); break;
-            case "propose": Into(Of(words[1]), Of(words[1]).Id, Role.Proposer, new Propose(++_number, [.. words[2..].Select(Bytes)])); break;
-            case "read": Into(Of(words[3]), Of(words[1]).Id, Role.Proposer, new ReadBarrierRequest(++_number)); break;
-            case "crash": Of(words[1]).Crash(); break;
-            case "start": Start(Of(words[1])); break;
-            case "wipe": Of(words[1]).Wipe(); break;
-            case "change": Change(Of(words[1]), words[2..]); break;
-            case "handover": Into(Of(words[1]), Of(words[1]).Id, Role.Proposer, new HandOver(words.Length > 2 ? Of(words[2]).Id : null)); break;
-            case "join": Join(words[1], Of(words[3])); break;
-            case "snapshot": TakeSnapshot(Of(words[1])); break;
-            case "state": State(); break;
-            default: throw new ArgumentException($"unknown step '{words[0]}'");
+            case "nodes":
+                Create(words);
+                break;
+            case "time":
+                _now += TimeSpan.FromMilliseconds(double.Parse(words[1], CultureInfo.InvariantCulture));
+                break;
+            case "tick":
+                Tick(Of(words[1]));
+                break;
+            case "deliver":
+                Deliver(words[1..]);
+                break;
+            case "drop":
+                Drop(words[1..]);
+                break;
+            case "propose":
+                Into(
+                    Of(words[1]),
+                    Of(words[1]).Id,
+                    Role.Proposer,
+                    new Propose(++_number, [.. words[2..].Select(Bytes)])
+                );
+                break;
+            case "read":
+                Into(Of(words[3]), Of(words[1]).Id, Role.Proposer, new ReadBarrierRequest(++_number));
+                break;
+            case "crash":
+                Of(words[1]).Crash();
+                break;
+            case "start":
+                Start(Of(words[1]));
+                break;
+            case "wipe":
+                Of(words[1]).Wipe();
+                break;
+            case "change":
+                Change(Of(words[1]), words[2..]);
+                break;
+            case "handover":
+                Into(
+                    Of(words[1]),
+                    Of(words[1]).Id,
+                    Role.Proposer,
+                    new HandOver(words.Length > 2 ? Of(words[2]).Id : null)
+                );
+                break;
+            case "join":
+                Join(words[1], Of(words[3]));
+                break;
+            case "snapshot":
+                TakeSnapshot(Of(words[1]));
+                break;
+            case "state":
+                State();
+                break;
+            default:
+                throw new ArgumentException($"unknown step '{words[0]}'");
         }
     }
 
@@ -78,21 +124,32 @@ internal sealed partial class Script
             };
         }
 
-        var voters = Enumerable.Range(1, int.Parse(words[1], CultureInfo.InvariantCulture)).Select(i => new Member(new NodeId((ulong)i), MemberKind.Voter));
+        var voters = Enumerable
+            .Range(1, int.Parse(words[1], CultureInfo.InvariantCulture))
+            .Select(i => new Member(new NodeId((ulong)i), MemberKind.Voter));
         var first = LogBase.Initial(new Configuration(0, _alpha, voters));
-        foreach (var voter in first.Configurations[0].Configuration.Voters) Start(_nodes[voter.Value] = new Node(voter, first, joinedAt: null, admitted: !_fresh));
+        foreach (var voter in first.Configurations[0].Configuration.Voters)
+        {
+            Start(_nodes[voter.Value] = new Node(voter, first, joinedAt: null, admitted: !_fresh));
+        }
     }
 
     private void Start(Node node)
     {
         node.Start(_options);
         Perform(node, node.Replica.Begin());
-        foreach (var ready in node.Replica.BeginLearner(Now)) Perform(node, ready);
+        foreach (var ready in node.Replica.BeginLearner(Now))
+        {
+            Perform(node, ready);
+        }
     }
 
     private void Tick(Node node)
     {
-        foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner }) Perform(node, node.Replica.Tick(role, Now));
+        foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner })
+        {
+            Perform(node, node.Replica.Tick(role, Now));
+        }
     }
 
     private void Deliver(string[] filter)
@@ -101,7 +158,11 @@ internal sealed partial class Script
         {
             for (var steps = 0; Find(rest) is var i and >= 0; steps++)
             {
-                if (steps > 10_000) throw new InvalidOperationException("the script never comes to rest");
+                if (steps > 10_000)
+                {
+                    throw new InvalidOperationException("the script never comes to rest");
+                }
+
                 DeliverAt(i);
             }
 
@@ -109,8 +170,14 @@ internal sealed partial class Script
         }
 
         var index = Find(filter);
-        if (index < 0) _out.AppendLine("  nothing fits");
-        else DeliverAt(index);
+        if (index < 0)
+        {
+            _out.AppendLine("  nothing fits");
+        }
+        else
+        {
+            DeliverAt(index);
+        }
     }
 
     private void Drop(string[] filter)
@@ -118,39 +185,69 @@ internal sealed partial class Script
         var all = filter is ["all", ..];
         for (var i = Find(all ? filter[1..] : filter); i >= 0; i = all ? Find(filter[1..]) : -1)
         {
-            _out.AppendLine($"  lost: n{_waiting[i].From} > n{_waiting[i].Message.To} {Text(_waiting[i].Message.Message)}");
+            _out.AppendLine(
+                $"  lost: n{_waiting[i].From} > n{_waiting[i].Message.To} {Text(_waiting[i].Message.Message)}"
+            );
             _waiting.RemoveAt(i);
         }
     }
 
-    private int Find(string[] filter) => _waiting.FindIndex(w => filter.All(f => f switch
-    {
-        "within" => w.From == w.Message.To,
-        _ when f.Contains('>') => f == $"n{w.From}>n{w.Message.To}" || f == $"n{w.From}>" || f == $">n{w.Message.To}",
-        _ => w.Message.Message.GetType().Name == f,
-    }));
+    private int Find(string[] filter) =>
+        _waiting.FindIndex(w =>
+            filter.All(f =>
+                f switch
+                {
+                    "within" => w.From == w.Message.To,
+                    _ when f.Contains('>') => f == $"n{w.From}>n{w.Message.To}"
+                        || f == $"n{w.From}>"
+                        || f == $">n{w.Message.To}",
+                    _ => w.Message.Message.GetType().Name == f,
+                }
+            )
+        );
 
     private void DeliverAt(int index)
     {
         var (from, outgoing) = _waiting[index];
         _waiting.RemoveAt(index);
-        if (_nodes.TryGetValue(outgoing.To.Value, out var node)) Into(node, from, outgoing.Role, outgoing.Message);
-        else _out.AppendLine($"  n{from} > n{outgoing.To}.{outgoing.Role} {Text(outgoing.Message)} (never started)");
+        if (_nodes.TryGetValue(outgoing.To.Value, out var node))
+        {
+            Into(node, from, outgoing.Role, outgoing.Message);
+        }
+        else
+        {
+            _out.AppendLine($"  n{from} > n{outgoing.To}.{outgoing.Role} {Text(outgoing.Message)} (never started)");
+        }
     }
 
     private void Into(Node node, NodeId from, Role role, Message message)
     {
         _out.AppendLine($"  n{from} > n{node.Id}.{role} {Text(message)}{(node.Up ? "" : " (down)")}");
-        if (node.Up && role != Role.Client) Perform(node, node.Replica.Step(role, from, message, Now));
+        if (node.Up && role != Role.Client)
+        {
+            Perform(node, node.Replica.Step(role, from, message, Now));
+        }
     }
 
     /// <summary>Writes are durable at once here. The simulator covers faulty disks.</summary>
     private void Perform(Node node, Ready ready)
     {
-        if (!node.Up) return;
+        if (!node.Up)
+        {
+            return;
+        }
+
         var write = ready.Write;
-        foreach (var record in write) _out.AppendLine($"    disk: {Text(record)}");
-        foreach (var message in ready.Send) _waiting.Add((node.Id, message));
+        foreach (var record in write)
+        {
+            _out.AppendLine($"    disk: {Text(record)}");
+        }
+
+        foreach (var message in ready.Send)
+        {
+            _waiting.Add((node.Id, message));
+        }
+
         foreach (var chosen in ready.Apply)
         {
             var isVoid = chosen.Value.Next is not null && chosen.Next is null;
@@ -165,7 +262,11 @@ internal sealed partial class Script
             node.Crash();
         }
 
-        if (write.IsEmpty) return;
+        if (write.IsEmpty)
+        {
+            return;
+        }
+
         node.Journal.Add(new JournalWrite(++node.Written, write));
         Perform(node, node.Replica.Written());
     }
@@ -174,10 +275,14 @@ internal sealed partial class Script
     {
         foreach (var node in _nodes.Values)
         {
-            var (proposer, acceptor) = (node.Replica.Proposer, node.Replica.Acceptor);
-            _out.AppendLine(node.Up
-                ? $"  n{node.Id} {proposer.Phase} {proposer.Ballot} promised {acceptor.Promised} chosen {acceptor.Chosen} applied {node.Replica.Learner.Delivered}"
-                : $"  n{node.Id} down");
+            var proposer = node.Replica.Proposer;
+            var acceptor = node.Replica.Acceptor;
+            _out.AppendLine(
+                node.Up
+                    ? $"  n{node.Id} {proposer.Phase} {proposer.Ballot} promised {acceptor.Promised} chosen "
+                        + $"{acceptor.Chosen} applied {node.Replica.Learner.Delivered}"
+                    : $"  n{node.Id} down"
+            );
         }
 
         _out.AppendLine($"  {_waiting.Count} messages wait");
@@ -199,7 +304,16 @@ internal sealed partial class Script
         {
             Up = true;
             Replica = new Replica(
-                new ReplicaStart(Id, first, _incarnation) { Journal = Journal, Snapshot = Snapshot, JoinedAt = joinedAt, Nonce = ++_life, Seed = Id.Value }, options);
+                new ReplicaStart(Id, first, _incarnation)
+                {
+                    Journal = Journal,
+                    Snapshot = Snapshot,
+                    JoinedAt = joinedAt,
+                    Nonce = ++_life,
+                    Seed = Id.Value,
+                },
+                options
+            );
         }
 
         public void Crash() => Up = false;

@@ -2,16 +2,23 @@ namespace PaxosStore.Consensus.Tests;
 
 public class SlotLogTests
 {
-    /// <summary>Compares the log with a dictionary: random votes at random distances, truncated at random places.</summary>
+    /// <summary>
+    /// Compares the log with a dictionary: random votes at random distances, truncated at random places.
+    /// </summary>
     [Fact]
     public void A_log_holds_what_a_dictionary_above_its_cut_would_hold()
     {
-        for (ulong seed = 0; seed < 200; seed++) Compare(new SplitMix(seed));
+        for (ulong seed = 0; seed < 200; seed++)
+        {
+            Compare(new SplitMix(seed));
+        }
     }
 
     private static void Compare(SplitMix random)
     {
-        var (log, model, cut) = (new SlotLog(), new SortedDictionary<long, (Ballot, Value)>(), 0L);
+        var log = new SlotLog();
+        var model = new SortedDictionary<long, (Ballot, Value)>();
+        var cut = 0L;
         for (var step = 0; step < 60; step++)
         {
             if (random.Below(4) > 0)
@@ -28,7 +35,10 @@ public class SlotLogTests
                 var through = Math.Max(0, cut - 2 + random.Below(14));
                 log.DropThrough(new Slot(through));
                 cut = Math.Max(cut, through);
-                foreach (var gone in model.Keys.Where(s => s <= cut).ToArray()) model.Remove(gone);
+                foreach (var gone in model.Keys.Where(s => s <= cut).ToArray())
+                {
+                    model.Remove(gone);
+                }
             }
 
             Assert.Equal(new Slot(cut + 1), log.First);
@@ -37,7 +47,10 @@ public class SlotLogTests
             {
                 var there = log.TryGet(new Slot(slot), out var ballot, out var value);
                 Assert.Equal(model.ContainsKey(slot), there);
-                if (there) Assert.Equal(model[slot], (ballot, value));
+                if (there)
+                {
+                    Assert.Equal(model[slot], (ballot, value));
+                }
             }
         }
     }

@@ -4,13 +4,23 @@ public class SnapshotFetchTests
 {
     private static readonly NodeId Peer = new(2);
     private static readonly NodeId Other = new(3);
-    private static readonly PaxosOptions Options = new() { SnapshotPause = TimeSpan.FromMilliseconds(5), ElectionTimeout = TimeSpan.FromMilliseconds(600) };
+    private static readonly PaxosOptions Options = new()
+    {
+        SnapshotPause = TimeSpan.FromMilliseconds(5),
+        ElectionTimeout = TimeSpan.FromMilliseconds(600),
+    };
     private static readonly Configuration Three = new([new NodeId(1), Peer, Other]);
 
     private static TimeSpan Ms(double ms) => TimeSpan.FromMilliseconds(ms);
 
     private static SnapshotPiece Piece(int index, long through = 10, int digest = 1, int count = 3) =>
-        new(new LogBase(new Slot(through), TimeSpan.Zero, [new(new Slot(1), Three)]), count, index, new[] { (byte)digest }, new byte[] { 7 });
+        new(
+            new LogBase(new Slot(through), TimeSpan.Zero, [new(new Slot(1), Three)]),
+            count,
+            index,
+            new[] { (byte)digest },
+            new byte[] { 7 }
+        );
 
     private static SnapshotRequest? Asked(Effects effects, NodeId peer)
     {
@@ -21,7 +31,8 @@ public class SnapshotFetchTests
 
     private static (SnapshotFetch Fetch, Effects Effects) Begun()
     {
-        var (fetch, effects) = (new SnapshotFetch(Options), new Effects());
+        var fetch = new SnapshotFetch(Options);
+        var effects = new Effects();
         fetch.Begin(Peer, new Slot(4), Ms(0), effects);
         Assert.Equal(new SnapshotRequest(new Slot(4), Slot.Zero, 0), Asked(effects, Peer));
         return (fetch, effects);
@@ -42,8 +53,14 @@ public class SnapshotFetchTests
             Assert.Null(Asked(effects, Peer));
             Assert.False(fetch.Tick(now + Ms(5), effects));
             var next = Asked(effects, Peer);
-            if (index == 2) Assert.Null(next);
-            else Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), index + 1), next);
+            if (index == 2)
+            {
+                Assert.Null(next);
+            }
+            else
+            {
+                Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), index + 1), next);
+            }
         }
 
         // All pieces are here, so a further delay is not the peer's fault.
@@ -123,12 +140,17 @@ public class SnapshotFetchTests
     public void A_peer_whose_answers_take_longer_than_an_election_timeout_is_waited_for_in_the_end()
     {
         var (fetch, effects) = Begun();
-        var (now, answer) = (Ms(0), Ms(5_000));
+        var now = Ms(0);
+        var answer = Ms(5_000);
         for (var asked = 0; fetch.Pieces != 3; asked++)
         {
             Assert.InRange(asked, 0, 20);
             fetch.Begin(Peer, new Slot(4), now, effects);
-            while (now < answer && fetch.IsUnderWay) fetch.Tick(now += Ms(5), effects);
+            while (now < answer && fetch.IsUnderWay)
+            {
+                fetch.Tick(now += Ms(5), effects);
+            }
+
             if (fetch.IsUnderWay)
             {
                 Assert.True(fetch.Awaits(Peer, Piece(fetch.Pieces)));

@@ -8,8 +8,10 @@ public class SplitMixTests
     {
         var random = new SplitMix(1234567);
 
-        Assert.Equal<ulong>([6457827717110365317, 3203168211198807973, 9817491932198370423, 4593380528125082431, 16408922859458223821],
-            Enumerable.Range(0, 5).Select(_ => random.Next()));
+        Assert.Equal<ulong>(
+            [6457827717110365317, 3203168211198807973, 9817491932198370423, 4593380528125082431, 16408922859458223821],
+            Enumerable.Range(0, 5).Select(_ => random.Next())
+        );
     }
 
     [Fact]
@@ -20,6 +22,9 @@ public class SplitMixTests
 
         Assert.All(units, u => Assert.True(u is >= 0 and < 1));
         Assert.InRange(units.Average(), 0.48, 0.52);
-        Assert.Equal(Enumerable.Range(0, 7), Enumerable.Range(0, 1_000).Select(_ => random.Below(7)).Distinct().Order());
+        Assert.Equal(
+            Enumerable.Range(0, 7),
+            Enumerable.Range(0, 1_000).Select(_ => random.Below(7)).Distinct().Order()
+        );
     }
 }

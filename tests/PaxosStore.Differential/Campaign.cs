@@ -8,7 +8,14 @@ namespace PaxosStore.Differential;
 internal sealed class Campaign(Options options)
 {
     // What one seed asks: mostly keys and transactions, some of all else.
-    private static readonly (string Kind, int Operations)[] Parts = [("grpc", 3000), ("json", 1000), ("auth", 600), ("json-auth", 300), ("spelling", 500)];
+    private static readonly (string Kind, int Operations)[] Parts =
+    [
+        ("grpc", 3000),
+        ("json", 1000),
+        ("auth", 600),
+        ("json-auth", 300),
+        ("spelling", 500),
+    ];
 
     private readonly Tally _tally = new();
 
@@ -23,7 +30,10 @@ internal sealed class Campaign(Options options)
                 foreach (var server in Targets())
                 {
                     var operations = Math.Min(usual, options.Operations - _tally.Operations);
-                    if (operations > 0) await RunAsync(kind, seed, operations, server, since);
+                    if (operations > 0)
+                    {
+                        await RunAsync(kind, seed, operations, server, since);
+                    }
                 }
             }
         }
@@ -35,28 +45,65 @@ internal sealed class Campaign(Options options)
 
     private IEnumerable<bool> Targets()
     {
-        if (options.Api) yield return false;
-        if (options.Server) yield return true;
+        if (options.Api)
+        {
+            yield return false;
+        }
+
+        if (options.Server)
+        {
+            yield return true;
+        }
     }
 
     private async Task RunAsync(string kind, int seed, int operations, bool server, Stopwatch since)
     {
         await using var etcd = await RealEtcd.StartAsync("--bcrypt-cost", "4");
         await using var target = server ? await Target.ServerAsync() : await Target.ApiAsync();
-        var report = await (kind switch
-        {
-            "grpc" => new DifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations).RunAsync(),
-            "json" => new DifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations, overJson: true).RunAsync(),
-            "auth" => new AuthDifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations).RunAsync(),
-            "json-auth" => new AuthDifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations, overJson: true).RunAsync(),
-            _ => new JsonDifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations).RunAsync(),
-        });
+        var report = await (
+            kind switch
+            {
+                "grpc" => new DifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations).RunAsync(),
+                "json" => new DifferentialRun(
+                    etcd.Endpoint,
+                    target.Endpoint,
+                    seed,
+                    operations,
+                    overJson: true
+                ).RunAsync(),
+                "auth" => new AuthDifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations).RunAsync(),
+                "json-auth" => new AuthDifferentialRun(
+                    etcd.Endpoint,
+                    target.Endpoint,
+                    seed,
+                    operations,
+                    overJson: true
+                ).RunAsync(),
+                _ => new JsonDifferentialRun(etcd.Endpoint, target.Endpoint, seed, operations).RunAsync(),
+            }
+        );
         _tally.Add(kind, report);
-        var at = $"{since.Elapsed:h\\:mm\\:ss} {_tally.Operations,7}/{options.Operations}";
-        Console.WriteLine($"{at}  seed {seed} {kind,-9} {target.Name,-6} {report.Operations,5} operations, {report.Differences.Count} differences");
-        if (report.ReferenceLost is { } lost) Console.WriteLine($"    etcd {(etcd.HasExited ? "itself died" : "did not answer")} at {lost}; going on with a fresh pair");
-        foreach (var difference in report.Differences) Console.WriteLine($"  {kind}, {target.Name}: {difference}");
-        if (options.Verbose) Console.Write(report.ToString());
+        var at = $"{since.Elapsed:h\\:mm\\:ss} {_tally.Operations, 7}/{options.Operations}";
+        Console.WriteLine(
+            $"{at}  seed {seed} {kind, -9} {target.Name, -6} {report.Operations, 5} operations, "
+                + $"{report.Differences.Count} differences"
+        );
+        if (report.ReferenceLost is { } lost)
+        {
+            Console.WriteLine(
+                $"    etcd {(etcd.HasExited ? "itself died" : "did not answer")} at {lost}; going on with a fresh pair"
+            );
+        }
+
+        foreach (var difference in report.Differences)
+        {
+            Console.WriteLine($"  {kind}, {target.Name}: {difference}");
+        }
+
+        if (options.Verbose)
+        {
+            Console.Write(report.ToString());
+        }
     }
 }
 

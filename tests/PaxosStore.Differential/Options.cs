@@ -3,7 +3,15 @@ using System.Globalization;
 namespace PaxosStore.Differential;
 
 /// <summary>The command line.</summary>
-internal sealed record Options(int Operations, int Seed, bool Api, bool Server, IReadOnlySet<string> Kinds, bool Verbose, bool Help)
+internal sealed record Options(
+    int Operations,
+    int Seed,
+    bool Api,
+    bool Server,
+    IReadOnlySet<string> Kinds,
+    bool Verbose,
+    bool Help
+)
 {
     public const string Usage = """
         Sends random requests to a real etcd 3.4 and to PaxosStore and compares replies, errors, codes, revisions and watch events, seed after seed.
@@ -31,7 +39,8 @@ internal sealed record Options(int Operations, int Seed, bool Api, bool Server, 
         var options = new Options(100_000, 1, true, false, AllKinds.ToHashSet(), false, false);
         for (var i = 0; i < arguments.Length; i++)
         {
-            string Value() => ++i < arguments.Length ? arguments[i] : throw new FormatException($"{arguments[i - 1]} needs a value");
+            string Value() =>
+                ++i < arguments.Length ? arguments[i] : throw new FormatException($"{arguments[i - 1]} needs a value");
             options = arguments[i] switch
             {
                 "--help" or "-h" => options with { Help = true },
@@ -53,13 +62,16 @@ internal sealed record Options(int Operations, int Seed, bool Api, bool Server, 
             : throw new FormatException($"{text} is no positive number");
 
     private static string Kind(string name) =>
-        AllKinds.Contains(name) ? name : throw new FormatException($"unknown kind {name}; there are: {string.Join(", ", AllKinds)}");
+        AllKinds.Contains(name)
+            ? name
+            : throw new FormatException($"unknown kind {name}; there are: {string.Join(", ", AllKinds)}");
 
-    private static Options Target(Options options, string name) => name switch
-    {
-        "api" => options with { Api = true, Server = false },
-        "server" => options with { Api = false, Server = true },
-        "both" => options with { Api = true, Server = true },
-        _ => throw new FormatException($"unknown target {name}; there are: api, server, both"),
-    };
+    private static Options Target(Options options, string name) =>
+        name switch
+        {
+            "api" => options with { Api = true, Server = false },
+            "server" => options with { Api = false, Server = true },
+            "both" => options with { Api = true, Server = true },
+            _ => throw new FormatException($"unknown target {name}; there are: api, server, both"),
+        };
 }

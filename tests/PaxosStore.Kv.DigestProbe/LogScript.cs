@@ -37,32 +37,46 @@ public static class LogScript
 
             // Now and then nothing happens for so long that client sessions end.
             time += random.Below(200) == 0 ? TimeSpan.FromHours(2) : TimeSpan.FromMilliseconds(random.Below(700));
-            yield return new LogBatch(slot, (ulong)(1 + (slot / 100)), time, 1_700_000_000_000 + random.Below(5000), commands);
+            yield return new LogBatch(
+                slot,
+                (ulong)(1 + (slot / 100)),
+                time,
+                1_700_000_000_000 + random.Below(5000),
+                commands
+            );
         }
     }
 
-    private static KvCommand Command(ref SplitMix random, long writes) => random.Below(40) switch
-    {
-        0 => new CompactCommand(random.Below((int)Math.Min(1 + (writes / 2), int.MaxValue))),
-        1 => new LeaseGrantCommand(0, 1 + random.Below(20)),
-        2 => new LeaseGrantCommand(1 + random.Below(6), 1 + random.Below(20)),
-        3 => new LeaseRevokeCommand(1 + random.Below(6)),
-        4 => new LeaseKeepAliveCommand([1 + random.Below(6), 1 + random.Below(6)]),
-        5 => new PublishMemberCommand(
-            (ulong)random.Below(3), "müller" + random.Below(3).ToString(CultureInfo.InvariantCulture), ["http://a:1", "http://b:2"]),
-        6 => new PublishMemberCommand((ulong)random.Below(3), "n", ["http://c:3"], (ulong)random.Below(3)),
+    private static KvCommand Command(ref SplitMix random, long writes) =>
+        random.Below(40) switch
+        {
+            0 => new CompactCommand(random.Below((int)Math.Min(1 + (writes / 2), int.MaxValue))),
+            1 => new LeaseGrantCommand(0, 1 + random.Below(20)),
+            2 => new LeaseGrantCommand(1 + random.Below(6), 1 + random.Below(20)),
+            3 => new LeaseRevokeCommand(1 + random.Below(6)),
+            4 => new LeaseKeepAliveCommand([1 + random.Below(6), 1 + random.Below(6)]),
+            5 => new PublishMemberCommand(
+                (ulong)random.Below(3),
+                "müller" + random.Below(3).ToString(CultureInfo.InvariantCulture),
+                ["http://a:1", "http://b:2"]
+            ),
+            6 => new PublishMemberCommand((ulong)random.Below(3), "n", ["http://c:3"], (ulong)random.Below(3)),
 
-        // Seldom raised and soon disarmed, so that the log does enough.
-        7 => new AlarmCommand(random.Below(10) == 0, (ulong)random.Below(3), (AlarmKind)random.Below(3)),
-        8 or 9 => new AlarmCommand(false, 0, (AlarmKind)(1 + random.Below(2))),
-        10 => Auth(ref random) with { Caller = random.Below(2) == 0 ? Caller.Node : new Caller("müller", random.Below(5)) },
-        _ => new WriteCommand(Op(ref random, 3)),
-    };
+            // Seldom raised and soon disarmed, so that the log does enough.
+            7 => new AlarmCommand(random.Below(10) == 0, (ulong)random.Below(3), (AlarmKind)random.Below(3)),
+            8 or 9 => new AlarmCommand(false, 0, (AlarmKind)(1 + random.Below(2))),
+            10 => Auth(ref random) with
+            {
+                Caller = random.Below(2) == 0 ? Caller.Node : new Caller("müller", random.Below(5)),
+            },
+            _ => new WriteCommand(Op(ref random, 3)),
+        };
 
     /// <summary>Callers stay unchecked: nothing else would happen any more.</summary>
     private static AuthCommand Auth(ref SplitMix random)
     {
-        var (user, role) = ("müller" + random.Below(3).ToString(CultureInfo.InvariantCulture), "r" + random.Below(3).ToString(CultureInfo.InvariantCulture));
+        var user = "müller" + random.Below(3).ToString(CultureInfo.InvariantCulture);
+        var role = "r" + random.Below(3).ToString(CultureInfo.InvariantCulture);
         return random.Below(9) switch
         {
             0 or 1 => new UserAddCommand(user, random.Below(3) == 0 ? null : "hash"),
@@ -89,10 +103,20 @@ public static class LogScript
             case < 7:
                 return new DeleteRangeOp(Range(ref random)) { PreviousKvs = random.Below(2) == 0 };
             case 7:
-                return new RangeOp(Range(ref random)) { Limit = random.Below(4), Revision = random.Below(60), Target = (SortTarget)random.Below(5) };
+                return new RangeOp(Range(ref random))
+                {
+                    Limit = random.Below(4),
+                    Revision = random.Below(60),
+                    Target = (SortTarget)random.Below(5),
+                };
             default:
                 var compare = new Comparison(
-                    Range(ref random), (CompareTarget)random.Below(5), (CompareResult)random.Below(4), random.Below(9), Text("v5"));
+                    Range(ref random),
+                    (CompareTarget)random.Below(5),
+                    (CompareResult)random.Below(4),
+                    random.Below(9),
+                    Text("v5")
+                );
                 return new TxnOp([compare], Ops(ref random, depth - 1), Ops(ref random, depth - 1));
         }
     }
@@ -100,18 +124,24 @@ public static class LogScript
     private static ImmutableArray<KvOp> Ops(ref SplitMix random, int depth)
     {
         var ops = new KvOp[random.Below(4)];
-        for (var i = 0; i < ops.Length; i++) ops[i] = Op(ref random, depth);
+        for (var i = 0; i < ops.Length; i++)
+        {
+            ops[i] = Op(ref random, depth);
+        }
+
         return [.. ops];
     }
 
-    private static KeyRange Range(ref SplitMix random) => random.Below(3) switch
-    {
-        0 => new KeyRange(Key(ref random), ReadOnlyMemory<byte>.Empty),
-        1 => new KeyRange(Key(ref random), Key(ref random)),
-        _ => KeyRange.SingleKey(Key(ref random)),
-    };
+    private static KeyRange Range(ref SplitMix random) =>
+        random.Below(3) switch
+        {
+            0 => new KeyRange(Key(ref random), ReadOnlyMemory<byte>.Empty),
+            1 => new KeyRange(Key(ref random), Key(ref random)),
+            _ => KeyRange.SingleKey(Key(ref random)),
+        };
 
-    private static ReadOnlyMemory<byte> Key(ref SplitMix random) => Text("key/" + random.Below(50).ToString(CultureInfo.InvariantCulture));
+    private static ReadOnlyMemory<byte> Key(ref SplitMix random) =>
+        Text("key/" + random.Below(50).ToString(CultureInfo.InvariantCulture));
 
     private static ReadOnlyMemory<byte> Text(string text) => Encoding.UTF8.GetBytes(text);
 

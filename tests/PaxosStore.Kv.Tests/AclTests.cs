@@ -7,9 +7,13 @@ public class AclTests
     private static readonly string[] Names = ["", "a", "aa", "ab", "aba", "abb", "b", "ba", "c"];
     private readonly Machine _machine = new();
 
-    public AclTests() => Run(
-        new UserAddCommand("root", null), new UserRoleCommand("root", "root", Grant: true), new AuthSwitchCommand(true),
-        new AclTokenCommand(AclTokenMode.Create, [], Token));
+    public AclTests() =>
+        Run(
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(true),
+            new AclTokenCommand(AclTokenMode.Create, [], Token)
+        );
 
     [Fact]
     public void A_token_may_do_what_the_most_exact_rule_of_all_its_policies_says()
@@ -18,25 +22,56 @@ public class AclTests
         Access[] strongestFirst = [Access.None, Access.ReadWrite, Access.Read];
         for (var round = 0; round < 300; round++)
         {
-            var (first, second, defaults) = (Draw(), Draw(), Draw());
+            var first = Draw();
+            var second = Draw();
+            var defaults = Draw();
             Run(Policy("p0", first), Policy("p1", second), Policy(AclPolicy.DefaultName, defaults));
-            foreach (var (resource, name) in Enumerable.Range(0, 3).SelectMany(kind => Names.Select(name => ((AclResource)kind, name))))
-                Assert.Equal(Winner([.. first, .. second], resource, name) ?? Winner(defaults, resource, name) ?? 0, Granted(_machine.View, resource, name));
+            foreach (
+                var (resource, name) in Enumerable
+                    .Range(0, 3)
+                    .SelectMany(kind => Names.Select(name => ((AclResource)kind, name)))
+            )
+            {
+                Assert.Equal(
+                    Winner([.. first, .. second], resource, name) ?? Winner(defaults, resource, name) ?? 0,
+                    Granted(_machine.View, resource, name)
+                );
+            }
         }
 
-        AclRule[] Draw() => [.. random.GetItems(Names, random.Next(6))
-            .Select(name => new AclRule((AclResource)random.Next(3), name, random.Next(3) > 0, strongestFirst[random.Next(3)]))];
+        AclRule[] Draw() =>
+            [
+                .. random
+                    .GetItems(Names, random.Next(6))
+                    .Select(name => new AclRule(
+                        (AclResource)random.Next(3),
+                        name,
+                        random.Next(3) > 0,
+                        strongestFirst[random.Next(3)]
+                    )),
+            ];
 
-        Access? Winner(AclRule[] rules, AclResource resource, string name) => rules
-            .Where(rule => rule.Resource == resource && (rule.IsPrefix ? name.StartsWith(rule.Name, StringComparison.Ordinal) : name == rule.Name))
-            .OrderBy(rule => (rule.IsPrefix, -rule.Name.Length, Array.IndexOf(strongestFirst, rule.Access)))
-            .Select(rule => (Access?)rule.Access).FirstOrDefault();
+        Access? Winner(AclRule[] rules, AclResource resource, string name) =>
+            rules
+                .Where(rule =>
+                    rule.Resource == resource
+                    && (rule.IsPrefix ? name.StartsWith(rule.Name, StringComparison.Ordinal) : name == rule.Name)
+                )
+                .OrderBy(rule => (rule.IsPrefix, -rule.Name.Length, Array.IndexOf(strongestFirst, rule.Access)))
+                .Select(rule => (Access?)rule.Access)
+                .FirstOrDefault();
     }
 
     [Fact]
     public void A_permission_keeps_its_key_space_in_a_snapshot()
     {
-        Run(Policy("p0", new(AclResource.Service, "web", false, Access.ReadWrite), new(AclResource.Key, "", true, Access.Read)));
+        Run(
+            Policy(
+                "p0",
+                new(AclResource.Service, "web", false, Access.ReadWrite),
+                new(AclResource.Key, "", true, Access.Read)
+            )
+        );
 
         var restored = Bytes.Restore(Bytes.Snapshot(_machine.View)).View;
 
@@ -49,7 +84,10 @@ public class AclTests
     {
         Run(Policy("p0", new AclRule(AclResource.Key, "", false, Access.ReadWrite)));
 
-        Assert.Equal(Access.None, Granted(BackupTests.Read(BackupTests.Write(_machine.State)).View, AclResource.Key, "a"));
+        Assert.Equal(
+            Access.None,
+            Granted(BackupTests.Read(BackupTests.Write(_machine.State)).View, AclResource.Key, "a")
+        );
     }
 
     [Theory]
@@ -60,11 +98,39 @@ public class AclTests
     {
         var none = System.Collections.Immutable.ImmutableSortedDictionary<string, string>.Empty;
         var register = new CatalogRegisterCommand(
-            new CatalogNode("n", "", "10.0.0.1", none, none, false), true, new CatalogService("n", "web", "web", [], "", 80, none, none, 1, 1, false), [], false, false);
+            new CatalogNode("n", "", "10.0.0.1", none, none, false),
+            true,
+            new CatalogService("n", "web", "web", [], "", 80, none, none, 1, 1, false),
+            [],
+            false,
+            false
+        );
         Run(register, Policy("p0", new AclRule(AclResource.Service, "web", false, Access.ReadWrite)));
-        var check = new CatalogCheck("n", id, "", "web", "", CheckStatus.Critical, "", "", "", "", TimeSpan.Zero, TimeSpan.Zero);
+        var check = new CatalogCheck(
+            "n",
+            id,
+            "",
+            "web",
+            "",
+            CheckStatus.Critical,
+            "",
+            "",
+            "",
+            "",
+            TimeSpan.Zero,
+            TimeSpan.Zero
+        );
 
-        Assert.Equal(isAllowed, _machine.Run(register with { Checks = [check], Caller = new Caller(Token.User, _machine.View.Auth.Revision) }) is DoneResult);
+        Assert.Equal(
+            isAllowed,
+            _machine.Run(
+                register with
+                {
+                    Checks = [check],
+                    Caller = new Caller(Token.User, _machine.View.Auth.Revision),
+                }
+            ) is DoneResult
+        );
     }
 
     [Fact]
@@ -80,17 +146,22 @@ public class AclTests
     {
         var before = _machine.View;
 
-        var result = _machine.Run(new AclTokenCommand(AclTokenMode.Bootstrap, [], Token with { Accessor = "b" }) { Caller = Caller.Node });
+        var result = _machine.Run(
+            new AclTokenCommand(AclTokenMode.Bootstrap, [], Token with { Accessor = "b" }) { Caller = Caller.Node }
+        );
 
         Assert.Equal(KvErrorCode.UserExists, Assert.IsType<RefusedResult>(result).Code);
         Assert.Equal((before.Revision, before.Auth), (_machine.View.Revision, _machine.View.Auth));
     }
 
-    private static AclPolicyCommand Policy(string name, params AclRule[] rules) => new(new AclPolicy(name, name, "", "", [.. rules]), IsNew: true);
+    private static AclPolicyCommand Policy(string name, params AclRule[] rules) =>
+        new(new AclPolicy(name, name, "", "", [.. rules]), IsNew: true);
 
-    private static Access Granted(KvView view, AclResource resource, string name) => Array.Find(
-        [Access.ReadWrite, Access.Read, Access.Write],
-        access => view.Auth.Check(new Caller(Token.User, view.Auth.Revision), access, AclRule.KeyOf(resource, name)) == KvErrorCode.None);
+    private static Access Granted(KvView view, AclResource resource, string name) =>
+        Array.Find([Access.ReadWrite, Access.Read, Access.Write], access =>
+            view.Auth.Check(new Caller(Token.User, view.Auth.Revision), access, AclRule.KeyOf(resource, name))
+            == KvErrorCode.None
+        );
 
     private void Run(params KvCommand[] commands) =>
         Assert.All(commands, command => Assert.IsType<DoneResult>(_machine.Run(command with { Caller = Caller.Node })));

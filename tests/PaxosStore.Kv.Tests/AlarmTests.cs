@@ -8,7 +8,8 @@ public class AlarmTests
     private static AlarmInfo[] Run(Machine machine, bool raise, ulong member, AlarmKind kind) =>
         [.. ((AlarmResult)machine.Run(new AlarmCommand(raise, member, kind))).Changed];
 
-    private static KvErrorCode Refusal(Machine machine, KvCommand command) => machine.Run(command) is RefusedResult refused ? refused.Code : KvErrorCode.None;
+    private static KvErrorCode Refusal(Machine machine, KvCommand command) =>
+        machine.Run(command) is RefusedResult refused ? refused.Code : KvErrorCode.None;
 
     [Fact]
     public void Alarms_are_raised_once_and_disarmed_by_member_or_for_all()
@@ -21,13 +22,23 @@ public class AlarmTests
         Run(machine, true, 1, AlarmKind.Corrupt);
         Run(machine, true, 0, AlarmKind.NoSpace);
         Assert.Equal(
-            [new(0, AlarmKind.NoSpace), new(1, AlarmKind.NoSpace), new(1, AlarmKind.Corrupt), new AlarmInfo(2, AlarmKind.NoSpace)], machine.View.Alarms);
+            [
+                new(0, AlarmKind.NoSpace),
+                new(1, AlarmKind.NoSpace),
+                new(1, AlarmKind.Corrupt),
+                new AlarmInfo(2, AlarmKind.NoSpace),
+            ],
+            machine.View.Alarms
+        );
 
         Assert.Empty(Run(machine, false, 3, AlarmKind.NoSpace));
         Assert.Empty(Run(machine, false, 0, AlarmKind.None));
         Assert.Empty(Run(machine, true, 0, AlarmKind.None));
         Assert.Equal([new AlarmInfo(2, AlarmKind.NoSpace)], Run(machine, false, 2, AlarmKind.NoSpace));
-        Assert.Equal([new(0, AlarmKind.NoSpace), new AlarmInfo(1, AlarmKind.NoSpace)], Run(machine, false, 0, AlarmKind.NoSpace));
+        Assert.Equal(
+            [new(0, AlarmKind.NoSpace), new AlarmInfo(1, AlarmKind.NoSpace)],
+            Run(machine, false, 0, AlarmKind.NoSpace)
+        );
         Assert.Equal([new AlarmInfo(1, AlarmKind.Corrupt)], machine.View.Alarms);
         Assert.Equal(1, machine.View.Revision);
     }
@@ -44,21 +55,40 @@ public class AlarmTests
         TxnOp nested = new([], [new TxnOp([], [], [Put])], []);
         KvCommand[] refused =
         [
-            new WriteCommand(Put), new LeaseGrantCommand(6, 60), new WriteCommand(new TxnOp([], [Delete, Put], [])),
-            new WriteCommand(new TxnOp([], [Delete], [Put])), new WriteCommand(nested), new WriteCommand(Put with { Lease = 99 }),
+            new WriteCommand(Put),
+            new LeaseGrantCommand(6, 60),
+            new WriteCommand(new TxnOp([], [Delete, Put], [])),
+            new WriteCommand(new TxnOp([], [Delete], [Put])),
+            new WriteCommand(nested),
+            new WriteCommand(Put with { Lease = 99 }),
         ];
-        foreach (var command in refused) Assert.Equal(KvErrorCode.NoSpace, Refusal(machine, command));
+        foreach (var command in refused)
+        {
+            Assert.Equal(KvErrorCode.NoSpace, Refusal(machine, command));
+        }
+
         Assert.Equal(3, machine.View.Revision);
         KvCommand[] allowed =
         [
-            new WriteCommand(Delete), new WriteCommand(new TxnOp([], [Delete], [new RangeOp(Bytes.Everything)])), new CompactCommand(3),
-            new LeaseKeepAliveCommand([5]), new LeaseRevokeCommand(5), new PublishMemberCommand(1, "n", []),
+            new WriteCommand(Delete),
+            new WriteCommand(new TxnOp([], [Delete], [new RangeOp(Bytes.Everything)])),
+            new CompactCommand(3),
+            new LeaseKeepAliveCommand([5]),
+            new LeaseRevokeCommand(5),
+            new PublishMemberCommand(1, "n", []),
         ];
-        foreach (var command in allowed) Assert.Equal(KvErrorCode.None, Refusal(machine, command));
+        foreach (var command in allowed)
+        {
+            Assert.Equal(KvErrorCode.None, Refusal(machine, command));
+        }
+
         Assert.Equal(0, machine.All().Count);
 
         Run(machine, false, 1, AlarmKind.NoSpace);
-        foreach (var command in refused[..^1]) Assert.Equal(KvErrorCode.None, Refusal(machine, command));
+        foreach (var command in refused[..^1])
+        {
+            Assert.Equal(KvErrorCode.None, Refusal(machine, command));
+        }
     }
 
     [Fact]
@@ -73,17 +103,29 @@ public class AlarmTests
         Run(machine, true, 1, AlarmKind.Corrupt);
         KvCommand[] refused =
         [
-            new WriteCommand(Put), new WriteCommand(Delete), new WriteCommand(new TxnOp([], [], [])), new WriteCommand(new RangeOp(Bytes.Everything)),
-            new CompactCommand(2), new LeaseGrantCommand(7, 10), new LeaseRevokeCommand(5),
+            new WriteCommand(Put),
+            new WriteCommand(Delete),
+            new WriteCommand(new TxnOp([], [], [])),
+            new WriteCommand(new RangeOp(Bytes.Everything)),
+            new CompactCommand(2),
+            new LeaseGrantCommand(7, 10),
+            new LeaseRevokeCommand(5),
         ];
-        foreach (var command in refused) Assert.Equal(KvErrorCode.Corrupt, Refusal(machine, command));
+        foreach (var command in refused)
+        {
+            Assert.Equal(KvErrorCode.Corrupt, Refusal(machine, command));
+        }
+
         Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "n", [])));
 
         // As in etcd, keep-alives still work, and due leases wait.
         machine.Tick(8);
         Assert.Equal(10, Assert.Single(((LeaseKeepAliveResult)machine.Run(new LeaseKeepAliveCommand([6]))).TtlSeconds));
         machine.Tick(4);
-        Assert.Equal((3L, 2L, (TimeSpan?)null), (machine.View.Revision, machine.All().Count, machine.View.NextLeaseDeadline));
+        Assert.Equal(
+            (3L, 2L, (TimeSpan?)null),
+            (machine.View.Revision, machine.All().Count, machine.View.NextLeaseDeadline)
+        );
         Run(machine, false, 1, AlarmKind.Corrupt);
         Assert.Equal(TimeSpan.FromSeconds(10), machine.View.NextLeaseDeadline);
         machine.Tick(0);

@@ -17,14 +17,26 @@ public partial class ApplyCostTests
         ["node with services"] = After(AddServices, Deregister),
         ["node with locks"] = After(AddLocks, Deregister),
         ["node in a txn"] = After(AddServices, new CatalogTxnCommand([new CatalogOp(ConsulVerb.Delete, 0, Node)])),
-        ["node checks"] = After(AddServices, n => Registration("s0") with { Checks = Many(n, i => Check($"c{i}", "")) }),
+        ["node checks"] = After(AddServices, n =>
+            Registration("s0") with
+            {
+                Checks = Many(n, i => Check($"c{i}", "")),
+            }
+        ),
         ["replace checks"] = After((machine, n) => machine.Run(ManyChecks(n, "a")), n => ManyChecks(n, "b")),
         ["critical check"] = After(AddLocks, new CheckStatusCommand("n", "s0", CheckStatus.Critical, "", 0)),
-        ["check expiry"] = Expiry((machine, n) =>
-        {
-            AddLocks(machine, n);
-            machine.Run(Registration("s0") with { Checks = [Check("s0", "s0") with { Ttl = TimeSpan.FromSeconds(5) }] });
-        }),
+        ["check expiry"] = Expiry(
+            (machine, n) =>
+            {
+                AddLocks(machine, n);
+                machine.Run(
+                    Registration("s0") with
+                    {
+                        Checks = [Check("s0", "s0") with { Ttl = TimeSpan.FromSeconds(5) }],
+                    }
+                );
+            }
+        ),
         ["create session"] = After(AddServices, BoundSession),
         ["destroy session"] = (machine, n) =>
         {
@@ -45,9 +57,13 @@ public partial class ApplyCostTests
             (machine, n) =>
             {
                 AddTokens(machine, n);
-                for (var millisecond = 0; millisecond < 100; millisecond++) machine.Apply();
+                for (var millisecond = 0; millisecond < 100; millisecond++)
+                {
+                    machine.Apply();
+                }
             },
-            Token(-1)),
+            Token(-1)
+        ),
         ["delete role"] = After(AddTokens, new RoleDeleteCommand("r")),
         ["delete user"] = After(AddTokens, new UserDeleteCommand(Token(0).Token.User)),
         ["touch tokens"] = After(AddTokens, n => new TouchTokensCommand(Many(n, i => $"t{i}"))),
@@ -56,11 +72,26 @@ public partial class ApplyCostTests
     /// <summary>Commands that write a fixed number of records. A probe does the work of its check status.</summary>
     private static readonly Type[] Unmeasured =
     [
-        typeof(AlarmCommand), typeof(AuthSwitchCommand), typeof(AuthenticateCommand), typeof(ConfigureCommand),
-        typeof(FireEventCommand), typeof(ForgetMemberCommand), typeof(OpenClientSessionCommand), typeof(ProbeCommand),
-        typeof(PublishMemberCommand), typeof(PublishSettingsCommand), typeof(RoleAddCommand), typeof(RoleGrantCommand),
-        typeof(RoleRevokeCommand), typeof(RunnerAliveCommand), typeof(SessionRenewCommand), typeof(UserAddCommand),
-        typeof(UserPasswordCommand), typeof(UserRoleCommand), typeof(ZnodeConnectCommand), typeof(ZnodeRenewCommand),
+        typeof(AlarmCommand),
+        typeof(AuthSwitchCommand),
+        typeof(AuthenticateCommand),
+        typeof(ConfigureCommand),
+        typeof(FireEventCommand),
+        typeof(ForgetMemberCommand),
+        typeof(OpenClientSessionCommand),
+        typeof(ProbeCommand),
+        typeof(PublishMemberCommand),
+        typeof(PublishSettingsCommand),
+        typeof(RoleAddCommand),
+        typeof(RoleGrantCommand),
+        typeof(RoleRevokeCommand),
+        typeof(RunnerAliveCommand),
+        typeof(SessionRenewCommand),
+        typeof(UserAddCommand),
+        typeof(UserPasswordCommand),
+        typeof(UserRoleCommand),
+        typeof(ZnodeConnectCommand),
+        typeof(ZnodeRenewCommand),
     ];
 
     public static TheoryData<string> ScenarioNames => [.. Scenarios.Keys];
@@ -68,7 +99,9 @@ public partial class ApplyCostTests
     [Fact]
     public void Every_command_declares_how_it_scales()
     {
-        var commands = typeof(KvCommand).Assembly.GetTypes().Where(t => t.IsSubclassOf(typeof(KvCommand)) && !t.IsAbstract);
+        var commands = typeof(KvCommand)
+            .Assembly.GetTypes()
+            .Where(t => t.IsSubclassOf(typeof(KvCommand)) && !t.IsAbstract);
         var measured = Scenarios.Values.Select(scenario => scenario(new Machine(), 2).GetType());
 
         Assert.Empty(commands.Except(measured).Except(Unmeasured));
@@ -110,28 +143,40 @@ public partial class ApplyCostTests
             return command(n);
         };
 
-    private static Func<Machine, int, KvCommand> Expiry(Action<Machine, int> fill) => (machine, n) =>
-    {
-        fill(machine, n);
-        machine.Time += TimeSpan.FromMinutes(1);
-        return new LeaseGrantCommand(2, 5);
-    };
+    private static Func<Machine, int, KvCommand> Expiry(Action<Machine, int> fill) =>
+        (machine, n) =>
+        {
+            fill(machine, n);
+            machine.Time += TimeSpan.FromMinutes(1);
+            return new LeaseGrantCommand(2, 5);
+        };
 
     private static ImmutableArray<T> Many<T>(int n, Func<int, T> item) => [.. Enumerable.Range(0, n).Select(item)];
 
     private static CatalogRegisterCommand ManyChecks(int n, string prefix) =>
-        Registration("s") with { Checks = Many(n, i => Check($"{prefix}{i}", "s")), ReplacesChecks = true };
+        Registration("s") with
+        {
+            Checks = Many(n, i => Check($"{prefix}{i}", "s")),
+            ReplacesChecks = true,
+        };
 
     private static SessionCreateCommand BoundSession(int n) =>
         new(new CatalogSession(0, "", "n", default, false, "", default, [], Many(n, i => $"s{i}")));
 
     private static AclTokenCommand Token(int i) =>
-        new(AclTokenMode.Create, ["r"], new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050)) { Caller = Caller.Node };
+        new(AclTokenMode.Create, ["r"], new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050))
+        {
+            Caller = Caller.Node,
+        };
 
     private static ZnodeWriteCommand Ephemerals(Machine machine, int n)
     {
         var session = ((ZnodeConnectResult)machine.Run(new ZnodeConnectCommand(0, new byte[16], 5_000))).Session;
-        return new(session, [], Many<ZnodeOp>(n, i => new ZnodeCreate($"/e{i}", null, ZnodeAcl.Open, CreateMode.Ephemeral)));
+        return new(
+            session,
+            [],
+            Many<ZnodeOp>(n, i => new ZnodeCreate($"/e{i}", null, ZnodeAcl.Open, CreateMode.Ephemeral))
+        );
     }
 
     private static void AddLease(Machine machine, int n)
@@ -142,7 +187,11 @@ public partial class ApplyCostTests
 
     private static void AddTokens(Machine machine, int n)
     {
-        machine.RunAll([new RoleAddCommand("r"), new UserAddCommand("root", null), new UserRoleCommand("root", "root", true)]);
+        machine.RunAll([
+            new RoleAddCommand("r"),
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", true),
+        ]);
         machine.Run(new AuthSwitchCommand(true));
         Assert.All(machine.RunAll(Many(n, Token)), applied => Assert.IsType<DoneResult>(applied.Result));
     }

@@ -37,7 +37,9 @@ public partial class ApplyCostTests
     {
         _machine.Put("k", new string('v', 2 << 20));
         AssertTooCostly(Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))), 200));
-        AssertTooCostly(Enumerable.Repeat(new RangeOp(Bytes.Everything) { Target = SortTarget.Value, KeysOnly = true }, 200));
+        AssertTooCostly(
+            Enumerable.Repeat(new RangeOp(Bytes.Everything) { Target = SortTarget.Value, KeysOnly = true }, 200)
+        );
 
         var trees = Enumerable.Repeat(new ConsulKvOp(ConsulVerb.GetTree, Bytes.Of("k")), 63);
         var result = _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("x")), .. trees]));
@@ -47,7 +49,11 @@ public partial class ApplyCostTests
     [Fact]
     public void Reads_at_an_old_revision_are_charged_for_the_versions_that_they_skip()
     {
-        for (var i = 0; i < 1_000; i++) _machine.Put("k", "");
+        for (var i = 0; i < 1_000; i++)
+        {
+            _machine.Put("k", "");
+        }
+
         _machine.Delete("k");
         AssertTooCostly(Enumerable.Repeat(new RangeOp(Bytes.Everything) { Revision = 1, CountOnly = true }, 2_000));
         AssertTooCostly(Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))) { Revision = 1 }, 2_000));
@@ -83,7 +89,10 @@ public partial class ApplyCostTests
             Assert.Equal(revision, _machine.View.Revision);
         }
 
-        Assert.Equal(revision + 1, _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("x")), tree])).Revision);
+        Assert.Equal(
+            revision + 1,
+            _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("x")), tree])).Revision
+        );
     }
 
     [Fact]
@@ -150,7 +159,8 @@ public partial class ApplyCostTests
     {
         AddServices(machine, 1);
         var session = new CatalogSession(0, "", "n", TimeSpan.FromSeconds(15), false, "", TimeSpan.Zero, [], ["s0"]);
-        var locks = machine.RunAll([.. Enumerable.Repeat(new SessionCreateCommand(session), count)])
+        var locks = machine
+            .RunAll([.. Enumerable.Repeat(new SessionCreateCommand(session), count)])
             .Select(applied => ((SessionResult)applied.Result).Session.Id)
             .Select(id => new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of($"k{id}"), Session: id)]));
         machine.RunAll([.. locks]);

@@ -9,11 +9,25 @@ public class AuthorisationTests
 
     public AuthorisationTests()
     {
-        Do(new UserAddCommand("root", "h"), new UserRoleCommand("root", "root", true), new UserAddCommand("ann", "h"), new RoleAddCommand("hers"), new RoleAddCommand("other"));
+        Do(
+            new UserAddCommand("root", "h"),
+            new UserRoleCommand("root", "root", true),
+            new UserAddCommand("ann", "h"),
+            new RoleAddCommand("hers"),
+            new RoleAddCommand("other")
+        );
         Do(new UserRoleCommand("ann", "hers", true));
         foreach (var (access, start) in new[] { (Access.Read, "r"), (Access.Write, "w"), (Access.ReadWrite, "b") })
+        {
             Do(new RoleGrantCommand("hers", new Permission(access, Under(start))));
-        Do(new LeaseGrantCommand(1, 600), new LeaseGrantCommand(2, 600), new WriteCommand(Put("b/k") with { Lease = 1 }), new WriteCommand(Put("r/k") with { Lease = 2 }));
+        }
+
+        Do(
+            new LeaseGrantCommand(1, 600),
+            new LeaseGrantCommand(2, 600),
+            new WriteCommand(Put("b/k") with { Lease = 1 }),
+            new WriteCommand(Put("r/k") with { Lease = 2 })
+        );
         Do(new AuthSwitchCommand(Enable: true));
     }
 
@@ -35,7 +49,9 @@ public class AuthorisationTests
         Assert.Equal(both, May(new DeleteRangeOp(key) { PreviousKvs = true }));
     }
 
-    /// <summary>Revoking a lease deletes its keys, so the caller needs write access to them. A missing lease has no keys.</summary>
+    /// <summary>
+    /// Revoking a lease deletes its keys, so the caller needs write access to them. A missing lease has no keys.
+    /// </summary>
     [Fact]
     public void A_key_is_attached_to_a_lease_by_one_who_may_write_all_its_keys()
     {
@@ -46,8 +62,8 @@ public class AuthorisationTests
     }
 
     /// <summary>
-    /// A single forbidden operation makes the whole transaction forbidden, wherever it stands and even if it is not executed. An allowed one in its place does
-    /// not.
+    /// A single forbidden operation makes the whole transaction forbidden, wherever it stands and even if it is not
+    /// executed. An allowed one in its place does not.
     /// </summary>
     [Fact]
     public void Every_part_of_a_transaction_is_judged()
@@ -56,7 +72,13 @@ public class AuthorisationTests
         foreach (var (under, fine) in new[] { ("b", true), ("r", true), ("w", false), ("x", false) })
         {
             KvOp read = new RangeOp(KeyRange.SingleKey(Bytes.Of(under + "/k")));
-            var compared = new Comparison(KeyRange.SingleKey(Bytes.Of(under + "/k")), CompareTarget.Version, CompareResult.Equal, 0, default);
+            var compared = new Comparison(
+                KeyRange.SingleKey(Bytes.Of(under + "/k")),
+                CompareTarget.Version,
+                CompareResult.Equal,
+                0,
+                default
+            );
             var harmless = compared with { Range = KeyRange.SingleKey(Bytes.Of("b/k")) };
             Assert.Equal(fine, May(new TxnOp([harmless, compared], [], [])));
             Assert.Equal(fine, May(new TxnOp([compared, harmless], [allowed], [allowed])));
@@ -75,14 +97,16 @@ public class AuthorisationTests
     public void Users_and_roles_are_shown_to_themselves_and_to_root()
     {
         var auth = _machine.View.Auth;
-        foreach (var (caller, own, other) in new (Caller?, KvErrorCode, KvErrorCode)[]
-        {
-            (Ann, KvErrorCode.None, KvErrorCode.PermissionDenied),
-            (new Caller("root", long.MaxValue), KvErrorCode.None, KvErrorCode.None),
-            (Caller.Node, KvErrorCode.None, KvErrorCode.None),
-            (null, KvErrorCode.UserEmpty, KvErrorCode.UserEmpty),
-            (new Caller("ann", 0), KvErrorCode.AuthOldRevision, KvErrorCode.AuthOldRevision),
-        })
+        foreach (
+            var (caller, own, other) in new (Caller?, KvErrorCode, KvErrorCode)[]
+            {
+                (Ann, KvErrorCode.None, KvErrorCode.PermissionDenied),
+                (new Caller("root", long.MaxValue), KvErrorCode.None, KvErrorCode.None),
+                (Caller.Node, KvErrorCode.None, KvErrorCode.None),
+                (null, KvErrorCode.UserEmpty, KvErrorCode.UserEmpty),
+                (new Caller("ann", 0), KvErrorCode.AuthOldRevision, KvErrorCode.AuthOldRevision),
+            }
+        )
         {
             Assert.Equal((own, other), (auth.CheckUserGet(caller, "ann"), auth.CheckUserGet(caller, "root")));
             Assert.Equal((own, other), (auth.CheckRoleGet(caller, "hers"), auth.CheckRoleGet(caller, "other")));
@@ -91,7 +115,10 @@ public class AuthorisationTests
         Assert.Equal(Caller.Node, auth.ThisNode);
         Do(new AuthSwitchCommand(Enable: false));
         auth = _machine.View.Auth;
-        Assert.Equal((KvErrorCode.None, KvErrorCode.None), (auth.CheckUserGet(null, "root"), auth.CheckRoleGet(null, "other")));
+        Assert.Equal(
+            (KvErrorCode.None, KvErrorCode.None),
+            (auth.CheckUserGet(null, "root"), auth.CheckRoleGet(null, "other"))
+        );
         Assert.Null(auth.ThisNode);
     }
 
@@ -107,8 +134,13 @@ public class AuthorisationTests
     [InlineData("z", "y3", true)]
     public void A_range_without_keys_lies_turned_round_in_a_grant(string start, string end, bool allowed)
     {
-        foreach (var range in new[] { Bytes.Range("b1", "b8"), new KeyRange(Bytes.Of("y"), ReadOnlyMemory<byte>.Empty) })
+        foreach (
+            var range in new[] { Bytes.Range("b1", "b8"), new KeyRange(Bytes.Of("y"), ReadOnlyMemory<byte>.Empty) }
+        )
+        {
             Do(new RoleGrantCommand("hers", new Permission(Access.Read, range)));
+        }
+
         Assert.Equal(allowed, May(new RangeOp(Bytes.Range(start, end))));
     }
 
@@ -117,7 +149,13 @@ public class AuthorisationTests
     {
         var auth = _machine.View.Auth;
         for (var i = 1; i <= AuthState.MaxExpiriesPerBatch + 5; i++)
-            Assert.Equal(KvErrorCode.None, new AuthenticateCommand("ann", auth.Revision, $"t{i}", 300).Change(ref auth, TimeSpan.FromSeconds(i)));
+        {
+            Assert.Equal(
+                KvErrorCode.None,
+                new AuthenticateCommand("ann", auth.Revision, $"t{i}", 300).Change(ref auth, TimeSpan.FromSeconds(i))
+            );
+        }
+
         Assert.Same(auth, auth.Expire(TimeSpan.FromSeconds(300)));
         var without = auth.Expire(TimeSpan.FromSeconds(303));
         Assert.Null(without.Token("t3", default));
@@ -143,6 +181,9 @@ public class AuthorisationTests
 
     private void Do(params KvCommand[] commands)
     {
-        foreach (var command in commands) Assert.IsNotType<RefusedResult>(_machine.Run(command with { Caller = Caller.Node }));
+        foreach (var command in commands)
+        {
+            Assert.IsNotType<RefusedResult>(_machine.Run(command with { Caller = Caller.Node }));
+        }
     }
 }

@@ -3,40 +3,75 @@ using CsCheck;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A backup in etcd's format contains everything that clients can still read or watch. A damaged backup never becomes a state.</summary>
+/// <summary>
+/// A backup in etcd's format contains everything that clients can still read or watch. A damaged backup never becomes a
+/// state.
+/// </summary>
 public class BackupTests
 {
     [Fact]
     public void A_restored_state_answers_as_the_one_before() =>
-        Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6]).Sample(
-            (batches, questions) =>
-            {
-                var machine = new Machine();
-                foreach (var (seconds, commands) in batches)
+        Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6])
+            .Sample(
+                (batches, questions) =>
                 {
-                    machine.Time += TimeSpan.FromSeconds(seconds);
-                    machine.RunAll(commands);
-                }
+                    var machine = new Machine();
+                    foreach (var (seconds, commands) in batches)
+                    {
+                        machine.Time += TimeSpan.FromSeconds(seconds);
+                        machine.RunAll(commands);
+                    }
 
-                var backup = Write(machine.State);
-                var restored = Read(backup);
-                var (old, view) = (machine.View, restored.View);
-                Assert.Equal((old.Revision, old.CompactRevision, old.AppliedSlot, old.DataBytes), (view.Revision, view.CompactRevision, view.AppliedSlot, view.DataBytes));
-                foreach (var question in questions.Cast<RangeOp>()) Assert.Equal(Ask(old, question), Ask(view, question));
-                Assert.Equal(old.LeaseIds(), view.LeaseIds());
-                foreach (var id in old.LeaseIds()) Assert.Equal(old.Lease(id)!.Keys.Select(Bytes.Text), view.Lease(id)!.Keys.Select(Bytes.Text));
-                for (var start = Math.Max(1, old.CompactRevision); start <= old.Revision; start++) Assert.Equal(Watched(machine.State, start), Watched(restored, start));
-                Assert.Equal(backup, Write(restored));
+                    var backup = Write(machine.State);
+                    var restored = Read(backup);
+                    var old = machine.View;
+                    var view = restored.View;
+                    Assert.Equal(
+                        (old.Revision, old.CompactRevision, old.AppliedSlot, old.DataBytes),
+                        (view.Revision, view.CompactRevision, view.AppliedSlot, view.DataBytes)
+                    );
+                    foreach (var question in questions.Cast<RangeOp>())
+                    {
+                        Assert.Equal(Ask(old, question), Ask(view, question));
+                    }
 
-                // The store frees compacted versions gradually, which must not change any answer. A lease of zero seconds ends at once with its keys.
-                if (old.LeaseIds().Any(id => old.Lease(id)!.GrantedTtlSeconds == 0)) return;
-                var after = machine.On(restored);
-                after.Time = restored.View.LogTime;
-                for (var i = 0; i < 3; i++) after.Tick(0);
-                foreach (var question in questions.Cast<RangeOp>()) Assert.Equal(Ask(old, question), Ask(restored.View, question));
-                TreeChecks.AssertSound(restored.View.Root);
-            },
-            iter: 2_000, threads: 2);
+                    Assert.Equal(old.LeaseIds(), view.LeaseIds());
+                    foreach (var id in old.LeaseIds())
+                    {
+                        Assert.Equal(old.Lease(id)!.Keys.Select(Bytes.Text), view.Lease(id)!.Keys.Select(Bytes.Text));
+                    }
+
+                    for (var start = Math.Max(1, old.CompactRevision); start <= old.Revision; start++)
+                    {
+                        Assert.Equal(Watched(machine.State, start), Watched(restored, start));
+                    }
+
+                    Assert.Equal(backup, Write(restored));
+
+                    // The store frees compacted versions gradually, which must not change any answer. A lease of zero
+                    // seconds ends at once with its keys.
+                    if (old.LeaseIds().Any(id => old.Lease(id)!.GrantedTtlSeconds == 0))
+                    {
+                        return;
+                    }
+
+                    var after = machine.On(restored);
+                    after.Time = restored.View.LogTime;
+                    for (var i = 0; i < 3; i++)
+                    {
+                        after.Tick(0);
+                    }
+
+                    foreach (var question in questions.Cast<RangeOp>())
+                    {
+                        Assert.Equal(Ask(old, question), Ask(restored.View, question));
+                    }
+
+                    TreeChecks.AssertSound(restored.View.Root);
+                },
+                iter: 2_000,
+                threads: 2
+            );
 
     [Fact]
     public void Users_and_roles_come_along_and_nobody_is_signed_in()
@@ -45,31 +80,56 @@ public class BackupTests
         machine.Run(new UserAddCommand("root", "$2a$10$hash"));
         machine.Run(new UserAddCommand("nobody", null));
         machine.Run(new RoleAddCommand("r"));
-        KeyRange[] ranges = [KeyRange.SingleKey(Bytes.Of("k")), Bytes.Range("k", "l"), new KeyRange(Bytes.Of("k"), ReadOnlyMemory<byte>.Empty)];
+        KeyRange[] ranges =
+        [
+            KeyRange.SingleKey(Bytes.Of("k")),
+            Bytes.Range("k", "l"),
+            new KeyRange(Bytes.Of("k"), ReadOnlyMemory<byte>.Empty),
+        ];
         Access[] accesses = [Access.Read, Access.Write, Access.ReadWrite];
-        foreach (var (range, access) in ranges.Zip(accesses)) machine.Run(new RoleGrantCommand("r", new Permission(access, range)));
-        foreach (var role in (string[])["root", "r"]) machine.Run(new UserRoleCommand("root", role, Grant: true));
+        foreach (var (range, access) in ranges.Zip(accesses))
+        {
+            machine.Run(new RoleGrantCommand("r", new Permission(access, range)));
+        }
+
+        foreach (var role in (string[])["root", "r"])
+        {
+            machine.Run(new UserRoleCommand("root", role, Grant: true));
+        }
+
         machine.Run(new AuthSwitchCommand(Enable: true));
 
-        var (old, auth) = (machine.View.Auth, Read(Write(machine.State)).View.Auth);
+        var old = machine.View.Auth;
+        var auth = Read(Write(machine.State)).View.Auth;
         Assert.Equal((old.Enabled, old.Revision), (auth.Enabled, auth.Revision));
         Assert.Equal(["nobody", "root"], auth.Users.Keys);
         Assert.Equal(("$2a$10$hash", null), (auth.Users["root"].PasswordHash, auth.Users["nobody"].PasswordHash));
         Assert.Equal(["r", "root"], auth.Users["root"].Roles);
         Assert.Equal(old.Roles["r"].Permissions.Select(Show), auth.Roles["r"].Permissions.Select(Show));
 
-        static string Show(Permission p) => $"{p.Access} {Bytes.Text(p.Range.Start)} {(p.Range.End is { } end ? $"to '{Bytes.Text(end)}'" : "alone")}";
+        static string Show(Permission p) =>
+            $"{p.Access} {Bytes.Text(p.Range.Start)} {(p.Range.End is { } end ? $"to '{Bytes.Text(end)}'" : "alone")}";
     }
 
-    /// <summary>Values larger than a page, more keys than one branch page can hold, and the length of the backup, which is known in advance.</summary>
+    /// <summary>
+    /// Values larger than a page, more keys than one branch page can hold, and the length of the backup, which is known
+    /// in advance.
+    /// </summary>
     [Fact]
     public void Large_values_and_many_keys_fill_pages_of_their_own()
     {
         var machine = new Machine();
-        for (var i = 0; i < 3; i++) machine.Put("large" + i, new string((char)('a' + i), 5_000 * i));
+        for (var i = 0; i < 3; i++)
+        {
+            machine.Put("large" + i, new string((char)('a' + i), 5_000 * i));
+        }
+
         for (var batch = 0; batch < 200; batch++)
         {
-            var keys = Enumerable.Range(batch * 100, 100).Select(i => (KvCommand)new WriteCommand(new PutOp(Bytes.Of($"key{i:00000}"), new byte[100]))).ToArray();
+            var keys = Enumerable
+                .Range(batch * 100, 100)
+                .Select(i => (KvCommand)new WriteCommand(new PutOp(Bytes.Of($"key{i:00000}"), new byte[100])))
+                .ToArray();
             machine.RunAll(keys);
         }
 
@@ -79,7 +139,13 @@ public class BackupTests
         var view = Read(bytes).View;
         Assert.Equal(machine.View.HashKv(0).HashRevision, view.Revision);
         Assert.Equal(20_003, view.Range(new RangeOp(Bytes.Everything) { CountOnly = true }).Count);
-        for (var i = 0; i < 3; i++) Assert.Equal(5_000 * i, view.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of("large" + i)))).Kvs[0].Value.Length);
+        for (var i = 0; i < 3; i++)
+        {
+            Assert.Equal(
+                5_000 * i,
+                view.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of("large" + i)))).Kvs[0].Value.Length
+            );
+        }
     }
 
     [Fact]
@@ -93,7 +159,9 @@ public class BackupTests
         Assert.Equal("2", Bytes.Text(view.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of("a")))).Kvs[0].Value));
     }
 
-    /// <summary>An etcd restored from the backup would report errors because of members that it does not have.</summary>
+    /// <summary>
+    /// An etcd restored from the backup would report errors because of members that it does not have.
+    /// </summary>
     [Fact]
     public void Alarms_of_the_old_members_stay_behind()
     {
@@ -110,14 +178,29 @@ public class BackupTests
     {
         var key = new ByteWriter(64);
         Protobuf.Bytes(key, 1, Bytes.Of("k").Span);
-        foreach (var (field, number) in ((int, long)[])[(2, 2), (3, 2), (4, 1)]) Protobuf.Number(key, field, number);
-        var image = new BoltImage(
-        [
-            new BoltBucket(EtcdBuckets.Keys, [new BoltEntry(EtcdBuckets.Revision(2, 0), key.WrittenMemory), new BoltEntry(EtcdBuckets.Revision(1002, 0), default)]),
-            new BoltBucket(EtcdBuckets.Meta, [new BoltEntry(Bytes.Of(EtcdBuckets.CompactionBegun), EtcdBuckets.Revision(1002, 0))]),
+        foreach (var (field, number) in ((int, long)[])[(2, 2), (3, 2), (4, 1)])
+        {
+            Protobuf.Number(key, field, number);
+        }
+
+        var image = new BoltImage([
+            new BoltBucket(
+                EtcdBuckets.Keys,
+                [
+                    new BoltEntry(EtcdBuckets.Revision(2, 0), key.WrittenMemory),
+                    new BoltEntry(EtcdBuckets.Revision(1002, 0), default),
+                ]
+            ),
+            new BoltBucket(
+                EtcdBuckets.Meta,
+                [new BoltEntry(Bytes.Of(EtcdBuckets.CompactionBegun), EtcdBuckets.Revision(1002, 0))]
+            ),
         ]);
         var bytes = new MemoryStream();
-        foreach (var piece in image.Pieces()) bytes.Write(piece.Span);
+        foreach (var piece in image.Pieces())
+        {
+            bytes.Write(piece.Span);
+        }
 
         var view = Read(bytes.ToArray()).View;
         Assert.Equal((1002L, 1002L), (view.Revision, view.CompactRevision));
@@ -125,28 +208,38 @@ public class BackupTests
     }
 
     /// <summary>
-    /// The hash detects every change. Without it, as in an etcd's data directory, a change may look like other data, but must not crash the reader.
+    /// The hash detects every change. Without it, as in an etcd's data directory, a change may look like other data,
+    /// but must not crash the reader.
     /// </summary>
     [Fact]
     public void Flipped_cut_and_foreign_files_are_refused()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 60));
-        for (var i = 0; i < 30; i++) machine.Put("k" + (i % 7), new string('v', i * 100), lease: i % 2 * 5);
+        for (var i = 0; i < 30; i++)
+        {
+            machine.Put("k" + (i % 7), new string('v', i * 100), lease: i % 2 * 5);
+        }
+
         var good = Write(machine.State);
         KvBackupReader.CheckHash(From(good), good.Length);
 
-        Gen.Select(Gen.Int[0, good.Length - 1], Gen.Int[0, 7]).Sample(
-            (at, bit) =>
-            {
-                var bytes = good.ToArray();
-                bytes[at] ^= (byte)(1 << bit);
-                Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(bytes), bytes.Length));
-                Tolerate(bytes);
-            },
-            iter: 5_000, threads: 2);
-        Gen.Int[0, good.Length - 33].Sample(length => Assert.Throws<FormatException>(() => Read(good[..length])), iter: 1_000, threads: 2);
-        Gen.Byte.Array[0, 9000].Sample(bytes => Assert.Throws<FormatException>(() => Read(bytes)), iter: 1_000, threads: 2);
+        Gen.Select(Gen.Int[0, good.Length - 1], Gen.Int[0, 7])
+            .Sample(
+                (at, bit) =>
+                {
+                    var bytes = good.ToArray();
+                    bytes[at] ^= (byte)(1 << bit);
+                    Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(bytes), bytes.Length));
+                    Tolerate(bytes);
+                },
+                iter: 5_000,
+                threads: 2
+            );
+        Gen.Int[0, good.Length - 33]
+            .Sample(length => Assert.Throws<FormatException>(() => Read(good[..length])), iter: 1_000, threads: 2);
+        Gen.Byte.Array[0, 9000]
+            .Sample(bytes => Assert.Throws<FormatException>(() => Read(bytes)), iter: 1_000, threads: 2);
         Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(good), good.Length - 1));
 
         static void Tolerate(byte[] bytes)
@@ -171,7 +264,11 @@ public class BackupTests
     private static byte[] Join(KvBackup backup)
     {
         var bytes = new MemoryStream((int)backup.Length);
-        foreach (var piece in backup.Pieces()) bytes.Write(piece.Span);
+        foreach (var piece in backup.Pieces())
+        {
+            bytes.Write(piece.Span);
+        }
+
         return bytes.ToArray();
     }
 
@@ -180,11 +277,15 @@ public class BackupTests
 
     private static ReadAt From(byte[] bytes) => (offset, into) => bytes.AsSpan((int)offset, into.Length).CopyTo(into);
 
-    private static string Watched(KvStateMachine state, long start) => string.Join(' ', Bytes.AllSpaces.Select(range =>
-    {
-        using var watcher = state.Watches.Open(new WatchSpec(range, start));
-        return Bytes.Hex(watcher.TryRead(int.MaxValue).Events);
-    }));
+    private static string Watched(KvStateMachine state, long start) =>
+        string.Join(
+            ' ',
+            Bytes.AllSpaces.Select(range =>
+            {
+                using var watcher = state.Watches.Open(new WatchSpec(range, start));
+                return Bytes.Hex(watcher.TryRead(int.MaxValue).Events);
+            })
+        );
 
     private static string Ask(KvView view, RangeOp op)
     {

@@ -46,7 +46,12 @@ public class CatalogTests
     [Fact]
     public void A_check_whose_client_is_silent_turns_critical_and_its_service_goes_later()
     {
-        var check = Check("n1", "web", CheckStatus.Passing) with { Ttl = TimeSpan.FromSeconds(0.1), DeregisterAfter = TimeSpan.FromMinutes(1), Output = "fine" };
+        var check = Check("n1", "web", CheckStatus.Passing) with
+        {
+            Ttl = TimeSpan.FromSeconds(0.1),
+            DeregisterAfter = TimeSpan.FromMinutes(1),
+            Output = "fine",
+        };
         Register("n1", "web", check);
         _machine.Tick(0.09);
         _machine.Run(new CheckStatusCommand("n1", "service:web", CheckStatus.Passing, "fine", 0));
@@ -55,7 +60,10 @@ public class CatalogTests
 
         _machine.Tick(0.01);
         var lapsed = Catalog.Check("n1", "service:web")!.Record;
-        Assert.Equal((CheckStatus.Critical, "TTL expired (last output before timeout follows): fine"), (lapsed.Status, lapsed.Output));
+        Assert.Equal(
+            (CheckStatus.Critical, "TTL expired (last output before timeout follows): fine"),
+            (lapsed.Status, lapsed.Output)
+        );
 
         _machine.Tick(59.9);
         Assert.Single(Catalog.Instances("web"));
@@ -125,19 +133,29 @@ public class CatalogTests
     [Fact]
     public void A_transaction_tells_all_that_fails_and_changes_nothing_then()
     {
-        var result = (ConsulTxnResult)_machine.Run(new ConsulTxnCommand(
-        [
-            new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("1")), new(ConsulVerb.Get, Bytes.Of("b")), new(ConsulVerb.Cas, Bytes.Of("a"), Bytes.Of("2"), Index: 99),
-        ]));
+        var result = (ConsulTxnResult)
+            _machine.Run(
+                new ConsulTxnCommand([
+                    new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("1")),
+                    new(ConsulVerb.Get, Bytes.Of("b")),
+                    new(ConsulVerb.Cas, Bytes.Of("a"), Bytes.Of("2"), Index: 99),
+                ])
+            );
 
-        Assert.Equal([(1L, ConsulError.KeyMissing), (2L, ConsulError.StaleIndex)], result.Failures.Select(f => (f.Op, f.Error)));
+        Assert.Equal(
+            [(1L, ConsulError.KeyMissing), (2L, ConsulError.StaleIndex)],
+            result.Failures.Select(f => (f.Op, f.Error))
+        );
         Assert.Equal(1, _machine.View.Revision);
     }
 
     [Fact]
     public void Only_the_newest_events_are_kept()
     {
-        for (var i = 0; i < 300; i++) _machine.Run(new FireEventCommand(new CatalogEvent($"e{i}", default, "", "", "")));
+        for (var i = 0; i < 300; i++)
+        {
+            _machine.Run(new FireEventCommand(new CatalogEvent($"e{i}", default, "", "", "")));
+        }
 
         Assert.Equal(Enumerable.Range(44, 256).Select(i => $"e{i}"), Catalog.Events.Select(told => told.Record.Name));
         Assert.Equal(_machine.View.Revision, Catalog.LastChange(CatalogTopic.Events));
@@ -146,7 +164,15 @@ public class CatalogTests
     [Fact]
     public void A_node_that_comes_or_goes_wakes_all_queries_that_show_it()
     {
-        CatalogTopic[] topics = [CatalogTopic.Nodes, CatalogTopic.Node("n1"), CatalogTopic.Services, CatalogTopic.Checks, CatalogTopic.Instances("web"), CatalogTopic.Health("web")];
+        CatalogTopic[] topics =
+        [
+            CatalogTopic.Nodes,
+            CatalogTopic.Node("n1"),
+            CatalogTopic.Services,
+            CatalogTopic.Checks,
+            CatalogTopic.Instances("web"),
+            CatalogTopic.Health("web"),
+        ];
         var queries = topics.Select(topic => _machine.State.Watches.Open(new WatchSpec(topic.Range, 0))).ToList();
 
         Register("n1", "web");
@@ -163,8 +189,13 @@ public class CatalogTests
 
         Assert.Empty(_machine.View.LeaseIds());
         Assert.IsType<RefusedResult>(_machine.Run(new LeaseRevokeCommand(session)));
-        Assert.Equal(0, Assert.Single(((LeaseKeepAliveResult)_machine.Run(new LeaseKeepAliveCommand([session]))).TtlSeconds));
-        Assert.IsType<RefusedResult>(_machine.Run(new WriteCommand(new PutOp(Bytes.Of("a"), default) { Lease = session })));
+        Assert.Equal(
+            0,
+            Assert.Single(((LeaseKeepAliveResult)_machine.Run(new LeaseKeepAliveCommand([session]))).TtlSeconds)
+        );
+        Assert.IsType<RefusedResult>(
+            _machine.Run(new WriteCommand(new PutOp(Bytes.Of("a"), default) { Lease = session }))
+        );
     }
 
     // Mistakes that the simulator has found.
@@ -173,7 +204,11 @@ public class CatalogTests
     public void A_critical_check_of_a_node_removes_nothing_and_leaves_a_state_that_can_be_restored()
     {
         Register("n1", "web");
-        var check = Check("n1", "", CheckStatus.Critical) with { Ttl = TimeSpan.FromSeconds(1), DeregisterAfter = TimeSpan.FromSeconds(10) };
+        var check = Check("n1", "", CheckStatus.Critical) with
+        {
+            Ttl = TimeSpan.FromSeconds(1),
+            DeregisterAfter = TimeSpan.FromSeconds(10),
+        };
         Register("n1", "web", check);
         _machine.Tick(11);
         Assert.Single(Catalog.Instances("web"));
@@ -203,7 +238,10 @@ public class CatalogTests
         Register("n1", "web", name: "shop");
         _machine.Tick(1);
 
-        Assert.Equal(("shop", CheckStatus.Critical), (Catalog.Check("n1", "service:web")!.Record.ServiceName, Catalog.Check("n1", "service:web")!.Record.Status));
+        Assert.Equal(
+            ("shop", CheckStatus.Critical),
+            (Catalog.Check("n1", "service:web")!.Record.ServiceName, Catalog.Check("n1", "service:web")!.Record.Status)
+        );
     }
 
     [Fact]
@@ -220,16 +258,41 @@ public class CatalogTests
     {
         Register("n1", "web", Check("n1", "", CheckStatus.Critical) with { Id = CatalogCheck.NodeAlive });
 
-        Assert.Equal(KvErrorCode.CheckCritical, Assert.IsType<RefusedResult>(_machine.Run(new SessionCreateCommand(new CatalogSession(
-            0, "", "n1", TimeSpan.Zero, false, "", TimeSpan.Zero, [CatalogCheck.NodeAlive], [])))).Code);
+        Assert.Equal(
+            KvErrorCode.CheckCritical,
+            Assert
+                .IsType<RefusedResult>(
+                    _machine.Run(
+                        new SessionCreateCommand(
+                            new CatalogSession(
+                                0,
+                                "",
+                                "n1",
+                                TimeSpan.Zero,
+                                false,
+                                "",
+                                TimeSpan.Zero,
+                                [CatalogCheck.NodeAlive],
+                                []
+                            )
+                        )
+                    )
+                )
+                .Code
+        );
     }
 
     [Fact]
     public void A_revision_that_a_transaction_tells_is_that_of_the_key()
     {
         _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("1"))]));
-        var result = (ConsulTxnResult)_machine.Run(new ConsulTxnCommand(
-            [new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("2")), new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("1"))]));
+        var result = (ConsulTxnResult)
+            _machine.Run(
+                new ConsulTxnCommand([
+                    new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("2")),
+                    new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("1")),
+                ])
+            );
 
         Assert.Equal([3L, 3L], result.Entries.Select(entry => entry.ModRevision));
         Assert.Equal(3, Catalog.Key(Bytes.Of("a"))!.ModRevision);
@@ -240,10 +303,19 @@ public class CatalogTests
     {
         _machine.Run(new LeaseGrantCommand(5, 100));
         _machine.Put("a", "1", lease: 5);
-        var result = (ConsulTxnResult)_machine.Run(new ConsulTxnCommand(
-            [new(ConsulVerb.Unlock, Bytes.Of("a"), Session: 5), new(ConsulVerb.CheckSession, Bytes.Of("a")), new(ConsulVerb.CheckSession, Bytes.Of("a"), Session: 5)]));
+        var result = (ConsulTxnResult)
+            _machine.Run(
+                new ConsulTxnCommand([
+                    new(ConsulVerb.Unlock, Bytes.Of("a"), Session: 5),
+                    new(ConsulVerb.CheckSession, Bytes.Of("a")),
+                    new(ConsulVerb.CheckSession, Bytes.Of("a"), Session: 5),
+                ])
+            );
 
-        Assert.Equal([(0L, ConsulError.NotHolder, 0L), (2L, ConsulError.OtherSession, 0L)], result.Failures.Select(f => (f.Op, f.Error, f.Found)));
+        Assert.Equal(
+            [(0L, ConsulError.NotHolder, 0L), (2L, ConsulError.OtherSession, 0L)],
+            result.Failures.Select(f => (f.Op, f.Error, f.Found))
+        );
     }
 
     [Fact]
@@ -251,10 +323,21 @@ public class CatalogTests
     {
         Register("n1", "web");
         var session = Session(lifetime: 20);
-        foreach (var command in new KvCommand[] { new UserAddCommand("root", "hash"), new UserRoleCommand("root", "root", Grant: true), new UserAddCommand("ann", "hash"), new AuthSwitchCommand(true) })
+        foreach (
+            var command in new KvCommand[]
+            {
+                new UserAddCommand("root", "hash"),
+                new UserRoleCommand("root", "root", Grant: true),
+                new UserAddCommand("ann", "hash"),
+                new AuthSwitchCommand(true),
+            }
+        )
+        {
             Assert.IsType<DoneResult>(_machine.Run(command));
+        }
 
-        var refused = (RefusedResult)_machine.Run(new LeaseRevokeCommand(session) { Caller = new Caller("ann", _machine.View.Auth.Revision) });
+        var refused = (RefusedResult)
+            _machine.Run(new LeaseRevokeCommand(session) { Caller = new Caller("ann", _machine.View.Auth.Revision) });
 
         Assert.Equal(KvErrorCode.LeaseNotFound, refused.Code);
     }
@@ -276,7 +359,11 @@ public class CatalogTests
     [Fact]
     public void A_check_moves_between_services_whose_ids_are_equal_only_in_upper_case()
     {
-        foreach (var service in (string[])["σ", "ς"]) Register("n1", service, Check("n1", service, CheckStatus.Passing) with { Id = "c" });
+        foreach (var service in (string[])["σ", "ς"])
+        {
+            Register("n1", service, Check("n1", service, CheckStatus.Passing) with { Id = "c" });
+        }
+
         _machine.Run(new CatalogDeregisterCommand("n1", "", "c"));
 
         Assert.IsType<DoneResult>(_machine.Run(new CatalogDeregisterCommand("n1", "σ", "")));
@@ -284,19 +371,67 @@ public class CatalogTests
 
     // Parts.
 
-    private void Register(string node, string service, CatalogCheck? check = null, bool implied = false, string? name = null) => Assert.IsType<DoneResult>(_machine.Run(new CatalogRegisterCommand(
-        new CatalogNode(node, "", "10.0.0.1", Texts.Empty, Texts.Empty, implied), KeepsNode: false,
-        new CatalogService(node, service, name ?? service, [], "", 80, Texts.Empty, Texts.Empty, 1, 1, false), check is null ? [] : [check], KeepsStatus: false, ReplacesChecks: false)));
+    private void Register(
+        string node,
+        string service,
+        CatalogCheck? check = null,
+        bool implied = false,
+        string? name = null
+    ) =>
+        Assert.IsType<DoneResult>(
+            _machine.Run(
+                new CatalogRegisterCommand(
+                    new CatalogNode(node, "", "10.0.0.1", Texts.Empty, Texts.Empty, implied),
+                    KeepsNode: false,
+                    new CatalogService(
+                        node,
+                        service,
+                        name ?? service,
+                        [],
+                        "",
+                        80,
+                        Texts.Empty,
+                        Texts.Empty,
+                        1,
+                        1,
+                        false
+                    ),
+                    check is null ? [] : [check],
+                    KeepsStatus: false,
+                    ReplacesChecks: false
+                )
+            )
+        );
 
     private static CatalogCheck Check(string node, string service, CheckStatus status) =>
         new(node, "service:" + service, "", service, service, status, "", "", "ttl", "", TimeSpan.Zero, TimeSpan.Zero);
 
-    private long Session(double lifetime, string? check = null, bool deletes = false) => ((SessionResult)_machine.Run(new SessionCreateCommand(new CatalogSession(
-        0, "", "n1", TimeSpan.FromSeconds(15), deletes, "", TimeSpan.FromSeconds(lifetime), [], check is null ? [] : [check])))).Session.Id;
+    private long Session(double lifetime, string? check = null, bool deletes = false) =>
+        (
+            (SessionResult)
+                _machine.Run(
+                    new SessionCreateCommand(
+                        new CatalogSession(
+                            0,
+                            "",
+                            "n1",
+                            TimeSpan.FromSeconds(15),
+                            deletes,
+                            "",
+                            TimeSpan.FromSeconds(lifetime),
+                            [],
+                            check is null ? [] : [check]
+                        )
+                    )
+                )
+        )
+            .Session
+            .Id;
 
     private (bool Taken, long LockIndex) Lock(string key, long session)
     {
-        var result = (ConsulTxnResult)_machine.Run(new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of(key), Bytes.Of("v"), Session: session)]));
+        var result = (ConsulTxnResult)
+            _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of(key), Bytes.Of("v"), Session: session)]));
         return (result.Failures.IsEmpty, result.Entries.Select(entry => entry.LockIndex).FirstOrDefault());
     }
 }

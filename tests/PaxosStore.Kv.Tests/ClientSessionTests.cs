@@ -4,10 +4,22 @@ namespace PaxosStore.Kv.Tests;
 
 public class ClientSessionTests
 {
-    private static byte[] Put(ulong client, long number, long acknowledgedBelow, string key = "k", string value = "v") =>
-        CommandCodec.Encode(client, number, acknowledgedBelow, new WriteCommand(new PutOp(Bytes.Of(key), Bytes.Of(value)) { PreviousKv = true }));
+    private static byte[] Put(
+        ulong client,
+        long number,
+        long acknowledgedBelow,
+        string key = "k",
+        string value = "v"
+    ) =>
+        CommandCodec.Encode(
+            client,
+            number,
+            acknowledgedBelow,
+            new WriteCommand(new PutOp(Bytes.Of(key), Bytes.Of(value)) { PreviousKv = true })
+        );
 
-    private static byte[] OpenSession(ulong client) => CommandCodec.Encode(client, 0, 0, new OpenClientSessionCommand());
+    private static byte[] OpenSession(ulong client) =>
+        CommandCodec.Encode(client, 0, 0, new OpenClientSessionCommand());
 
     [Fact]
     public void A_command_without_a_session_changes_nothing()
@@ -48,38 +60,56 @@ public class ClientSessionTests
         var revoke = CommandCodec.Encode(99, 1, 0, new LeaseRevokeCommand(5));
         machine.Apply(revoke);
         machine.Apply(CommandCodec.Encode(99, 2, 0, new LeaseGrantCommand(5, 100)));
-        Assert.True(machine.Apply(revoke)[0] is { Repeat: true, Result: RefusedResult { Code: KvErrorCode.LeaseNotFound } });
+        Assert.True(
+            machine.Apply(revoke)[0] is { Repeat: true, Result: RefusedResult { Code: KvErrorCode.LeaseNotFound } }
+        );
         Assert.NotNull(machine.View.Lease(5));
     }
 
     /// <summary>
-    /// Requests arrive any number of times in any order, with any acknowledgements. Each takes effect once and has one result.
+    /// Requests arrive any number of times in any order, with any acknowledgements. Each takes effect once and has one
+    /// result.
     /// </summary>
     [Fact]
     public void Each_request_takes_effect_exactly_once() =>
-        Gen.Select(Gen.Long[1, 200], Gen.Int[0, 150], Gen.Bool).Array[1, 300].Sample(
-            deliveries =>
-            {
-                var machine = new Machine();
-                machine.Apply(OpenSession(99));
-                var results = new Dictionary<long, string>();
-                var acknowledged = 0L;
-                foreach (var (number, behind, late) in deliveries)
+        Gen.Select(Gen.Long[1, 200], Gen.Int[0, 150], Gen.Bool)
+            .Array[1, 300]
+            .Sample(
+                deliveries =>
                 {
-                    var below = Math.Min(number, Math.Max(0, number - 50 - behind));
-                    var applied = machine.Apply(Put(99, number, below, "k" + number))[0];
-                    var known = results.TryGetValue(number, out var result);
-                    Assert.Equal(known || number < acknowledged, applied.Repeat);
-                    if (known && number >= acknowledged) Assert.Equal(result, Bytes.Hex(applied.Result));
-                    if (!applied.Repeat) results.Add(number, Bytes.Hex(applied.Result));
-                    acknowledged = Math.Max(acknowledged, below);
-                    if (late) machine.Tick(1);
-                }
+                    var machine = new Machine();
+                    machine.Apply(OpenSession(99));
+                    var results = new Dictionary<long, string>();
+                    var acknowledged = 0L;
+                    foreach (var (number, behind, late) in deliveries)
+                    {
+                        var below = Math.Min(number, Math.Max(0, number - 50 - behind));
+                        var applied = machine.Apply(Put(99, number, below, "k" + number))[0];
+                        var known = results.TryGetValue(number, out var result);
+                        Assert.Equal(known || number < acknowledged, applied.Repeat);
+                        if (known && number >= acknowledged)
+                        {
+                            Assert.Equal(result, Bytes.Hex(applied.Result));
+                        }
 
-                Assert.Equal(1 + results.Count, machine.View.Revision);
-                Assert.All(results.Keys, number => Assert.Equal(1, machine.Get("k" + number).Kvs[0].Version));
-            },
-            iter: 200, threads: 2);
+                        if (!applied.Repeat)
+                        {
+                            results.Add(number, Bytes.Hex(applied.Result));
+                        }
+
+                        acknowledged = Math.Max(acknowledged, below);
+                        if (late)
+                        {
+                            machine.Tick(1);
+                        }
+                    }
+
+                    Assert.Equal(1 + results.Count, machine.View.Revision);
+                    Assert.All(results.Keys, number => Assert.Equal(1, machine.Get("k" + number).Kvs[0].Version));
+                },
+                iter: 200,
+                threads: 2
+            );
 
     [Fact]
     public void A_session_ends_after_an_hour_of_log_time_without_use_and_not_before()
@@ -116,7 +146,9 @@ public class ClientSessionTests
     public void A_batch_ends_a_bounded_number_of_sessions()
     {
         var machine = new Machine();
-        machine.Apply([.. Enumerable.Range(0, ClientSessions.MaxExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i))]);
+        machine.Apply([
+            .. Enumerable.Range(0, ClientSessions.MaxExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i)),
+        ]);
         machine.Tick(3600);
         Assert.Equal(6, machine.View.Sessions.Count);
         Assert.DoesNotContain(100UL, machine.View.Sessions.Keys);
@@ -133,12 +165,20 @@ public class ClientSessionTests
         for (var number = 2; number <= ClientSession.MaxResults + 100; number += 100)
         {
             var commands = new ReadOnlyMemory<byte>[100];
-            for (var i = 0; i < 100; i++) commands[i] = Put(99, number + i, 0);
+            for (var i = 0; i < 100; i++)
+            {
+                commands[i] = Put(99, number + i, 0);
+            }
+
             machine.Apply(commands);
         }
 
         Assert.True(machine.Apply(Put(99, 1, 0))[0] is { Repeat: true, Result: RefusedResult });
-        Assert.InRange(machine.View.Sessions[99].Results().Count(), ClientSession.MaxResults - 1, ClientSession.MaxResults);
+        Assert.InRange(
+            machine.View.Sessions[99].Results().Count(),
+            ClientSession.MaxResults - 1,
+            ClientSession.MaxResults
+        );
         machine.Apply(Put(99, 1L << 60, 0));
         Assert.Single(machine.View.Sessions[99].Results());
     }
@@ -150,7 +190,11 @@ public class ClientSessionTests
         for (var client = 100UL; client < 100 + ClientSessions.MaxSessions; client += 1000)
         {
             var commands = new ReadOnlyMemory<byte>[1000];
-            for (var i = 0; i < commands.Length; i++) commands[i] = OpenSession(client + (ulong)i);
+            for (var i = 0; i < commands.Length; i++)
+            {
+                commands[i] = OpenSession(client + (ulong)i);
+            }
+
             machine.Time += TimeSpan.FromMilliseconds(1);
             machine.Apply(commands);
         }
@@ -160,7 +204,9 @@ public class ClientSessionTests
         Assert.True(machine.View.Sessions.ContainsKey(100));
     }
 
-    /// <summary>A view keeps its table of sessions, although the state machine changes sessions in place within a batch.</summary>
+    /// <summary>
+    /// A view keeps its table of sessions, although the state machine changes sessions in place within a batch.
+    /// </summary>
     [Fact]
     public void A_view_keeps_its_sessions()
     {
@@ -168,7 +214,11 @@ public class ClientSessionTests
         machine.Apply(OpenSession(99), Put(99, 1, 0));
         var view = machine.View;
         var digest = view.ComputeDigest();
-        for (var number = 2; number < 200; number++) machine.Apply(Put(99, number, number - 3));
+        for (var number = 2; number < 200; number++)
+        {
+            machine.Apply(Put(99, number, number - 3));
+        }
+
         Assert.Single(view.Sessions[99].Results());
         Assert.Equal(digest, view.ComputeDigest());
     }

@@ -6,34 +6,56 @@ public class CodecTests
 {
     private static readonly KvCommand[] Others =
     [
-        new CompactCommand(-5), new LeaseGrantCommand(long.MaxValue, long.MinValue), new LeaseRevokeCommand(1), new LeaseKeepAliveCommand([1, -1, 0]),
-        new PublishMemberCommand(ulong.MaxValue, "n\u00e9\u6f22", ["http://a", ""]), new OpenClientSessionCommand(),
-        new PublishMemberCommand(1, "n", [], ulong.MaxValue), new AlarmCommand(true, 0, AlarmKind.Corrupt),
+        new CompactCommand(-5),
+        new LeaseGrantCommand(long.MaxValue, long.MinValue),
+        new LeaseRevokeCommand(1),
+        new LeaseKeepAliveCommand([1, -1, 0]),
+        new PublishMemberCommand(ulong.MaxValue, "n\u00e9\u6f22", ["http://a", ""]),
+        new OpenClientSessionCommand(),
+        new PublishMemberCommand(1, "n", [], ulong.MaxValue),
+        new AlarmCommand(true, 0, AlarmKind.Corrupt),
         new AlarmCommand(false, ulong.MaxValue, AlarmKind.None),
     ];
 
-    private static readonly Gen<KvCommand> AnyCommand = Gen.Frequency((3, Gens.Command), (1, Gen.Int[0, Others.Length - 1].Select(i => Others[i])));
+    private static readonly Gen<KvCommand> AnyCommand = Gen.Frequency(
+        (3, Gens.Command),
+        (1, Gen.Int[0, Others.Length - 1].Select(i => Others[i]))
+    );
 
     [Fact]
     public void Commands_survive_the_round_trip() =>
-        Gen.Select(Gen.ULong, Gen.Long, Gen.Long, AnyCommand).Sample(
-            (client, number, below, command) =>
-            {
-                var bytes = CommandCodec.Encode(client, number, below, command);
-                var envelope = CommandCodec.Decode(bytes);
-                Assert.Equal((client, number, below), (envelope.ClientId, envelope.RequestNumber, envelope.AcknowledgedBelow));
-                Assert.Equal(command.GetType(), envelope.Command.GetType());
-                Assert.Equal(bytes, CommandCodec.Encode(client, number, below, envelope.Command));
-            },
-            iter: 3_000, threads: 2);
+        Gen.Select(Gen.ULong, Gen.Long, Gen.Long, AnyCommand)
+            .Sample(
+                (client, number, below, command) =>
+                {
+                    var bytes = CommandCodec.Encode(client, number, below, command);
+                    var envelope = CommandCodec.Decode(bytes);
+                    Assert.Equal(
+                        (client, number, below),
+                        (envelope.ClientId, envelope.RequestNumber, envelope.AcknowledgedBelow)
+                    );
+                    Assert.Equal(command.GetType(), envelope.Command.GetType());
+                    Assert.Equal(bytes, CommandCodec.Encode(client, number, below, envelope.Command));
+                },
+                iter: 3_000,
+                threads: 2
+            );
 
     [Fact]
     public void Decoded_fields_are_the_encoded_ones()
     {
         var range = new RangeOp(Bytes.Range("a", "b"))
         {
-            Limit = 1, Revision = -2, Order = SortOrder.Descend, Target = SortTarget.Value, KeysOnly = true, CountOnly = true,
-            MinModRevision = 3, MaxModRevision = 4, MinCreateRevision = 5, MaxCreateRevision = 6,
+            Limit = 1,
+            Revision = -2,
+            Order = SortOrder.Descend,
+            Target = SortTarget.Value,
+            KeysOnly = true,
+            CountOnly = true,
+            MinModRevision = 3,
+            MaxModRevision = 4,
+            MinCreateRevision = 5,
+            MaxCreateRevision = 6,
         };
         var read = (RangeOp)CommandCodec.Decode(CommandCodec.Encode(range.Write), CommandTable.ReadOp);
         Assert.Equal(range with { Range = default }, read with { Range = default });
@@ -42,21 +64,44 @@ public class CodecTests
         {
             var sent = new DeleteRangeOp(new KeyRange(Bytes.Of("a"), end)) { PreviousKvs = true };
             var delete = (DeleteRangeOp)CommandCodec.Decode(CommandCodec.Encode(sent.Write), CommandTable.ReadOp);
-            Assert.Equal((end is null, end?.Length, true), (delete.Range.End is null, delete.Range.End?.Length, delete.PreviousKvs));
+            Assert.Equal(
+                (end is null, end?.Length, true),
+                (delete.Range.End is null, delete.Range.End?.Length, delete.PreviousKvs)
+            );
         }
 
-        var put = (PutOp)CommandCodec.Decode(CommandCodec.Encode(new PutOp(Bytes.Of("k"), Bytes.Of("v")) { Lease = 7, IgnoreLease = true }.Write), CommandTable.ReadOp);
+        var put = (PutOp)
+            CommandCodec.Decode(
+                CommandCodec.Encode(new PutOp(Bytes.Of("k"), Bytes.Of("v")) { Lease = 7, IgnoreLease = true }.Write),
+                CommandTable.ReadOp
+            );
         Assert.Equal(("k", "v", 7L), (Bytes.Text(put.Key), Bytes.Text(put.Value), put.Lease));
         Assert.Equal((false, false, true), (put.PreviousKv, put.IgnoreValue, put.IgnoreLease));
-        var txn = (TxnOp)CommandCodec.Decode(CommandCodec.Encode(new TxnOp(
-            [new Comparison(KeyRange.SingleKey(Bytes.Of("k")), CompareTarget.Lease, CompareResult.NotEqual, 9, Bytes.Of("x"))],
-            [range, put],
-            []).Write), CommandTable.ReadOp);
+        var txn = (TxnOp)
+            CommandCodec.Decode(
+                CommandCodec.Encode(
+                    new TxnOp(
+                        [
+                            new Comparison(
+                                KeyRange.SingleKey(Bytes.Of("k")),
+                                CompareTarget.Lease,
+                                CompareResult.NotEqual,
+                                9,
+                                Bytes.Of("x")
+                            ),
+                        ],
+                        [range, put],
+                        []
+                    ).Write
+                ),
+                CommandTable.ReadOp
+            );
         var condition = txn.Compare[0];
         Assert.Equal((CompareTarget.Lease, CompareResult.NotEqual), (condition.Target, condition.Result));
         Assert.Equal((9L, "x"), (condition.Number, Bytes.Text(condition.Value)));
         Assert.Equal((2, 0), (txn.Success.Length, txn.Failure.Length));
-        var publish = (PublishMemberCommand)CommandCodec.Decode(CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", ["u", "w"], 5))).Command;
+        var publish = (PublishMemberCommand)
+            CommandCodec.Decode(CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", ["u", "w"], 5))).Command;
         Assert.Equal((4UL, "n", 5UL), (publish.MemberId, publish.Name, publish.Incarnation));
         Assert.Equal(["u", "w"], publish.ClientUrls.ToArray());
         var alarm = new AlarmCommand(true, 4, AlarmKind.Corrupt);
@@ -74,32 +119,58 @@ public class CodecTests
                 var bytes = CommandCodec.Encode(machine.Run(command).Write);
                 Assert.Equal(bytes, CommandCodec.Encode(CommandCodec.Decode(bytes, CommandTable.ReadResult).Write));
             },
-            iter: 2_000, threads: 1);
-        using var fresh = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, Math.Max(1, machine.View.CompactRevision)));
+            iter: 2_000,
+            threads: 1
+        );
+        using var fresh = machine.State.Watches.Open(
+            new WatchSpec(Bytes.Everything, Math.Max(1, machine.View.CompactRevision))
+        );
         var events = fresh.TryRead(int.MaxValue).Events;
         Assert.NotEmpty(events);
-        Assert.Equal(Bytes.Hex(events), Bytes.Hex(CommandCodec.Decode(Convert.FromHexString(Bytes.Hex(events)), static (ref reader) => reader.List(KvEvent.Read))));
+        Assert.Equal(
+            Bytes.Hex(events),
+            Bytes.Hex(
+                CommandCodec.Decode(Convert.FromHexString(Bytes.Hex(events)), static (ref reader) =>
+                    reader.List(KvEvent.Read)
+                )
+            )
+        );
     }
 
     [Fact]
     public void Garbage_is_a_format_error_and_nothing_else()
     {
         Gen.Byte.Array[0, 60].Sample(Feed, iter: 20_000, threads: 2);
-        Gen.Select(AnyCommand, Gen.Int[0, 300], Gen.Byte, Gen.Int[0, 3]).Sample(
-            (command, position, value, kind) =>
-            {
-                Feed(Mutate(CommandCodec.Encode(1, 2, 3, command), position, value, kind));
-                Feed(Mutate(FacadeCodec.Encode(new FacadeExecute(1, command)), position, value, kind));
-            },
-            iter: 20_000, threads: 2);
+        Gen.Select(AnyCommand, Gen.Int[0, 300], Gen.Byte, Gen.Int[0, 3])
+            .Sample(
+                (command, position, value, kind) =>
+                {
+                    Feed(Mutate(CommandCodec.Encode(1, 2, 3, command), position, value, kind));
+                    Feed(Mutate(FacadeCodec.Encode(new FacadeExecute(1, command)), position, value, kind));
+                },
+                iter: 20_000,
+                threads: 2
+            );
     }
 
     private static byte[] Mutate(byte[] bytes, int position, byte value, int kind)
     {
         position %= bytes.Length;
-        if (kind == 0) return bytes[..position];
-        if (kind == 1) return [.. bytes, value];
-        if (kind == 2) return [.. bytes[..position], value, .. bytes[position..]];
+        if (kind == 0)
+        {
+            return bytes[..position];
+        }
+
+        if (kind == 1)
+        {
+            return [.. bytes, value];
+        }
+
+        if (kind == 2)
+        {
+            return [.. bytes[..position], value, .. bytes[position..]];
+        }
+
         bytes[position] = value;
         return bytes;
     }
@@ -107,8 +178,16 @@ public class CodecTests
     /// <summary>The decoder accepts only what the encoder writes, so that nothing has two encodings.</summary>
     private static void Feed(byte[] bytes)
     {
-        Try(() => CommandCodec.Decode(bytes), e => CommandCodec.Encode(e.ClientId, e.RequestNumber, e.AcknowledgedBelow, e.Command), bytes);
-        Try(() => CommandCodec.Decode(bytes, CommandTable.ReadOpResult), result => CommandCodec.Encode(result.Write), bytes);
+        Try(
+            () => CommandCodec.Decode(bytes),
+            e => CommandCodec.Encode(e.ClientId, e.RequestNumber, e.AcknowledgedBelow, e.Command),
+            bytes
+        );
+        Try(
+            () => CommandCodec.Decode(bytes, CommandTable.ReadOpResult),
+            result => CommandCodec.Encode(result.Write),
+            bytes
+        );
         Try(() => FacadeCodec.DecodeRequest(bytes), FacadeCodec.Encode, bytes);
         Try(() => FacadeCodec.DecodeReply(bytes), FacadeCodec.Encode, bytes);
     }
@@ -131,11 +210,15 @@ public class CodecTests
     [Fact]
     public void Every_truncation_of_a_command_is_refused()
     {
-        foreach (var command in Others.Append(new WriteCommand(new TxnOp([], [new PutOp(Bytes.Of("k"), Bytes.Of("v"))], []))))
+        foreach (
+            var command in Others.Append(new WriteCommand(new TxnOp([], [new PutOp(Bytes.Of("k"), Bytes.Of("v"))], [])))
+        )
         {
             var bytes = CommandCodec.Encode(1, 2, 3, command);
             for (var length = 0; length < bytes.Length; length++)
+            {
                 Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes.AsMemory(0, length)));
+            }
         }
     }
 
@@ -144,16 +227,31 @@ public class CodecTests
     [InlineData(false)]
     public void Deep_nesting_is_refused_on_both_sides(bool success)
     {
-        TxnOp Around(KvOp? op) => new([], op is not null && success ? [op] : [], op is not null && !success ? [op] : []);
+        TxnOp Around(KvOp? op) =>
+            new([], op is not null && success ? [op] : [], op is not null && !success ? [op] : []);
         KvOp op = Around(null);
-        for (var i = 1; i < CommandCodec.MaxNesting; i++) op = Around(op);
+        for (var i = 1; i < CommandCodec.MaxNesting; i++)
+        {
+            op = Around(op);
+        }
+
         var deepest = CommandCodec.Encode(op.Write);
         Assert.IsType<TxnOp>(CommandCodec.Decode(deepest, CommandTable.ReadOp));
         Assert.Throws<ArgumentException>(() => CommandCodec.Encode(Around(op).Write));
         byte[] deeper = success ? [deepest[0], 4, 0, 1, .. deepest[1..], 0] : [deepest[0], 4, 0, 0, 1, .. deepest[1..]];
-        Assert.Contains("nest", Assert.Throws<FormatException>(() => CommandCodec.Decode(deeper, CommandTable.ReadOp)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "nest",
+            Assert.Throws<FormatException>(() => CommandCodec.Decode(deeper, CommandTable.ReadOp)).Message,
+            StringComparison.Ordinal
+        );
         var bytes = new byte[100_000];
-        for (var i = 1; i + 2 < bytes.Length; i += 3) (bytes[i], bytes[i + 1], bytes[i + 2]) = (4, 0, 1);
+        for (var i = 1; i + 2 < bytes.Length; i += 3)
+        {
+            bytes[i] = 4;
+            bytes[i + 1] = 0;
+            bytes[i + 2] = 1;
+        }
+
         bytes[0] = CommandCodec.FormatVersion;
         Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes, CommandTable.ReadOp));
     }
@@ -162,12 +260,20 @@ public class CodecTests
     public void Deep_nesting_of_results_is_refused_on_both_sides()
     {
         KvOpResult result = new TxnResult(true, []);
-        for (var i = 1; i < CommandCodec.MaxNesting; i++) result = new TxnResult(true, [result]);
+        for (var i = 1; i < CommandCodec.MaxNesting; i++)
+        {
+            result = new TxnResult(true, [result]);
+        }
+
         var deepest = CommandCodec.Encode(result.Write);
         Assert.IsType<TxnResult>(CommandCodec.Decode(deepest, CommandTable.ReadOpResult));
         Assert.Throws<ArgumentException>(() => CommandCodec.Encode(new TxnResult(true, [result]).Write));
         byte[] deeper = [deepest[0], 4, 1, 1, .. deepest[1..]];
-        Assert.Contains("nest", Assert.Throws<FormatException>(() => CommandCodec.Decode(deeper, CommandTable.ReadOpResult)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "nest",
+            Assert.Throws<FormatException>(() => CommandCodec.Decode(deeper, CommandTable.ReadOpResult)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -184,7 +290,9 @@ public class CodecTests
 
         byte[] nines = [0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF];
         foreach (var bytes in new byte[][] { [.. nines, 0x02], [.. nines, 0x81, 0x00], [0x80, 0x00], [.. nines], [] })
+        {
             Assert.Throws<FormatException>(() => new ByteReader(bytes).Unsigned());
+        }
     }
 
     [Fact]
@@ -192,7 +300,11 @@ public class CodecTests
     {
         var bytes = CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", [], 0x5A));
         bytes[Array.IndexOf(bytes, (byte)0x5A)] = 0;
-        Assert.Contains("incarnation", Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "incarnation",
+            Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

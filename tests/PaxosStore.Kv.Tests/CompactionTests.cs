@@ -17,7 +17,11 @@ public class CompactionTests
     public void Reads_at_the_compact_revision_work_and_below_it_are_refused()
     {
         var machine = new Machine();
-        for (var i = 0; i < 5; i++) machine.Put("k", $"v{i}");
+        for (var i = 0; i < 5; i++)
+        {
+            machine.Put("k", $"v{i}");
+        }
+
         machine.Run(new CompactCommand(4));
         for (var i = 0; i < 3; i++)
         {
@@ -28,7 +32,10 @@ public class CompactionTests
         }
     }
 
-    /// <summary>Compaction at the deletion of the newest key must neither lower the revision nor lose the event for a watcher that starts there.</summary>
+    /// <summary>
+    /// Compaction at the deletion of the newest key must neither lower the revision nor lose the event for a watcher
+    /// that starts there.
+    /// </summary>
     [Theory]
     [InlineData(-1)]
     [InlineData(0)]
@@ -40,7 +47,11 @@ public class CompactionTests
         var deleted = machine.Delete("k").Revision;
         machine.Put("other", "v");
         machine.Run(new CompactCommand(deleted));
-        for (var i = 0; i < 3; i++) machine.Tick(0);
+        for (var i = 0; i < 3; i++)
+        {
+            machine.Tick(0);
+        }
+
         Assert.Equal(4, machine.View.Revision);
 
         using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, deleted + offset));
@@ -52,7 +63,11 @@ public class CompactionTests
 
         var events = watcher.TryRead(1000).Events;
         Assert.Equal(2 - offset, events.Count);
-        if (offset == 0) Assert.True(events[0] is { IsDelete: true, Previous: null });
+        if (offset == 0)
+        {
+            Assert.True(events[0] is { IsDelete: true, Previous: null });
+        }
+
         Assert.Null(KeyTree.Find(machine.View.Root, Bytes.Inner("k")));
     }
 
@@ -65,7 +80,10 @@ public class CompactionTests
         var before = machine.View.ComputeDigest();
         machine.Run(new CompactCommand(machine.View.Revision));
         Assert.NotNull(KeyTree.Find(machine.View.Root, Bytes.Inner("dead4999")));
-        for (var i = 0; i < 40; i++) machine.Tick(0);
+        for (var i = 0; i < 40; i++)
+        {
+            machine.Tick(0);
+        }
 
         Assert.NotEqual(before, machine.View.ComputeDigest());
         Assert.Null(KeyTree.Find(machine.View.Root, Bytes.Inner("dead4999")));
@@ -92,21 +110,31 @@ public class CompactionTests
     [Fact]
     public void The_digest_does_not_depend_on_how_far_trimming_has_got()
     {
-        // One machine trims while it goes on. The other replays the same log and answers right after the compaction and much later.
+        // One machine trims while it goes on. The other replays the same log and answers right after the compaction and
+        // much later.
         var machine = new Machine();
         for (var i = 0; i < 3000; i++)
         {
             machine.Put("k" + (i % 10), "v" + i);
-            if (i % 7 == 0) machine.Delete("k" + (i % 10));
+            if (i % 7 == 0)
+            {
+                machine.Delete("k" + (i % 10));
+            }
         }
 
         machine.Run(new CompactCommand(machine.View.Revision - 5));
         var untrimmed = StateOf(machine.View);
-        for (var i = 0; i < 20; i++) machine.Tick(0);
+        for (var i = 0; i < 20; i++)
+        {
+            machine.Tick(0);
+        }
+
         Assert.Equal(untrimmed, StateOf(machine.View));
     }
 
-    /// <summary>A hash of the keys in a view. It leaves the counters out, because they differ from slot to slot.</summary>
+    /// <summary>
+    /// A hash of the keys in a view. It leaves the counters out, because they differ from slot to slot.
+    /// </summary>
     private static string StateOf(KvView view)
     {
         var writer = new ByteWriter(1024);
@@ -114,45 +142,71 @@ public class CompactionTests
         return Convert.ToHexString(writer.Written);
     }
 
-    /// <summary>Readers of old views run while the state machine compacts and trims. They get the correct answer or Compacted, and nothing else.</summary>
+    /// <summary>
+    /// Readers of old views run while the state machine compacts and trims. They get the correct answer or Compacted,
+    /// and nothing else.
+    /// </summary>
     [Fact]
     public async Task Readers_of_old_views_are_never_told_a_wrong_answer_while_trimming_runs()
     {
         var machine = new Machine();
         const int Keys = 20;
-        for (var i = 0; i < Keys; i++) machine.Put($"k{i:D2}", "0");
-        using var stop = new CancellationTokenSource();
-        var (answers, refusals) = (0L, 0L);
-        var readers = Enumerable.Range(0, 2).Select(reader => Task.Factory.StartNew(() =>
+        for (var i = 0; i < Keys; i++)
         {
-            var seed = reader;
-            while (!stop.IsCancellationRequested)
-            {
-                var view = machine.State.View;
-                seed = (seed * 1103515245) + 12345;
-                var back = (seed >> 8) & 255;
-                var revision = Math.Max(view.Revision - back, 1 + Keys);
-                try
-                {
-                    var result = view.Range(new RangeOp(Bytes.Everything) { Revision = revision });
+            machine.Put($"k{i:D2}", "0");
+        }
 
-                    // After the first revisions, each revision overwrites one key in turn, so the sum of the mod revisions is known.
-                    var expected = Enumerable.Range(0, Keys).Sum(i => revision - i);
-                    Assert.Equal(Keys, result.Count);
-                    Assert.Equal(expected, result.Kvs.Sum(kv => kv.ModRevision));
-                    Interlocked.Increment(ref answers);
-                }
-                catch (KvException e) when (e.Code == KvErrorCode.Compacted)
-                {
-                    Interlocked.Increment(ref refusals);
-                }
-            }
-        }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)).ToArray();
+        using var stop = new CancellationTokenSource();
+        var answers = 0L;
+        var refusals = 0L;
+        var readers = Enumerable
+            .Range(0, 2)
+            .Select(reader =>
+                Task.Factory.StartNew(
+                    () =>
+                    {
+                        var seed = reader;
+                        while (!stop.IsCancellationRequested)
+                        {
+                            var view = machine.State.View;
+                            seed = (seed * 1103515245) + 12345;
+                            var back = (seed >> 8) & 255;
+                            var revision = Math.Max(view.Revision - back, 1 + Keys);
+                            try
+                            {
+                                var result = view.Range(new RangeOp(Bytes.Everything) { Revision = revision });
 
-        for (var i = 0; i < 1_000_000 && (i < 30_000 || Volatile.Read(ref answers) < 1_000 || Volatile.Read(ref refusals) < 100); i++)
+                                // After the first revisions, each revision overwrites one key in turn, so the sum of
+                                // the mod revisions is known.
+                                var expected = Enumerable.Range(0, Keys).Sum(i => revision - i);
+                                Assert.Equal(Keys, result.Count);
+                                Assert.Equal(expected, result.Kvs.Sum(kv => kv.ModRevision));
+                                Interlocked.Increment(ref answers);
+                            }
+                            catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+                            {
+                                Interlocked.Increment(ref refusals);
+                            }
+                        }
+                    },
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                )
+            )
+            .ToArray();
+
+        for (
+            var i = 0;
+            i < 1_000_000 && (i < 30_000 || Volatile.Read(ref answers) < 1_000 || Volatile.Read(ref refusals) < 100);
+            i++
+        )
         {
             machine.Put($"k{i % Keys:D2}", "v");
-            if (i % 50 == 0 && machine.View.Revision > 300) machine.Run(new CompactCommand(machine.View.Revision - (i % 100)));
+            if (i % 50 == 0 && machine.View.Revision > 300)
+            {
+                machine.Run(new CompactCommand(machine.View.Revision - (i % 100)));
+            }
         }
 
         await stop.CancelAsync();
@@ -160,38 +214,62 @@ public class CompactionTests
         Assert.True(answers >= 1_000 && refusals >= 100, $"{answers} answers, {refusals} refusals");
     }
 
-    /// <summary>A watcher scans while trimming goes on below and around its start. It gets every revision from its start on, or Compacted.</summary>
+    /// <summary>
+    /// A watcher scans while trimming goes on below and around its start. It gets every revision from its start on, or
+    /// Compacted.
+    /// </summary>
     [Fact]
     public async Task Watchers_overtaken_by_trimming_get_every_event_or_are_told()
     {
         var machine = new Machine();
-        for (var i = 0; i < 2_000; i++) machine.Put("k", "v");
-        using var stop = new CancellationTokenSource();
-        var (whole, told) = (0L, 0L);
-        var reader = Task.Factory.StartNew(() =>
-        {
-            while (!stop.IsCancellationRequested)
-            {
-                var start = Math.Max(2, machine.State.View.CompactRevision);
-                using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, start));
-                try
-                {
-                    var batch = watcher.TryRead(int.MaxValue);
-                    for (var i = 0; i < batch.Events.Count; i++) Assert.Equal(start + i, batch.Events[i].Kv.ModRevision);
-                    Assert.Equal(batch.Revision, start + batch.Events.Count - 1);
-                    Interlocked.Increment(ref whole);
-                }
-                catch (KvException e) when (e.Code == KvErrorCode.Compacted)
-                {
-                    Interlocked.Increment(ref told);
-                }
-            }
-        }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-
-        for (var i = 0; i < 3_000_000 && (i < 20_000 || Volatile.Read(ref whole) < 100 || Volatile.Read(ref told) < 100); i++)
+        for (var i = 0; i < 2_000; i++)
         {
             machine.Put("k", "v");
-            if (i % 20 == 0) machine.Run(new CompactCommand(machine.View.Revision - 1_000));
+        }
+
+        using var stop = new CancellationTokenSource();
+        var whole = 0L;
+        var told = 0L;
+        var reader = Task.Factory.StartNew(
+            () =>
+            {
+                while (!stop.IsCancellationRequested)
+                {
+                    var start = Math.Max(2, machine.State.View.CompactRevision);
+                    using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, start));
+                    try
+                    {
+                        var batch = watcher.TryRead(int.MaxValue);
+                        for (var i = 0; i < batch.Events.Count; i++)
+                        {
+                            Assert.Equal(start + i, batch.Events[i].Kv.ModRevision);
+                        }
+
+                        Assert.Equal(batch.Revision, start + batch.Events.Count - 1);
+                        Interlocked.Increment(ref whole);
+                    }
+                    catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+                    {
+                        Interlocked.Increment(ref told);
+                    }
+                }
+            },
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
+
+        for (
+            var i = 0;
+            i < 3_000_000 && (i < 20_000 || Volatile.Read(ref whole) < 100 || Volatile.Read(ref told) < 100);
+            i++
+        )
+        {
+            machine.Put("k", "v");
+            if (i % 20 == 0)
+            {
+                machine.Run(new CompactCommand(machine.View.Revision - 1_000));
+            }
         }
 
         await stop.CancelAsync();

@@ -7,7 +7,10 @@ public class DeterminismTests
 {
     private const int Batches = 1500;
 
-    /// <summary>Applies the same log in this process and in two others with different seeds for string hashes. All digests are equal.</summary>
+    /// <summary>
+    /// Applies the same log in this process and in two others with different seeds for string hashes. All digests are
+    /// equal.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -19,7 +22,10 @@ public class DeterminismTests
         foreach (var batch in LogScript.Generate((ulong)seed, Batches))
         {
             state.Apply(batch);
-            if (batch.Slot % LogScript.DigestEvery == 0) here.Add(Convert.ToHexString(state.View.ComputeDigest()));
+            if (batch.Slot % LogScript.DigestEvery == 0)
+            {
+                here.Add(Convert.ToHexString(state.View.ComputeDigest()));
+            }
         }
 
         Assert.True(state.View.Revision > 1000 && state.View.CompactRevision > 0, "the log does not do enough");
@@ -35,22 +41,40 @@ public class DeterminismTests
         for (var seed = 1UL; seed <= 20; seed++)
         {
             var state = new KvStateMachine();
-            foreach (var batch in LogScript.Generate(seed, 20)) state.Apply(batch);
+            foreach (var batch in LogScript.Generate(seed, 20))
+            {
+                state.Apply(batch);
+            }
+
             Assert.True(digests.Add(Convert.ToHexString(state.View.ComputeDigest())));
         }
     }
 
-    /// <summary>The digest covers each part of the state: a batch that changes only one part changes the digest differently than an empty batch.</summary>
+    /// <summary>
+    /// The digest covers each part of the state: a batch that changes only one part changes the digest differently than
+    /// an empty batch.
+    /// </summary>
     [Fact]
     public void Every_part_of_the_state_is_in_the_digest()
     {
         KvCommand[] commands =
         [
-            new WriteCommand(new PutOp(Bytes.Of("k"), Bytes.Of("w"))), new LeaseGrantCommand(8, 10), new LeaseKeepAliveCommand([1]),
-            new LeaseRevokeCommand(1), new CompactCommand(2), new PublishMemberCommand(1, "n", ["u"]), new LeaseGrantCommand(8, 11),
-            new PublishMemberCommand(1, "n", ["u"], 7), new PublishMemberCommand(1, "n", ["u"], 8), new AlarmCommand(true, 1, AlarmKind.NoSpace),
-            new AlarmCommand(true, 2, AlarmKind.NoSpace), new AlarmCommand(true, 1, AlarmKind.Corrupt),
-            new UserAddCommand("u", "h"), new UserAddCommand("u", "i"), new UserAddCommand("u", null), new RoleAddCommand("u"),
+            new WriteCommand(new PutOp(Bytes.Of("k"), Bytes.Of("w"))),
+            new LeaseGrantCommand(8, 10),
+            new LeaseKeepAliveCommand([1]),
+            new LeaseRevokeCommand(1),
+            new CompactCommand(2),
+            new PublishMemberCommand(1, "n", ["u"]),
+            new LeaseGrantCommand(8, 11),
+            new PublishMemberCommand(1, "n", ["u"], 7),
+            new PublishMemberCommand(1, "n", ["u"], 8),
+            new AlarmCommand(true, 1, AlarmKind.NoSpace),
+            new AlarmCommand(true, 2, AlarmKind.NoSpace),
+            new AlarmCommand(true, 1, AlarmKind.Corrupt),
+            new UserAddCommand("u", "h"),
+            new UserAddCommand("u", "i"),
+            new UserAddCommand("u", null),
+            new RoleAddCommand("u"),
         ];
         var digests = new HashSet<string>();
         foreach (var command in commands)
@@ -62,14 +86,20 @@ public class DeterminismTests
             machine.Run(command);
 
             // Run further commands until the session forgets the result, which could cause the difference alone.
-            for (var i = 0; i < 12; i++) machine.Run(new LeaseKeepAliveCommand([]));
+            for (var i = 0; i < 12; i++)
+            {
+                machine.Run(new LeaseKeepAliveCommand([]));
+            }
+
             Assert.True(digests.Add(Convert.ToHexString(machine.View.ComputeDigest())), command.ToString());
         }
     }
 
     private static async Task<List<string>> RunProbe(int seed)
     {
-        var start = new ProcessStartInfo(Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet")
+        var start = new ProcessStartInfo(
+            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
+        )
         {
             RedirectStandardOutput = true,
         };

@@ -13,7 +13,10 @@ public class EtcdLogTests
     public void Writes_behind_the_database_are_missing()
     {
         var put = Request((4, "put"));
-        Assert.Equal([11, 12], Missing(Record(Entry, Applied, put), Record(Entry, 11, put), Record(Entry, 12, Request((1100, "user")))));
+        Assert.Equal(
+            [11, 12],
+            Missing(Record(Entry, Applied, put), Record(Entry, 11, put), Record(Entry, 12, Request((1100, "user"))))
+        );
 
         // The leader of a later term has overwritten the second entry.
         Assert.Equal([11], Missing(Record(Entry, 11, put), Record(Entry, 12, put), Record(Entry, 12, [])));
@@ -22,13 +25,22 @@ public class EtcdLogTests
     [Fact]
     public void What_changes_no_key_and_no_user_is_not_missed()
     {
-        Assert.Empty(Missing(Record(Entry, 11, []), Record(Entry, 12, Request((8, "lease"))), Record(Entry, 13, Request((1012, "sign in"))), Record(Entry, 14, Request((1300, "version")))));
+        Assert.Empty(
+            Missing(
+                Record(Entry, 11, []),
+                Record(Entry, 12, Request((8, "lease"))),
+                Record(Entry, 13, Request((1012, "sign in"))),
+                Record(Entry, 14, Request((1300, "version")))
+            )
+        );
     }
 
     /// <summary>At each start, etcd 3.4 writes a member's name and addresses with a request of its v2 API.</summary>
     [Fact]
     public void The_name_that_a_member_tells_with_each_start_is_no_write() =>
-        Assert.Empty(Missing(Record(Entry, 11, Request((2, "PUT"), (3, "/0/members/1/attributes"), (4, "{}"), (6, "")))));
+        Assert.Empty(
+            Missing(Record(Entry, 11, Request((2, "PUT"), (3, "/0/members/1/attributes"), (4, "{}"), (6, ""))))
+        );
 
     [Fact]
     public void A_database_that_a_member_was_sent_and_did_not_take_is_missing()
@@ -38,18 +50,24 @@ public class EtcdLogTests
         Assert.Equal([11], Missing(Record(Entry, 11, Request((4, "put"))), Record(Snapshot, 9)));
     }
 
-    private static IReadOnlyCollection<long> Missing(params byte[][] records) => EtcdLog.Missing([records.SelectMany(r => r).ToArray()], Applied);
+    private static IReadOnlyCollection<long> Missing(params byte[][] records) =>
+        EtcdLog.Missing([records.SelectMany(r => r).ToArray()], Applied);
 
-    private static byte[] Request(params (int Field, string Text)[] fields) => Message(writer =>
-    {
-        Protobuf.Number(writer, 1, 7);
-        foreach (var (field, text) in fields) Protobuf.Message(writer, field, Bytes.Of(text).Span);
-    });
+    private static byte[] Request(params (int Field, string Text)[] fields) =>
+        Message(writer =>
+        {
+            Protobuf.Number(writer, 1, 7);
+            foreach (var (field, text) in fields)
+            {
+                Protobuf.Message(writer, field, Bytes.Of(text).Span);
+            }
+        });
 
     [Fact]
     public void A_damaged_log_is_no_reason_to_leave_writes_out()
     {
-        var good = (byte[])[.. Record(Entry, 9, Request((4, "put"))), .. Record(Entry, 11, Request((4, "put"))), .. new byte[64]];
+        var good = (byte[])
+            [.. Record(Entry, 9, Request((4, "put"))), .. Record(Entry, 11, Request((4, "put"))), .. new byte[64]];
         Assert.Equal([11], Missing(good));
         for (var at = 0; at < good.Length; at++)
         {
@@ -66,7 +84,9 @@ public class EtcdLogTests
         }
 
         Assert.Throws<FormatException>(() => Missing(good[..^70]));
-        Assert.Throws<FormatException>(() => Protobuf.Read(Enumerable.Repeat((byte)0xFF, 9).Append((byte)1).ToArray()).Count());
+        Assert.Throws<FormatException>(() =>
+            Protobuf.Read(Enumerable.Repeat((byte)0xFF, 9).Append((byte)1).ToArray()).Count()
+        );
     }
 
     /// <summary>A record after one that restarts the checksums, as at the beginning of each log file.</summary>
@@ -76,7 +96,10 @@ public class EtcdLogTests
         {
             Protobuf.Number(writer, kind == Snapshot ? 1 : 3, index);
             Protobuf.Number(writer, 2, 1);
-            if (request is not null) Protobuf.Bytes(writer, 4, request);
+            if (request is not null)
+            {
+                Protobuf.Bytes(writer, 4, request);
+            }
         });
         return [.. Frame(4, 0, []), .. Frame(kind, EtcdLog.Checksum(0, content), content)];
     }
@@ -91,7 +114,10 @@ public class EtcdLogTests
         });
         var padding = (8 - (record.Length % 8)) % 8;
         var frame = new byte[8 + record.Length + padding];
-        BinaryPrimitives.WriteUInt64LittleEndian(frame, (uint)record.Length | (padding == 0 ? 0 : (0x80UL | (uint)padding) << 56));
+        BinaryPrimitives.WriteUInt64LittleEndian(
+            frame,
+            (uint)record.Length | (padding == 0 ? 0 : (0x80UL | (uint)padding) << 56)
+        );
         record.CopyTo(frame, 8);
         return frame;
     }

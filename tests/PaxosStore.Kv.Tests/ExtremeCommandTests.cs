@@ -6,8 +6,10 @@ namespace PaxosStore.Kv.Tests;
 /// <summary>A command with extreme values is refused, or leaves a state that reads back.</summary>
 public class ExtremeCommandTests
 {
-    private static readonly ImmutableSortedDictionary<string, string> NoTexts =
-        ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal);
+    private static readonly ImmutableSortedDictionary<string, string> NoTexts = ImmutableSortedDictionary.Create<
+        string,
+        string
+    >(StringComparer.Ordinal);
 
     private readonly Machine _machine = new() { Time = TimeSpan.FromSeconds(1) };
 

@@ -3,30 +3,65 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// Logs, snapshots and messages between nodes contain these bytes, which must stay readable for ever. So a change here is a change of the format.
+/// Logs, snapshots and messages between nodes contain these bytes, which must stay readable for ever. So a change here
+/// is a change of the format.
 /// </summary>
 public class GoldenBytesTests
 {
     private static readonly KeyRange FromA = new(Bytes.Of("a"), ReadOnlyMemory<byte>.Empty);
     private static readonly KeyValue Kv = new(Bytes.Of("k"), Bytes.Of("v"), 2, 3, 4, 5);
-    private static readonly Comparison Newer = new(KeyRange.SingleKey(Bytes.Of("c")), CompareTarget.Mod, CompareResult.Greater, 2, default);
+    private static readonly Comparison Newer = new(
+        KeyRange.SingleKey(Bytes.Of("c")),
+        CompareTarget.Mod,
+        CompareResult.Greater,
+        2,
+        default
+    );
     private static readonly ZnodeSession Held = new(5, 6);
     private static readonly ZnodeStat Stat = new(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
     private static readonly PutOp Put = new(Bytes.Of("k"), Bytes.Of("v")) { Lease = 300, PreviousKv = true };
 
     private static readonly RangeOp Range = new(Bytes.Range("a", "z"))
     {
-        Limit = 4, Revision = 7, Order = SortOrder.Ascend, Target = SortTarget.Version, KeysOnly = true,
+        Limit = 4,
+        Revision = 7,
+        Order = SortOrder.Ascend,
+        Target = SortTarget.Version,
+        KeysOnly = true,
     };
 
-    private static readonly ImmutableSortedDictionary<string, string> Some = ImmutableSortedDictionary<string, string>.Empty.Add("a", "1").Add("b", "2");
+    private static readonly ImmutableSortedDictionary<string, string> Some = ImmutableSortedDictionary<string, string>
+        .Empty.Add("a", "1")
+        .Add("b", "2");
     private static readonly CatalogNode Node = new("n", "i", "h", Some, Some, true);
     private static readonly CatalogService Service = new("n", "s", "web", ["t"], "h", 80, Some, Some, 1, 2, true);
 
     private static readonly CatalogCheck Check = new(
-        "n", "c", "name", "s", "web", CheckStatus.Warning, "note", "o", "ttl", "{}", TimeSpan.FromTicks(3), TimeSpan.FromTicks(4));
+        "n",
+        "c",
+        "name",
+        "s",
+        "web",
+        CheckStatus.Warning,
+        "note",
+        "o",
+        "ttl",
+        "{}",
+        TimeSpan.FromTicks(3),
+        TimeSpan.FromTicks(4)
+    );
 
-    private static readonly CatalogSession Session = new(5, "x", "n", TimeSpan.FromTicks(3), true, "15s", TimeSpan.FromTicks(4), ["a"], ["b"]);
+    private static readonly CatalogSession Session = new(
+        5,
+        "x",
+        "n",
+        TimeSpan.FromTicks(3),
+        true,
+        "15s",
+        TimeSpan.FromTicks(4),
+        ["a"],
+        ["b"]
+    );
 
     /// <summary>The bytes after the format's version: client 7, request 1, nothing acknowledged.</summary>
     private static readonly (string Hex, KvCommand Command)[] Commands =
@@ -34,7 +69,10 @@ public class GoldenBytesTests
         ("0101016102017A080E01010100000000", new WriteCommand(Range)),
         ("0102016B0176D80401", new WriteCommand(Put)),
         ("010301000101", new WriteCommand(new DeleteRangeOp(Bytes.Everything) { PreviousKvs = true })),
-        ("010401016300020104000102016B0176D804010104000000", new WriteCommand(new TxnOp([Newer], [Put], [new TxnOp([], [], [])]))),
+        (
+            "010401016300020104000102016B0176D804010104000000",
+            new WriteCommand(new TxnOp([Newer], [Put], [new TxnOp([], [], [])]))
+        ),
         ("0102016B0176D80409", new WriteCommand(Put with { Space = KeySpace.Znodes })),
         ("010301610500", new WriteCommand(new DeleteRangeOp(FromA with { Space = KeySpace.Znodes }))),
         ("020C", new CompactCommand(6)),
@@ -45,7 +83,10 @@ public class GoldenBytesTests
         ("07", new OpenClientSessionCommand()),
         ("0809000000000000000300000000000000026E31010475726C31", new PublishMemberCommand(3, "n1", ["url1"], 9)),
         ("0901030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
-        ("32030000000000000004020A0C0E", new PublishSettingsCommand(3, new MemberSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))),
+        (
+            "32030000000000000004020A0C0E",
+            new PublishSettingsCommand(3, new MemberSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))
+        ),
         ("33010300000000000000", new ConfigureCommand([3])),
         ("340300000000000000", new ForgetMemberCommand(3)),
         ("0900000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),
@@ -62,26 +103,60 @@ public class GoldenBytesTests
         ("13016E06017478", new AuthenticateCommand("n", 3, "t", 60)),
         ("140201740175", new TouchTokensCommand(["t", "u"])),
         ("1502040A020C", new SequenceCommand([new LeaseRevokeCommand(5), new CompactCommand(6)])),
-        ("160102016B0176AC020E0A", new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("k"), Bytes.Of("v"), 300, 7, 5)])),
-        ("17016E01690168020161013101620132020161013101620132010101016E0173037765620101740168A00102016101310162013202016101310162013202040101016E0163046E616D6501730377656201046E6F7465016F0374746C027B7D06080100", new CatalogRegisterCommand(Node, true, Service, [Check], true, false)),
+        (
+            "160102016B0176AC020E0A",
+            new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("k"), Bytes.Of("v"), 300, 7, 5)])
+        ),
+        (
+            "17016E01690168020161013101620132020161013101620132010101016E0173037765620101740168A0010201610131"
+                + "0162013202016101310162013202040101016E0163046E616D6501730377656201046E6F7465016F0374746C027B7D06"
+                + "080100",
+            new CatalogRegisterCommand(Node, true, Service, [Check], true, false)
+        ),
         ("18016E01730163", new CatalogDeregisterCommand("n", "s", "c")),
         ("19016E016302016F06", new CheckStatusCommand("n", "c", CheckStatus.Critical, "o", 3)),
         ("1E030000000000000008", new RunnerAliveCommand(3, TimeSpan.FromTicks(4))),
-        ("1F0300000000000000080119016E016302016F06", new ProbeCommand(new(3, 4), ProbeVerdict.Doubt, new("n", "c", CheckStatus.Critical, "o", 3))),
-        ("22020104016B0000000000010E6E016E0169016802016101310162013202016101310162013201",
-            new CatalogTxnCommand([new ConsulKvOp(ConsulVerb.Get, Bytes.Of("k")), new CatalogOp(ConsulVerb.Cas, 7, Node)])),
-        ("230169016E0164017301010177010301", new AclPolicyCommand(new("i", "n", "d", "s", [new(AclResource.Service, "w", true, Access.ReadWrite)]), true)),
-        ("2401010172016101680164010170010608", new AclTokenCommand(AclTokenMode.Update, ["r"], new("a", "h", "d", ["p"], true, 3, 4))),
+        (
+            "1F0300000000000000080119016E016302016F06",
+            new ProbeCommand(new(3, 4), ProbeVerdict.Doubt, new("n", "c", CheckStatus.Critical, "o", 3))
+        ),
+        (
+            "22020104016B0000000000010E6E016E0169016802016101310162013202016101310162013201",
+            new CatalogTxnCommand([
+                new ConsulKvOp(ConsulVerb.Get, Bytes.Of("k")),
+                new CatalogOp(ConsulVerb.Cas, 7, Node),
+            ])
+        ),
+        (
+            "230169016E0164017301010177010301",
+            new AclPolicyCommand(new("i", "n", "d", "s", [new(AclResource.Service, "w", true, Access.ReadWrite)]), true)
+        ),
+        (
+            "2401010172016101680164010170010608",
+            new AclTokenCommand(AclTokenMode.Update, ["r"], new("a", "h", "d", ["p"], true, 3, 4))
+        ),
         ("25010161", new AclDeleteCommand(true, "a")),
         ("1A0A0178016E06010331357308010161010162", new SessionCreateCommand(Session)),
         ("1B0A", new SessionRenewCommand(5)),
         ("1C0A", new SessionDestroyCommand(5)),
         ("1D01650170016E01730174", new FireEventCommand(new CatalogEvent("e", Bytes.Of("p"), "n", "s", "t"))),
-        ("280A0C010269700161" + "00" + "01", new ZnodeWriteCommand(Held, [new AclId("ip", "a")], [], EnforcesQuota: true)),
-        ("280A0C0001" + "01022F61010176010AD804" + "00", Multi(new ZnodeCreate("/a", Bytes.Of("v"), ZnodeAcl.Open, CreateMode.Ttl, 300))),
+        (
+            "280A0C010269700161" + "00" + "01",
+            new ZnodeWriteCommand(Held, [new AclId("ip", "a")], [], EnforcesQuota: true)
+        ),
+        (
+            "280A0C0001" + "01022F61010176010AD804" + "00",
+            Multi(new ZnodeCreate("/a", Bytes.Of("v"), ZnodeAcl.Open, CreateMode.Ttl, 300))
+        ),
         ("280A0C0002" + "02022F6101" + "05022F6106" + "00", Multi(new ZnodeDelete("/a"), new ZnodeCheck("/a", 3))),
-        ("280A0C0002" + "03022F610006" + "03022F61010001" + "00", Multi(new ZnodeSetData("/a", null, 3), new ZnodeSetData("/a", Bytes.Of("")))),
-        ("280A0C0001" + "04022F61000120026970016106" + "00", Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))),
+        (
+            "280A0C0002" + "03022F610006" + "03022F61010001" + "00",
+            Multi(new ZnodeSetData("/a", null, 3), new ZnodeSetData("/a", Bytes.Of("")))
+        ),
+        (
+            "280A0C0001" + "04022F61000120026970016106" + "00",
+            Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))
+        ),
         ("280A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
         ("290A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
         ("2A0A0CD804", new ZnodeRenewCommand(Held, 300)),
@@ -95,21 +170,65 @@ public class GoldenBytesTests
     [
         ("0110020101016B01760406080A0112", new WriteResult(new RangeResult([Kv], true, 9)) { Revision = 8, Term = 2 }),
         ("0110020200", new WriteResult(new PutResult(null)) { Revision = 8, Term = 2 }),
-        ("011002030402016B01760406080A016B01760406080A", new WriteResult(new DeleteRangeResult(2, [Kv, Kv])) { Revision = 8, Term = 2 }),
-        ("0110020401020201016B01760406080A030200", new WriteResult(new TxnResult(true, [new PutResult(Kv), new DeleteRangeResult(1, [])])) { Revision = 8, Term = 2 }),
+        (
+            "011002030402016B01760406080A016B01760406080A",
+            new WriteResult(new DeleteRangeResult(2, [Kv, Kv])) { Revision = 8, Term = 2 }
+        ),
+        (
+            "0110020401020201016B01760406080A030200",
+            new WriteResult(new TxnResult(true, [new PutResult(Kv), new DeleteRangeResult(1, [])]))
+            {
+                Revision = 8,
+                Term = 2,
+            }
+        ),
         ("021002", new DoneResult { Revision = 8, Term = 2 }),
         ("0310020A78", new LeaseGrantResult(5, 60) { Revision = 8, Term = 2 }),
         ("04100206", new LeaseRevokeResult(3) { Revision = 8, Term = 2 }),
         ("05100203780001", new LeaseKeepAliveResult([60, 0, LeaseKeepAliveResult.Denied]) { Revision = 8, Term = 2 }),
         ("06100209", new RefusedResult(KvErrorCode.LeaseNotFound) { Revision = 8, Term = 2 }),
-        ("0810020202100204100206", new SequenceResult([new DoneResult { Revision = 8, Term = 2 }, new LeaseRevokeResult(3) { Revision = 8, Term = 2 }]) { Revision = 8, Term = 2 }),
-        ("09100202016B010176AC02020A0406016B0000000004060102050A", new ConsulTxnResult([new ConsulEntry(Bytes.Of("k"), Bytes.Of("v"), 300, 1, 5, 2, 3), new ConsulEntry(Bytes.Of("k"), null, 0, 0, 0, 2, 3)], [new ConsulFailure(1, ConsulError.LockHeld, 5)]) { Revision = 8, Term = 2 }),
-        ("0B00000201016B0000000004060004066E016E016901680201610131016201320201610131016201320101020800",
-            new CatalogTxnResult([new ConsulEntry(Bytes.Of("k"), null, 0, 0, 0, 2, 3), new CatalogEntry(2, 3, Node)], [new(1, ConsulError.NodeMissing, 0)])),
+        (
+            "0810020202100204100206",
+            new SequenceResult([
+                new DoneResult { Revision = 8, Term = 2 },
+                new LeaseRevokeResult(3) { Revision = 8, Term = 2 },
+            ])
+            {
+                Revision = 8,
+                Term = 2,
+            }
+        ),
+        (
+            "09100202016B010176AC02020A0406016B0000000004060102050A",
+            new ConsulTxnResult(
+                [
+                    new ConsulEntry(Bytes.Of("k"), Bytes.Of("v"), 300, 1, 5, 2, 3),
+                    new ConsulEntry(Bytes.Of("k"), null, 0, 0, 0, 2, 3),
+                ],
+                [new ConsulFailure(1, ConsulError.LockHeld, 5)]
+            )
+            {
+                Revision = 8,
+                Term = 2,
+            }
+        ),
+        (
+            "0B00000201016B0000000004060004066E016E016901680201610131016201320201610131016201320101020800",
+            new CatalogTxnResult(
+                [new ConsulEntry(Bytes.Of("k"), null, 0, 0, 0, 2, 3), new CatalogEntry(2, 3, Node)],
+                [new(1, ConsulError.NodeMissing, 0)]
+            )
+        ),
         ("0A10020A0178016E06010331357308010161010162", new SessionResult(Session) { Revision = 8, Term = 2 }),
-        ("14100201C901020406080A0C0E10121416022F61", new ZnodeWriteResult([new ZnodeOutcome(ZnodeError.NoNode, Stat, "/a")]) { Revision = 8, Term = 2 }),
+        (
+            "14100201C901020406080A0C0E10121416022F61",
+            new ZnodeWriteResult([new ZnodeOutcome(ZnodeError.NoNode, Stat, "/a")]) { Revision = 8, Term = 2 }
+        ),
         ("1510020A0C", new ZnodeConnectResult(Held) { Revision = 8, Term = 2 }),
-        ("07100201030000000000000001", new AlarmResult([new AlarmInfo(3, AlarmKind.NoSpace)]) { Revision = 8, Term = 2 }),
+        (
+            "07100201030000000000000001",
+            new AlarmResult([new AlarmInfo(3, AlarmKind.NoSpace)]) { Revision = 8, Term = 2 }
+        ),
     ];
 
     [Fact]
@@ -137,7 +256,8 @@ public class GoldenBytesTests
 
         Assert.Equal(
             "010201016B01760406080A0000016B01760406080A01016B01760406080A",
-            Bytes.Hex([new KvEvent(true, Kv, null), new KvEvent(false, Kv, Kv)]));
+            Bytes.Hex([new KvEvent(true, Kv, null), new KvEvent(false, Kv, Kv)])
+        );
     }
 
     [Fact]
@@ -145,9 +265,11 @@ public class GoldenBytesTests
     {
         object[] held =
         [
-            .. Commands.Select(c => c.Command), .. Commands.Select(c => c.Command).OfType<WriteCommand>().Select(w => w.Op),
+            .. Commands.Select(c => c.Command),
+            .. Commands.Select(c => c.Command).OfType<WriteCommand>().Select(w => w.Op),
             .. Commands.Select(c => c.Command).OfType<ZnodeWriteCommand>().SelectMany(w => w.Ops),
-            .. Results.Select(r => r.Result), .. Results.Select(r => r.Result).OfType<WriteResult>().Select(w => w.Op),
+            .. Results.Select(r => r.Result),
+            .. Results.Select(r => r.Result).OfType<WriteResult>().Select(w => w.Op),
         ];
         Type[] kinds = [typeof(KvCommand), typeof(KvOp), typeof(ZnodeOp), typeof(KvResult), typeof(KvOpResult)];
         var all = typeof(KvCommand).Assembly.GetTypes().Where(t => !t.IsAbstract && kinds.Any(t.IsSubclassOf));

@@ -1,6 +1,9 @@
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>The differences between key spaces. The random histories, whose keys lie in all spaces, show that everything else is shared.</summary>
+/// <summary>
+/// The differences between key spaces. The random histories, whose keys lie in all spaces, show that everything else is
+/// shared.
+/// </summary>
 public class KeySpaceTests
 {
     private static readonly PutOp User = new(Bytes.Of("k"), Bytes.Of("user"));
@@ -16,7 +19,10 @@ public class KeySpaceTests
         Assert.Equal(["user"], machine.All().Kvs.Select(kv => Bytes.Text(kv.Value)));
         Assert.Equal(["znode"], machine.View.Range(new RangeOp(Znodes)).Kvs.Select(kv => Bytes.Text(kv.Value)));
         machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.Everything)));
-        Assert.Equal((4L, 0L, 1L), (machine.View.Revision, machine.All().Count, machine.View.Range(new RangeOp(Znodes)).Count));
+        Assert.Equal(
+            (4L, 0L, 1L),
+            (machine.View.Revision, machine.All().Count, machine.View.Range(new RangeOp(Znodes)).Count)
+        );
         machine.Run(new CompactCommand(4));
         Assert.Throws<KvException>(() => machine.View.Range(new RangeOp(Znodes) { Revision = 3 }));
     }
@@ -38,14 +44,29 @@ public class KeySpaceTests
         var machine = new Machine();
         KvCommand[] setup =
         [
-            new UserAddCommand("root", null), new UserRoleCommand("root", "root", true), new UserAddCommand("ann", null), new RoleAddCommand("r"),
-            new RoleGrantCommand("r", new Permission(Access.ReadWrite, Bytes.Everything)), new UserRoleCommand("ann", "r", true), new AuthSwitchCommand(true),
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", true),
+            new UserAddCommand("ann", null),
+            new RoleAddCommand("r"),
+            new RoleGrantCommand("r", new Permission(Access.ReadWrite, Bytes.Everything)),
+            new UserRoleCommand("ann", "r", true),
+            new AuthSwitchCommand(true),
         ];
-        foreach (var command in setup) Assert.IsType<DoneResult>(machine.Run(command));
+        foreach (var command in setup)
+        {
+            Assert.IsType<DoneResult>(machine.Run(command));
+        }
+
         Caller Ann() => new("ann", machine.View.Auth.Revision);
-        Assert.Equal((KvErrorCode.None, KvErrorCode.PermissionDenied), (machine.View.Check(Ann(), User), machine.View.Check(Ann(), Znode)));
+        Assert.Equal(
+            (KvErrorCode.None, KvErrorCode.PermissionDenied),
+            (machine.View.Check(Ann(), User), machine.View.Check(Ann(), Znode))
+        );
         machine.Run(new RoleGrantCommand("r", new Permission(Access.Write, Znodes)) { Caller = Caller.Node });
-        Assert.Equal((KvErrorCode.None, KvErrorCode.None), (machine.View.Check(Ann(), User), machine.View.Check(Ann(), Znode)));
+        Assert.Equal(
+            (KvErrorCode.None, KvErrorCode.None),
+            (machine.View.Check(Ann(), User), machine.View.Check(Ann(), Znode))
+        );
         Assert.Equal(KvErrorCode.PermissionDenied, machine.View.Check(Ann(), new RangeOp(Znodes)));
     }
 }

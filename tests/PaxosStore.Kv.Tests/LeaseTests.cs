@@ -18,7 +18,10 @@ public class LeaseTests
         Assert.Null(machine.View.Lease(5));
         Assert.Null(machine.View.NextLeaseDeadline);
         Assert.Equal((4L, 0L), (machine.View.Revision, machine.All().Count));
-        Assert.Equal([("a", 4L), ("b", 4L)], watcher.TryRead(1000).Events.Select(e => (Bytes.Text(e.Kv.Key), e.Kv.ModRevision)));
+        Assert.Equal(
+            [("a", 4L), ("b", 4L)],
+            watcher.TryRead(1000).Events.Select(e => (Bytes.Text(e.Kv.Key), e.Kv.ModRevision))
+        );
     }
 
     [Fact]
@@ -40,7 +43,10 @@ public class LeaseTests
         for (var i = 0; i < 5; i++)
         {
             machine.Tick(9);
-            Assert.Equal([10L, 0L], ((LeaseKeepAliveResult)machine.Run(new LeaseKeepAliveCommand([5, 6]))).TtlSeconds.ToArray());
+            Assert.Equal(
+                [10L, 0L],
+                ((LeaseKeepAliveResult)machine.Run(new LeaseKeepAliveCommand([5, 6]))).TtlSeconds.ToArray()
+            );
         }
 
         Assert.Equal(10, machine.View.Lease(5)!.RemainingSeconds);
@@ -55,12 +61,18 @@ public class LeaseTests
         foreach (var (id, ttl) in new[] { (3L, 5L), (2L, 4L), (1L, 5L), (4L, 5L) })
         {
             machine.Run(new LeaseGrantCommand(id, ttl));
-            if (id != 4) machine.Put("k" + id, "v", id);
+            if (id != 4)
+            {
+                machine.Put("k" + id, "v", id);
+            }
         }
 
         using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.Everything, 0));
         machine.Tick(60);
-        Assert.Equal([("k2", 5L), ("k1", 6L), ("k3", 7L)], watcher.TryRead(1000).Events.Select(e => (Bytes.Text(e.Kv.Key), e.Kv.ModRevision)));
+        Assert.Equal(
+            [("k2", 5L), ("k1", 6L), ("k3", 7L)],
+            watcher.TryRead(1000).Events.Select(e => (Bytes.Text(e.Kv.Key), e.Kv.ModRevision))
+        );
         Assert.Equal(7, machine.View.Revision);
     }
 
@@ -103,14 +115,18 @@ public class LeaseTests
     {
         var machine = new Machine();
         KvOp[] ops = [new PutOp(Bytes.Of("a"), default), new PutOp(Bytes.Of("b"), default) { Lease = 9 }];
-        Assert.Equal(KvErrorCode.LeaseNotFound, ((RefusedResult)machine.Run(new WriteCommand(new TxnOp([], [.. ops], [])))).Code);
+        Assert.Equal(
+            KvErrorCode.LeaseNotFound,
+            ((RefusedResult)machine.Run(new WriteCommand(new TxnOp([], [.. ops], [])))).Code
+        );
         Assert.Equal((1L, 0L), (machine.View.Revision, machine.All().Count));
     }
 
     [Fact]
     public void Picked_ids_are_positive_unlike_and_the_same_on_every_node()
     {
-        var (one, other) = (new Machine(), new Machine());
+        var one = new Machine();
+        var other = new Machine();
         var ids = new HashSet<long>();
         for (var i = 0; i < 300; i++)
         {

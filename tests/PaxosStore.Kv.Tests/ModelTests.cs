@@ -3,37 +3,52 @@ using CsCheck;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Random histories run on the real state machine and on the naive model. All replies, reads, leases and watchers must agree.</summary>
+/// <summary>
+/// Random histories run on the real state machine and on the naive model. All replies, reads, leases and watchers must
+/// agree.
+/// </summary>
 public class ModelTests
 {
     [Fact]
     public void The_state_machine_agrees_with_the_naive_model() =>
-        Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6]).Sample(
-            (batches, questions) =>
-            {
-                var (machine, model) = (new Machine(), new NaiveModel());
-                var oldViews = new List<(KvView View, string[] Answers)>();
-                foreach (var (seconds, commands) in batches)
+        Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6])
+            .Sample(
+                (batches, questions) =>
                 {
-                    machine.Time += TimeSpan.FromSeconds(seconds);
-                    model.Advance(machine.Time);
-                    var results = machine.RunAll(commands);
-                    for (var i = 0; i < commands.Length; i++) Assert.Equal(Expect(model, commands[i]), Show(results[i].Result));
-                    Assert.Equal(model.Revision, machine.View.Revision);
-                    Assert.Equal(model.Compact, machine.View.CompactRevision);
-                    oldViews.Add((machine.View, [.. questions.Select(q => Ask(machine.View, (RangeOp)q))]));
-                    CompareReads(machine.View, model, questions);
-                }
+                    var machine = new Machine();
+                    var model = new NaiveModel();
+                    var oldViews = new List<(KvView View, string[] Answers)>();
+                    foreach (var (seconds, commands) in batches)
+                    {
+                        machine.Time += TimeSpan.FromSeconds(seconds);
+                        model.Advance(machine.Time);
+                        var results = machine.RunAll(commands);
+                        for (var i = 0; i < commands.Length; i++)
+                        {
+                            Assert.Equal(Expect(model, commands[i]), Show(results[i].Result));
+                        }
 
-                machine.Tick(0);
-                machine.Tick(0);
-                model.Advance(machine.Time);
-                CompareReads(machine.View, model, questions);
-                foreach (var (view, answers) in oldViews) CompareOldView(view, questions, answers);
-                CompareWatchers(machine, model);
-                TreeChecks.AssertSound(machine.View.Root);
-            },
-            iter: 3_000, threads: 2);
+                        Assert.Equal(model.Revision, machine.View.Revision);
+                        Assert.Equal(model.Compact, machine.View.CompactRevision);
+                        oldViews.Add((machine.View, [.. questions.Select(q => Ask(machine.View, (RangeOp)q))]));
+                        CompareReads(machine.View, model, questions);
+                    }
+
+                    machine.Tick(0);
+                    machine.Tick(0);
+                    model.Advance(machine.Time);
+                    CompareReads(machine.View, model, questions);
+                    foreach (var (view, answers) in oldViews)
+                    {
+                        CompareOldView(view, questions, answers);
+                    }
+
+                    CompareWatchers(machine, model);
+                    TreeChecks.AssertSound(machine.View.Root);
+                },
+                iter: 3_000,
+                threads: 2
+            );
 
     private static void CompareReads(KvView view, NaiveModel model, KvOp[] questions)
     {
@@ -53,7 +68,11 @@ public class ModelTests
         }
 
         Assert.Equal(model.LeaseIds, view.LeaseIds());
-        foreach (var id in model.LeaseIds) Assert.Equal(model.KeysOf(id), view.Lease(id)!.Keys.Select(Bytes.Text));
+        foreach (var id in model.LeaseIds)
+        {
+            Assert.Equal(model.KeysOf(id), view.Lease(id)!.Keys.Select(Bytes.Text));
+        }
+
         Assert.Equal(model.At(long.MaxValue).Values.Sum(kv => kv.Key.Length + kv.Value.Length + 64L), view.DataBytes);
     }
 
@@ -63,7 +82,10 @@ public class ModelTests
         for (var i = 0; i < questions.Length; i++)
         {
             var now = Ask(view, (RangeOp)questions[i]);
-            if (now != nameof(KvErrorCode.Compacted)) Assert.Equal(answers[i], now);
+            if (now != nameof(KvErrorCode.Compacted))
+            {
+                Assert.Equal(answers[i], now);
+            }
         }
     }
 
@@ -71,11 +93,22 @@ public class ModelTests
     {
         for (var start = 1; start <= model.Revision; start++)
         {
-            var spec = new WatchSpec((start % 2 == 0 ? Bytes.Everything : Bytes.Range("a", "b")) with { Space = (KeySpace)(start % 3 / 2) }, start, start % 5 != 0, start % 7 != 0);
+            var spec = new WatchSpec(
+                (start % 2 == 0 ? Bytes.Everything : Bytes.Range("a", "b")) with
+                {
+                    Space = (KeySpace)(start % 3 / 2),
+                },
+                start,
+                start % 5 != 0,
+                start % 7 != 0
+            );
             using var watcher = machine.State.Watches.Open(spec);
             if (start < model.Compact)
             {
-                Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(() => watcher.TryRead(int.MaxValue)).Code);
+                Assert.Equal(
+                    KvErrorCode.Compacted,
+                    Assert.Throws<KvException>(() => watcher.TryRead(int.MaxValue)).Code
+                );
                 continue;
             }
 
@@ -84,7 +117,10 @@ public class ModelTests
             {
                 var batch = watcher.TryRead(60);
                 events.AddRange(batch.Events);
-                if (batch.CaughtUp) break;
+                if (batch.CaughtUp)
+                {
+                    break;
+                }
             }
 
             Assert.Equal(Bytes.Hex(model.Events(spec, start)), Bytes.Hex(events));
@@ -104,15 +140,17 @@ public class ModelTests
         }
     }
 
-    private static string Show(KvResult result) => $"{result.Revision} " + result switch
-    {
-        WriteResult write => Bytes.Hex(write.Op),
-        SequenceResult sequence => string.Join(';', sequence.Results.Select(Show)),
-        LeaseRevokeResult revoke => revoke.DeletedKeys.ToString(),
-        LeaseKeepAliveResult keepAlive => string.Join(',', keepAlive.TtlSeconds),
-        RefusedResult refused => refused.Code.ToString(),
-        _ => "done",
-    };
+    private static string Show(KvResult result) =>
+        $"{result.Revision} "
+        + result switch
+        {
+            WriteResult write => Bytes.Hex(write.Op),
+            SequenceResult sequence => string.Join(';', sequence.Results.Select(Show)),
+            LeaseRevokeResult revoke => revoke.DeletedKeys.ToString(),
+            LeaseKeepAliveResult keepAlive => string.Join(',', keepAlive.TtlSeconds),
+            RefusedResult refused => refused.Code.ToString(),
+            _ => "done",
+        };
 
     private static string Expect(NaiveModel model, KvCommand command)
     {
@@ -146,29 +184,43 @@ public class ModelTests
 
     [Fact]
     public void Read_only_transactions_evaluate_as_through_the_log() =>
-        Gen.Select(Gens.Batch.Array[0, 10], Gens.Comparison.Array[0, 3], Gens.HistoricRange.Array[0, 3], Gens.HistoricRange.Array[0, 3]).Sample(
-            (batches, compare, success, failure) =>
-            {
-                var machine = new Machine();
-                foreach (var (_, commands) in batches) machine.RunAll(commands);
-
-                // A lease of zero seconds ends with the next batch. Apply that batch before the comparison.
-                machine.Tick(0);
-                var txn = new TxnOp([.. compare], [.. success], [.. failure]);
-                string local;
-                try
+        Gen.Select(
+                Gens.Batch.Array[0, 10],
+                Gens.Comparison.Array[0, 3],
+                Gens.HistoricRange.Array[0, 3],
+                Gens.HistoricRange.Array[0, 3]
+            )
+            .Sample(
+                (batches, compare, success, failure) =>
                 {
-                    local = Bytes.Hex(machine.View.Evaluate(txn));
-                }
-                catch (KvException e)
-                {
-                    local = e.Code.ToString();
-                }
+                    var machine = new Machine();
+                    foreach (var (_, commands) in batches)
+                    {
+                        machine.RunAll(commands);
+                    }
 
-                var logged = machine.Run(new WriteCommand(txn));
-                Assert.Equal(logged is RefusedResult refused ? refused.Code.ToString() : Bytes.Hex(((WriteResult)logged).Op), local);
-            },
-            iter: 2_000, threads: 2);
+                    // A lease of zero seconds ends with the next batch. Apply that batch before the comparison.
+                    machine.Tick(0);
+                    var txn = new TxnOp([.. compare], [.. success], [.. failure]);
+                    string local;
+                    try
+                    {
+                        local = Bytes.Hex(machine.View.Evaluate(txn));
+                    }
+                    catch (KvException e)
+                    {
+                        local = e.Code.ToString();
+                    }
+
+                    var logged = machine.Run(new WriteCommand(txn));
+                    Assert.Equal(
+                        logged is RefusedResult refused ? refused.Code.ToString() : Bytes.Hex(((WriteResult)logged).Op),
+                        local
+                    );
+                },
+                iter: 2_000,
+                threads: 2
+            );
 
     [Fact]
     public void Evaluate_refuses_a_transaction_that_could_write()
@@ -176,7 +228,9 @@ public class ModelTests
         var put = new PutOp(Bytes.Of("a"), Bytes.Of("v"));
         var nested = new TxnOp([], [], ImmutableArray.Create<KvOp>(put));
         var view = new Machine().View;
-        Assert.Throws<InvalidOperationException>(() => view.Evaluate(new TxnOp([], [], ImmutableArray.Create<KvOp>(nested))));
+        Assert.Throws<InvalidOperationException>(() =>
+            view.Evaluate(new TxnOp([], [], ImmutableArray.Create<KvOp>(nested)))
+        );
         Assert.True(view.Evaluate(new TxnOp([], [], [])).Succeeded);
     }
 }

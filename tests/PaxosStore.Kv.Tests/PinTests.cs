@@ -8,14 +8,22 @@ public class PinTests
     [Fact]
     public async Task A_pinned_view_is_written_whole_while_compactions_go_on()
     {
-        var (busy, still) = (new Machine(), new Machine());
+        var busy = new Machine();
+        var still = new Machine();
         for (var i = 0; i < 3_000; i++)
         {
             foreach (var machine in new[] { busy, still })
             {
                 machine.Put("k" + (i % 50), "v" + i);
-                if (i % 11 == 0) machine.Delete("k" + (i % 50));
-                if (i % 1_000 == 999) machine.Run(new CompactCommand(machine.View.Revision - 500));
+                if (i % 11 == 0)
+                {
+                    machine.Delete("k" + (i % 50));
+                }
+
+                if (i % 1_000 == 999)
+                {
+                    machine.Run(new CompactCommand(machine.View.Revision - 500));
+                }
             }
         }
 
@@ -32,7 +40,11 @@ public class PinTests
                 foreach (var chunk in KvSnapshot.Write(pin.View, 512))
                 {
                     bytes.AddRange(chunk.Span);
-                    if (bytes.Count != expected.Length / 1024 * 512) continue;
+                    if (bytes.Count != expected.Length / 1024 * 512)
+                    {
+                        continue;
+                    }
+
                     halfway.Release();
                     await done.WaitAsync();
                 }
@@ -43,8 +55,15 @@ public class PinTests
             for (var i = 0; i < 3_000; i++)
             {
                 busy.Put("k" + (i % 50), "w" + i);
-                if (i == 2_000) done.Release();
-                if (i % 100 == 0) busy.Run(new CompactCommand(busy.View.Revision));
+                if (i == 2_000)
+                {
+                    done.Release();
+                }
+
+                if (i % 100 == 0)
+                {
+                    busy.Run(new CompactCommand(busy.View.Revision));
+                }
             }
 
             Assert.Equal(expected, await writer);
@@ -54,7 +73,11 @@ public class PinTests
 
         // No pin is left: the machine frees the backlog in slices.
         busy.Run(new CompactCommand(busy.View.Revision));
-        for (var i = 0; i < 100; i++) busy.Tick(0);
+        for (var i = 0; i < 100; i++)
+        {
+            busy.Tick(0);
+        }
+
         Assert.Equal(busy.View.DataBytes, busy.View.HistoryBytes);
     }
 
@@ -63,13 +86,22 @@ public class PinTests
     public void What_compaction_freed_is_given_back_between_batches()
     {
         var machine = new Machine();
-        for (var i = 0; i < 3_000; i++) machine.Put("k" + (i % 50), "v" + i);
+        for (var i = 0; i < 3_000; i++)
+        {
+            machine.Put("k" + (i % 50), "v" + i);
+        }
+
         machine.Delete("k7");
         machine.Run(new CompactCommand(machine.View.Revision));
         Assert.True(machine.View.HistoryBytes > machine.View.DataBytes);
-        var (digest, slot, pin) = (machine.View.ComputeDigest(), machine.View.AppliedSlot, machine.State.PinView());
+        var digest = machine.View.ComputeDigest();
+        var slot = machine.View.AppliedSlot;
+        var pin = machine.State.PinView();
 
-        while (machine.State.GiveBack()) Assert.Equal(slot, machine.View.AppliedSlot);
+        while (machine.State.GiveBack())
+        {
+            Assert.Equal(slot, machine.View.AppliedSlot);
+        }
 
         Assert.Equal(machine.View.DataBytes, machine.View.HistoryBytes);
         Assert.Equal(digest, machine.View.ComputeDigest());
@@ -82,7 +114,11 @@ public class PinTests
     public void A_view_tells_whether_compacted_history_is_still_held()
     {
         var machine = new Machine();
-        for (var i = 0; i < 100; i++) machine.Put("k", "v" + i);
+        for (var i = 0; i < 100; i++)
+        {
+            machine.Put("k", "v" + i);
+        }
+
         Assert.False(machine.View.HoldsCompacted);
 
         var pin = machine.State.PinView();
@@ -90,59 +126,99 @@ public class PinTests
         Assert.False(machine.State.GiveBack());
         Assert.True(machine.View.HoldsCompacted);
         pin.Dispose();
-        while (machine.State.GiveBack()) Assert.True(machine.View.HistoryBytes > 0);
+        while (machine.State.GiveBack())
+        {
+            Assert.True(machine.View.HistoryBytes > 0);
+        }
+
         Assert.False(machine.View.HoldsCompacted);
     }
 
-    /// <summary>Without a pin, a compaction overtakes the writer. The writer then fails and makes no wrong snapshot.</summary>
+    /// <summary>
+    /// Without a pin, a compaction overtakes the writer. The writer then fails and makes no wrong snapshot.
+    /// </summary>
     [Fact]
     public void A_view_that_is_not_pinned_is_never_written_with_holes()
     {
         var machine = new Machine();
-        for (var i = 0; i < 2_000; i++) machine.Put("k" + (i % 50), "v" + i);
+        for (var i = 0; i < 2_000; i++)
+        {
+            machine.Put("k" + (i % 50), "v" + i);
+        }
+
         using var chunks = KvSnapshot.Write(machine.View, 512).GetEnumerator();
         Assert.True(chunks.MoveNext());
         machine.Run(new CompactCommand(machine.View.Revision));
-        for (var i = 0; i < 5; i++) machine.Tick(0);
+        for (var i = 0; i < 5; i++)
+        {
+            machine.Tick(0);
+        }
+
         var error = Assert.Throws<KvException>(() =>
         {
-            while (chunks.MoveNext())
-            {
-            }
+            while (chunks.MoveNext()) { }
         });
         Assert.Equal((KvErrorCode.Compacted, 2_001L), (error.Code, error.CompactRevision));
     }
 
-    /// <summary>The same log runs on a machine whose pins come and go and on one without pins. All results and digests are equal.</summary>
+    /// <summary>
+    /// The same log runs on a machine whose pins come and go and on one without pins. All results and digests are
+    /// equal.
+    /// </summary>
     [Fact]
     public void Pins_change_no_result() =>
-        Gen.Select(Gens.AnyBatch.Array[0, 30], Gen.Int[0, 3].Array[30]).Sample(
-            (batches, turns) =>
-            {
-                var (pinned, free) = (new Machine(), new Machine());
-                var pins = new Queue<KvPin>();
-                for (var i = 0; i < batches.Length; i++)
+        Gen.Select(Gens.AnyBatch.Array[0, 30], Gen.Int[0, 3].Array[30])
+            .Sample(
+                (batches, turns) =>
                 {
-                    if (turns[i] == 0) pins.Enqueue(pinned.State.PinView());
-                    if (turns[i] == 1 && pins.TryDequeue(out var pin)) pin.Dispose();
-                    foreach (var machine in new[] { pinned, free }) machine.Time += TimeSpan.FromSeconds(batches[i].Seconds);
-                    Assert.Equal(
-                        free.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result)), pinned.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result)));
-                    Assert.Equal(Bytes.Digest(free.View), Bytes.Digest(pinned.View));
-                    Assert.Equal(free.View.Checksum, pinned.View.Checksum);
-                    foreach (var held in pins) Assert.NotEmpty(Bytes.Snapshot(held.View));
-                }
+                    var pinned = new Machine();
+                    var free = new Machine();
+                    var pins = new Queue<KvPin>();
+                    for (var i = 0; i < batches.Length; i++)
+                    {
+                        if (turns[i] == 0)
+                        {
+                            pins.Enqueue(pinned.State.PinView());
+                        }
 
-                Assert.Equal(Bytes.Snapshot(free.View), Bytes.Snapshot(pinned.View));
-            },
-            iter: 1_000, threads: 2);
+                        if (turns[i] == 1 && pins.TryDequeue(out var pin))
+                        {
+                            pin.Dispose();
+                        }
+
+                        foreach (var machine in new[] { pinned, free })
+                        {
+                            machine.Time += TimeSpan.FromSeconds(batches[i].Seconds);
+                        }
+
+                        Assert.Equal(
+                            free.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result)),
+                            pinned.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result))
+                        );
+                        Assert.Equal(Bytes.Digest(free.View), Bytes.Digest(pinned.View));
+                        Assert.Equal(free.View.Checksum, pinned.View.Checksum);
+                        foreach (var held in pins)
+                        {
+                            Assert.NotEmpty(Bytes.Snapshot(held.View));
+                        }
+                    }
+
+                    Assert.Equal(Bytes.Snapshot(free.View), Bytes.Snapshot(pinned.View));
+                },
+                iter: 1_000,
+                threads: 2
+            );
 
     /// <summary>Pins taken at any moment while the state machine compacts and trims keep a complete state.</summary>
     [Fact]
     public async Task Pins_taken_at_any_moment_hold()
     {
         var machine = new Machine();
-        for (var i = 0; i < 200; i++) machine.Put("k" + (i % 20), "v");
+        for (var i = 0; i < 200; i++)
+        {
+            machine.Put("k" + (i % 20), "v");
+        }
+
         using var stop = new CancellationTokenSource();
         var held = 0;
         var pinning = Task.Run(() =>
@@ -151,7 +227,11 @@ public class PinTests
             {
                 using var pin = machine.State.PinView();
                 var first = pin.View.HashKv(0);
-                foreach (var _ in KvSnapshot.Write(pin.View, 64)) Assert.True(machine.View.Revision >= pin.View.Revision);
+                foreach (var _ in KvSnapshot.Write(pin.View, 64))
+                {
+                    Assert.True(machine.View.Revision >= pin.View.Revision);
+                }
+
                 Assert.Equal(first, pin.View.HashKv(0));
                 Interlocked.Increment(ref held);
             }
@@ -159,7 +239,10 @@ public class PinTests
         for (var i = 0; i < 1_000_000 && Volatile.Read(ref held) < 300 && !pinning.IsCompleted; i++)
         {
             machine.Put("k" + (i % 20), "v" + i);
-            if (i % 3 == 0) machine.Run(new CompactCommand(machine.View.Revision - (i % 2)));
+            if (i % 3 == 0)
+            {
+                machine.Run(new CompactCommand(machine.View.Revision - (i % 2)));
+            }
         }
 
         await stop.CancelAsync();

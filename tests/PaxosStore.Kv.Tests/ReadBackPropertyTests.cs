@@ -82,23 +82,28 @@ public class ReadBackPropertyTests
         }
     }
 
-    private static void Populate(Machine machine) => machine.RunAll(
-    [
-        new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
-        ExtremeCommandTests.RegisterNode,
-        new SessionCreateCommand(
-            new CatalogSession(0, "", "a", TimeSpan.MaxValue, false, "", TimeSpan.FromMinutes(1), [], [])),
-        new RoleAddCommand("a"),
-        new UserAddCommand("a", "hash"),
-        new UserAddCommand("root", "hash"),
-        new UserRoleCommand("root", "root", Grant: true),
-        new AuthSwitchCommand(Enable: true),
-    ]);
+    private static void Populate(Machine machine) =>
+        machine.RunAll([
+            new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
+            ExtremeCommandTests.RegisterNode,
+            new SessionCreateCommand(
+                new CatalogSession(0, "", "a", TimeSpan.MaxValue, false, "", TimeSpan.FromMinutes(1), [], [])
+            ),
+            new RoleAddCommand("a"),
+            new UserAddCommand("a", "hash"),
+            new UserAddCommand("root", "hash"),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(Enable: true),
+        ]);
 
-    private static bool IsSuccess(KvResult result) => result is not (RefusedResult
-        or ZnodeWriteResult { Error: not ZnodeError.None }
-        or ConsulTxnResult { Failures.IsEmpty: false }
-        or CatalogTxnResult { Failures.IsEmpty: false });
+    private static bool IsSuccess(KvResult result) =>
+        result
+            is not (
+                RefusedResult
+                or ZnodeWriteResult { Error: not ZnodeError.None }
+                or ConsulTxnResult { Failures.IsEmpty: false }
+                or CatalogTxnResult { Failures.IsEmpty: false }
+            );
 
     private static void AssertSnapshotReadsBack(KvView view) =>
         Assert.Equal(Bytes.Digest(view), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(view)).View));

@@ -33,8 +33,7 @@ public class ReadBackTests
             Protobuf.Message(role, 2, permission.Written);
         }
 
-        var image = new BoltImage(
-        [
+        var image = new BoltImage([
             new BoltBucket(EtcdBuckets.Keys, []),
             new BoltBucket(EtcdBuckets.Roles, [new BoltEntry(Bytes.Of("app"), role.WrittenMemory)]),
         ]);

@@ -2,7 +2,10 @@ using static PaxosStore.Kv.Tests.SnapshotDraft;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>The reader refuses snapshots that no state can have written, and gives the right reason, even if their SHA-256 is correct.</summary>
+/// <summary>
+/// The reader refuses snapshots that no state can have written, and gives the right reason, even if their SHA-256 is
+/// correct.
+/// </summary>
 public class SnapshotRefusalTests
 {
     private const long AuthRevision = 6;
@@ -39,47 +42,123 @@ public class SnapshotRefusalTests
         ["nothing at all"] = (d => d.Records.Clear(), "counters are missing"),
         ["no counters"] = (d => d.Records.RemoveAt(0), "counters do not stand first and once"),
         ["counters twice"] = (d => d.Repeat(SnapshotTag.Counters), "counters do not stand first and once"),
-        ["a token first"] = (d => (d.Records[^1], d.Records[1]) = (d.Records[1], d.Records[^1]), "users and roles are not announced"),
-        ["a lease late"] = (d => d.Records.Insert(d.Find(SnapshotTag.Base) + 1, Record(SnapshotTag.Lease, w => Lease(w, 7))), "stands behind records that it must precede"),
-        ["a base late"] = (d => d.Records.Insert(d.Find(SnapshotTag.Put) + 1, Version(SnapshotTag.Base, "x", 2)), "stands behind records that it must precede"),
+        ["a token first"] = (
+            d => (d.Records[^1], d.Records[1]) = (d.Records[1], d.Records[^1]),
+            "users and roles are not announced"
+        ),
+        ["a lease late"] = (
+            d => d.Records.Insert(d.Find(SnapshotTag.Base) + 1, Record(SnapshotTag.Lease, w => Lease(w, 7))),
+            "stands behind records that it must precede"
+        ),
+        ["a base late"] = (
+            d => d.Records.Insert(d.Find(SnapshotTag.Put) + 1, Version(SnapshotTag.Base, "x", 2)),
+            "stands behind records that it must precede"
+        ),
         ["an unknown record"] = (d => d.Records.Add([99]), "record 99 is unknown"),
         ["too long a record"] = (d => d.Records[1] = [.. d.Records[1], 0], "bytes are left over"),
 
         ["a lease twice"] = (d => d.Repeat(SnapshotTag.Lease), "leases are not in order"),
         ["a deadline before all"] = (d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, -1)), "a deadline lies before"),
-        ["another deadline"] = (d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, 0)), "the checksum of the live keys and leases"),
+        ["another deadline"] = (
+            d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, 0)),
+            "the checksum of the live keys and leases"
+        ),
         ["a lease less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Lease) + 1), "1 of 2 leases"),
-        ["the lease of a key"] = (d => d.Replace(SnapshotTag.Lease, w => Lease(w, 4)), "a key has lease 5, which does not exist"),
+        ["the lease of a key"] = (
+            d => d.Replace(SnapshotTag.Lease, w => Lease(w, 4)),
+            "a key has lease 5, which does not exist"
+        ),
         ["a key twice"] = (d => d.Repeat(SnapshotTag.Base), "keys are not in order"),
-        ["a base as an event"] = (d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 4), "made at or above the compact revision"),
-        ["a base at zero"] = (d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 0, created: 0), "a revision is not positive"),
-        ["an event below"] = (d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 3), "events are not in order"),
+        ["a base as an event"] = (
+            d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 4),
+            "made at or above the compact revision"
+        ),
+        ["a base at zero"] = (
+            d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 0, created: 0),
+            "a revision is not positive"
+        ),
+        ["an event below"] = (
+            d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 3),
+            "events are not in order"
+        ),
         ["an event after a later one"] = (d => d.Swap(SnapshotTag.Put, SnapshotTag.Delete), "events are not in order"),
-        ["an event of the future"] = (d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 6), "an event lies in the future"),
-        ["never created"] = (d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, created: 0), "changed before it was created"),
-        ["created late"] = (d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, created: 5), "changed before it was created"),
-        ["version zero"] = (d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, version: 0), "a version is not positive"),
+        ["an event of the future"] = (
+            d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 6),
+            "an event lies in the future"
+        ),
+        ["never created"] = (
+            d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, created: 0),
+            "changed before it was created"
+        ),
+        ["created late"] = (
+            d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, created: 5),
+            "changed before it was created"
+        ),
+        ["version zero"] = (
+            d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, version: 0),
+            "a version is not positive"
+        ),
         ["a version less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Delete)), "2 of 3 versions"),
-        ["another value"] = (d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "9", lease: 5), "the checksum of the live keys"),
-        ["a longer value"] = (d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "11", lease: 5), "live keys take"),
+        ["another value"] = (
+            d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "9", lease: 5),
+            "the checksum of the live keys"
+        ),
+        ["a longer value"] = (
+            d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "11", lease: 5),
+            "live keys take"
+        ),
         ["another number of keys"] = (d => d.Header = d.Header with { LiveKeys = 2 }, "1 of 2 keys are alive"),
 
         ["a session twice"] = (d => d.Repeat(SnapshotTag.Session), "client sessions are not in order"),
-        ["a lower session behind"] = (d => d.Records.Insert(d.Find(SnapshotTag.Member), Record(SnapshotTag.Session, w => Session(w, 0, 0, Machine.Client - 1))), "client sessions are not in order"),
+        ["a lower session behind"] = (
+            d =>
+                d.Records.Insert(
+                    d.Find(SnapshotTag.Member),
+                    Record(SnapshotTag.Session, w => Session(w, 0, 0, Machine.Client - 1))
+                ),
+            "client sessions are not in order"
+        ),
         ["a session of no time"] = (d => d.Replace(SnapshotTag.Session, w => Session(w, 0, -1)), "used in the future"),
-        ["a session of the future"] = (d => d.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks + 1)), "used in the future"),
-        ["a session less"] = (d => d.Records.RemoveAll(r => r[0] is (byte)SnapshotTag.Session or (byte)SnapshotTag.Result), "0 of 1 client sessions"),
-        ["a result of nobody"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Session)), "a result belongs to no client session"),
+        ["a session of the future"] = (
+            d => d.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks + 1)),
+            "used in the future"
+        ),
+        ["a session less"] = (
+            d => d.Records.RemoveAll(r => r[0] is (byte)SnapshotTag.Session or (byte)SnapshotTag.Result),
+            "0 of 1 client sessions"
+        ),
+        ["a result of nobody"] = (
+            d => d.Records.RemoveAt(d.Find(SnapshotTag.Session)),
+            "a result belongs to no client session"
+        ),
         ["a result twice"] = (d => d.Repeat(SnapshotTag.Result), "results are not in order"),
-        ["more than a result"] = (d => d.Records[d.Find(SnapshotTag.Result)] = [.. d.Records[d.Find(SnapshotTag.Result)], 0], "bytes are left over"),
-        ["an acknowledged result"] = (d => d.Replace(SnapshotTag.Session, w => Session(w, 100, 0)), "results are not in order"),
-        ["too many results"] = (d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + ClientSession.MaxResults)), "remembers too much"),
+        ["more than a result"] = (
+            d => d.Records[d.Find(SnapshotTag.Result)] = [.. d.Records[d.Find(SnapshotTag.Result)], 0],
+            "bytes are left over"
+        ),
+        ["an acknowledged result"] = (
+            d => d.Replace(SnapshotTag.Session, w => Session(w, 100, 0)),
+            "results are not in order"
+        ),
+        ["too many results"] = (
+            d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + ClientSession.MaxResults)),
+            "remembers too much"
+        ),
         ["a member twice"] = (d => d.Repeat(SnapshotTag.Member), "members are not in order"),
-        ["a member between"] = (d => d.Records.InsertRange(d.Find(SnapshotTag.Member) + 1, [Member(5), Member(4)]), "members are not in order"),
+        ["a member between"] = (
+            d => d.Records.InsertRange(d.Find(SnapshotTag.Member) + 1, [Member(5), Member(4)]),
+            "members are not in order"
+        ),
         ["a member less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Member)), "0 of 1 members"),
         ["an alarm twice"] = (d => d.Repeat(SnapshotTag.Alarm), "alarms are not in order"),
-        ["an alarm between"] = (d => d.Records.InsertRange(d.Find(SnapshotTag.Alarm) + 1, [Alarm(5), Alarm(4)]), "alarms are not in order"),
-        ["no alarm"] = (d => d.Replace(SnapshotTag.Alarm, w => new AlarmInfo(3, AlarmKind.None).Write(w)), "an alarm has no kind"),
+        ["an alarm between"] = (
+            d => d.Records.InsertRange(d.Find(SnapshotTag.Alarm) + 1, [Alarm(5), Alarm(4)]),
+            "alarms are not in order"
+        ),
+        ["no alarm"] = (
+            d => d.Replace(SnapshotTag.Alarm, w => new AlarmInfo(3, AlarmKind.None).Write(w)),
+            "an alarm has no kind"
+        ),
         ["an alarm less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Alarm)), "0 of 1 alarms"),
 
         ["users announced twice"] = (d => d.Repeat(SnapshotTag.Auth), "announced twice"),
@@ -87,16 +166,37 @@ public class SnapshotRefusalTests
         ["another number of users"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, users: 2)), "1 of 2 users"),
         ["another number of roles"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, roles: 1)), "2 of 1 roles"),
         ["another number of tokens"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, tokens: 0)), "1 of 0 tokens"),
-        ["no revision of users"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, revision: 0)), "the revision of users and roles is not positive"),
-        ["another revision of users"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, revision: 1)), "the checksum of the live keys and leases"),
+        ["no revision of users"] = (
+            d => d.Replace(SnapshotTag.Auth, w => Auth(w, revision: 0)),
+            "the revision of users and roles is not positive"
+        ),
+        ["another revision of users"] = (
+            d => d.Replace(SnapshotTag.Auth, w => Auth(w, revision: 1)),
+            "the checksum of the live keys and leases"
+        ),
         ["a user twice"] = (d => d.Repeat(SnapshotTag.User), "users, roles or tokens are not in order"),
         ["a role twice"] = (d => d.Repeat(SnapshotTag.Role), "users, roles or tokens are not in order"),
         ["a token twice"] = (d => d.Repeat(SnapshotTag.Token), "users, roles or tokens are not in order"),
-        ["the token of nobody"] = (d => d.Replace(SnapshotTag.Token, w => AuthRecord.Write(w, "t", new AuthToken("ann", 500, TimeSpan.Zero))), "a token belongs to no user"),
-        ["roles of a user turned round"] = (d => d.Replace(SnapshotTag.User, w => User(w, ["root", "r"])), "roles of a user are not in order"),
-        ["a role of a user twice"] = (d => d.Replace(SnapshotTag.User, w => User(w, ["r", "r"])), "roles of a user are not in order"),
-        ["a permission twice"] = (d => d.Replace(SnapshotTag.Role, w => AuthRecord.Write(w, new AuthRole("r", [Reading("a"), Reading("a")]))), "permissions are not in order"),
-        ["permissions turned round"] = (d => d.Replace(SnapshotTag.Role, w => AuthRecord.Write(w, new AuthRole("r", [Reading("b"), Reading("a")]))), "permissions are not in order"),
+        ["the token of nobody"] = (
+            d => d.Replace(SnapshotTag.Token, w => AuthRecord.Write(w, "t", new AuthToken("ann", 500, TimeSpan.Zero))),
+            "a token belongs to no user"
+        ),
+        ["roles of a user turned round"] = (
+            d => d.Replace(SnapshotTag.User, w => User(w, ["root", "r"])),
+            "roles of a user are not in order"
+        ),
+        ["a role of a user twice"] = (
+            d => d.Replace(SnapshotTag.User, w => User(w, ["r", "r"])),
+            "roles of a user are not in order"
+        ),
+        ["a permission twice"] = (
+            d => d.Replace(SnapshotTag.Role, w => AuthRecord.Write(w, new AuthRole("r", [Reading("a"), Reading("a")]))),
+            "permissions are not in order"
+        ),
+        ["permissions turned round"] = (
+            d => d.Replace(SnapshotTag.Role, w => AuthRecord.Write(w, new AuthRole("r", [Reading("b"), Reading("a")]))),
+            "permissions are not in order"
+        ),
     };
 
     public static TheoryData<string> Names => [.. Cases.Keys];
@@ -135,7 +235,10 @@ public class SnapshotRefusalTests
         draft.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks));
         draft.Records.Insert(draft.Find(SnapshotTag.Member), Result(ClientSession.MaxResults - 1));
         var session = Bytes.Restore(draft.ToBytes()).View.Sessions[Machine.Client];
-        Assert.Equal((TimeSpan.FromSeconds(10), Refusal), (session.LastUsed, session.Find(ClientSession.MaxResults - 1)));
+        Assert.Equal(
+            (TimeSpan.FromSeconds(10), Refusal),
+            (session.LastUsed, session.Find(ClientSession.MaxResults - 1))
+        );
         var empty = new KvSnapshotHeader(0, 1, -1, 0, 0, TimeSpan.Zero, 0);
         Assert.Equal(empty, KvSnapshotHeader.Parse(empty.ToBytes()));
         var full = new KvSnapshotHeader(0, 7, 7, 3, 3, TimeSpan.Zero, 0);
@@ -147,7 +250,11 @@ public class SnapshotRefusalTests
     {
         var bytes = Draft().ToBytes();
         bytes[0] = (byte)'Q';
-        Assert.Contains("does not begin with PXSTORE", Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "does not begin with PXSTORE",
+            Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -175,7 +282,11 @@ public class SnapshotRefusalTests
     {
         var bytes = Draft().ToBytes();
         BitConverter.GetBytes(length).CopyTo(bytes, KvSnapshotHeader.Length);
-        Assert.Contains(reason, Assert.Throws<FormatException>(() => Bytes.Restore(bytes)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            reason,
+            Assert.Throws<FormatException>(() => Bytes.Restore(bytes)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -184,9 +295,21 @@ public class SnapshotRefusalTests
         var bytes = Draft().ToBytes();
         bytes[^1] ^= 1;
         using var reader = new KvSnapshotReader();
-        Assert.Contains("SHA-256", Assert.Throws<FormatException>(() => reader.Add(bytes)).Message, StringComparison.Ordinal);
-        Assert.Contains("damaged before", Assert.Throws<FormatException>(() => reader.Add([])).Message, StringComparison.Ordinal);
-        Assert.Contains("damaged before", Assert.Throws<FormatException>(() => reader.Complete()).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "SHA-256",
+            Assert.Throws<FormatException>(() => reader.Add(bytes)).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "damaged before",
+            Assert.Throws<FormatException>(() => reader.Add([])).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "damaged before",
+            Assert.Throws<FormatException>(() => reader.Complete()).Message,
+            StringComparison.Ordinal
+        );
         Assert.False(reader.IsComplete);
     }
 
@@ -199,7 +322,15 @@ public class SnapshotRefusalTests
         writer.Signed(deadline);
     }
 
-    private static byte[] Version(SnapshotTag tag, string key, long revision, string value = "3", long created = 2, long version = 1, long lease = 0)
+    private static byte[] Version(
+        SnapshotTag tag,
+        string key,
+        long revision,
+        string value = "3",
+        long created = 2,
+        long version = 1,
+        long lease = 0
+    )
     {
         var made = new KeyVersion(Bytes.Inner(key), Bytes.Of(value), revision, isTombstone: false)
         {
@@ -212,11 +343,18 @@ public class SnapshotRefusalTests
         return [.. Record(tag, w => SnapshotRecord.WriteVersion(w, made)), .. made.Value.Span];
     }
 
-    private static byte[] Member(ulong id) => Record(SnapshotTag.Member, w => SnapshotRecord.WriteMember(w, id, new MemberAttributes("m", ["u"], 1)));
+    private static byte[] Member(ulong id) =>
+        Record(SnapshotTag.Member, w => SnapshotRecord.WriteMember(w, id, new MemberAttributes("m", ["u"], 1)));
 
-    private static byte[] Alarm(ulong member) => Record(SnapshotTag.Alarm, w => new AlarmInfo(member, AlarmKind.NoSpace).Write(w));
+    private static byte[] Alarm(ulong member) =>
+        Record(SnapshotTag.Alarm, w => new AlarmInfo(member, AlarmKind.NoSpace).Write(w));
 
-    private static void Session(ByteWriter writer, long acknowledgedBelow, long lastUsedTicks, ulong id = Machine.Client)
+    private static void Session(
+        ByteWriter writer,
+        long acknowledgedBelow,
+        long lastUsedTicks,
+        ulong id = Machine.Client
+    )
     {
         writer.Fixed64(id);
         writer.Signed(acknowledgedBelow);
@@ -224,12 +362,18 @@ public class SnapshotRefusalTests
     }
 
     private static byte[] Result(long number) => Record(SnapshotTag.Result, w =>
-    {
-        w.Signed(number);
-        Refusal.Write(w);
-    });
+        {
+            w.Signed(number);
+            Refusal.Write(w);
+        });
 
-    private static void Auth(ByteWriter writer, long revision = AuthRevision, ulong users = 1, ulong roles = 2, ulong tokens = 1)
+    private static void Auth(
+        ByteWriter writer,
+        long revision = AuthRevision,
+        ulong users = 1,
+        ulong roles = 2,
+        ulong tokens = 1
+    )
     {
         writer.Flag(true);
         writer.Signed(revision);

@@ -6,33 +6,40 @@ namespace PaxosStore.Kv.Tests;
 public class SnapshotTests
 {
     /// <summary>
-    /// Random histories with a snapshot at some point. The restored machine has the same state and writes the same snapshot. All later results, reads, events
-    /// and digests are equal on both machines.
+    /// Random histories with a snapshot at some point. The restored machine has the same state and writes the same
+    /// snapshot. All later results, reads, events and digests are equal on both machines.
     /// </summary>
     [Fact]
     public void A_restored_state_behaves_as_the_one_it_was_made_of() =>
-        Gen.Select(Gens.AnyBatch.Array[0, 20], Gens.AnyBatch.Array[0, 12], Gen.Int[1, 400], Gen.Int[1, 400]).Sample(
-            (before, after, chunkBytes, pieces) =>
-            {
-                var machine = new Machine();
-                foreach (var batch in before) Run(machine, batch);
-                var bytes = Bytes.Snapshot(machine.View, chunkBytes);
-                var restored = machine.On(Bytes.Restore(bytes, pieces));
-                Assert.Equal(bytes, Bytes.Snapshot(restored.View));
-                CompareStates(machine, restored);
-                foreach (var batch in after)
+        Gen.Select(Gens.AnyBatch.Array[0, 20], Gens.AnyBatch.Array[0, 12], Gen.Int[1, 400], Gen.Int[1, 400])
+            .Sample(
+                (before, after, chunkBytes, pieces) =>
                 {
-                    Assert.Equal(Run(machine, batch), Run(restored, batch));
-                    Assert.Equal(Bytes.Digest(machine.View), Bytes.Digest(restored.View));
-                    Assert.Equal(machine.View.Checksum, restored.View.Checksum);
-                }
+                    var machine = new Machine();
+                    foreach (var batch in before)
+                    {
+                        Run(machine, batch);
+                    }
 
-                // The snapshot contains the remembered results, with which the machine answers repeats.
-                Assert.Equal(Run(machine, (0, []), repeat: true), Run(restored, (0, []), repeat: true));
-                CompareStates(machine, restored);
-                Assert.Equal(Bytes.Snapshot(machine.View), Bytes.Snapshot(restored.View));
-            },
-            iter: 2_000, threads: 2);
+                    var bytes = Bytes.Snapshot(machine.View, chunkBytes);
+                    var restored = machine.On(Bytes.Restore(bytes, pieces));
+                    Assert.Equal(bytes, Bytes.Snapshot(restored.View));
+                    CompareStates(machine, restored);
+                    foreach (var batch in after)
+                    {
+                        Assert.Equal(Run(machine, batch), Run(restored, batch));
+                        Assert.Equal(Bytes.Digest(machine.View), Bytes.Digest(restored.View));
+                        Assert.Equal(machine.View.Checksum, restored.View.Checksum);
+                    }
+
+                    // The snapshot contains the remembered results, with which the machine answers repeats.
+                    Assert.Equal(Run(machine, (0, []), repeat: true), Run(restored, (0, []), repeat: true));
+                    CompareStates(machine, restored);
+                    Assert.Equal(Bytes.Snapshot(machine.View), Bytes.Snapshot(restored.View));
+                },
+                iter: 2_000,
+                threads: 2
+            );
 
     private static List<string> Run(Machine machine, (int Seconds, KvCommand[] Commands) batch, bool repeat = false)
     {
@@ -43,27 +50,57 @@ public class SnapshotTests
 
     private static void CompareStates(Machine one, Machine other)
     {
-        var (view, copy) = (one.View, other.View);
+        var view = one.View;
+        var copy = other.View;
         Assert.Equal(Bytes.Digest(view), Bytes.Digest(copy));
         Assert.Equal(view.Checksum, copy.Checksum);
         Assert.Equal(
-            (view.AppliedSlot, view.Revision, view.CompactRevision, view.Term, view.LogTime, view.DataBytes, view.NextLeaseDeadline),
-            (copy.AppliedSlot, copy.Revision, copy.CompactRevision, copy.Term, copy.LogTime, copy.DataBytes, copy.NextLeaseDeadline));
+            (
+                view.AppliedSlot,
+                view.Revision,
+                view.CompactRevision,
+                view.Term,
+                view.LogTime,
+                view.DataBytes,
+                view.NextLeaseDeadline
+            ),
+            (
+                copy.AppliedSlot,
+                copy.Revision,
+                copy.CompactRevision,
+                copy.Term,
+                copy.LogTime,
+                copy.DataBytes,
+                copy.NextLeaseDeadline
+            )
+        );
         TreeChecks.AssertSound(copy.Root);
         for (var revision = 0L; revision <= view.Revision; revision++)
         {
-            if (revision > 0 && revision < view.CompactRevision) continue;
+            if (revision > 0 && revision < view.CompactRevision)
+            {
+                continue;
+            }
+
             Assert.Equal(Bytes.Hex(one.All(revision)), Bytes.Hex(other.All(revision)));
             Assert.Equal(view.HashKv(revision), copy.HashKv(revision));
         }
 
         Assert.Equal(view.LeaseIds(), copy.LeaseIds());
-        foreach (var id in view.LeaseIds()) Assert.Equal(view.Lease(id)!.Keys.Select(Bytes.Text), copy.Lease(id)!.Keys.Select(Bytes.Text));
+        foreach (var id in view.LeaseIds())
+        {
+            Assert.Equal(view.Lease(id)!.Keys.Select(Bytes.Text), copy.Lease(id)!.Keys.Select(Bytes.Text));
+        }
+
         Assert.Equal(view.Alarms, copy.Alarms);
-        for (var start = 1L; start <= view.Revision; start++) Assert.Equal(Watch(one.State, start), Watch(other.State, start));
+        for (var start = 1L; start <= view.Revision; start++)
+        {
+            Assert.Equal(Watch(one.State, start), Watch(other.State, start));
+        }
     }
 
-    internal static string Watch(KvStateMachine state, long start) => string.Join(' ', Bytes.AllSpaces.Select(range => Watch(state, range, start)));
+    internal static string Watch(KvStateMachine state, long start) =>
+        string.Join(' ', Bytes.AllSpaces.Select(range => Watch(state, range, start)));
 
     private static string Watch(KvStateMachine state, KeyRange range, long start)
     {
@@ -83,7 +120,11 @@ public class SnapshotTests
     {
         var machine = new Machine();
         var value = new byte[100_000];
-        for (var i = 0; i < value.Length; i++) value[i] = (byte)(i * 31);
+        for (var i = 0; i < value.Length; i++)
+        {
+            value[i] = (byte)(i * 31);
+        }
+
         machine.Run(new WriteCommand(new PutOp(Bytes.Of("large"), value)));
         machine.Put("small", "v");
         var chunks = KvSnapshot.Write(machine.View, 4096).Select(c => c.ToArray()).ToList();
@@ -98,7 +139,11 @@ public class SnapshotTests
     public void The_hash_has_taken_in_every_byte_wherever_the_chunks_are_cut()
     {
         var machine = new Machine();
-        for (var i = 0; i < 20; i++) machine.Put("k" + i, "value " + i);
+        for (var i = 0; i < 20; i++)
+        {
+            machine.Put("k" + i, "value " + i);
+        }
+
         var whole = Bytes.Snapshot(machine.View);
         for (var size = 1; size <= whole.Length + 1; size++)
         {
@@ -113,13 +158,18 @@ public class SnapshotTests
     public void The_header_says_which_state_it_is()
     {
         var machine = new Machine();
-        for (var i = 0; i < 5; i++) machine.Put("k" + (i % 2), "v");
+        for (var i = 0; i < 5; i++)
+        {
+            machine.Put("k" + (i % 2), "v");
+        }
+
         machine.Delete("k0");
         machine.Time = TimeSpan.FromSeconds(3);
         machine.Run(new CompactCommand(5));
         var bytes = Bytes.Snapshot(machine.View);
 
-        // Still readable: k0 and k1 as of revision 5 (k1's change is an event too), the put of revision 6 and the deletion of revision 7.
+        // Still readable: k0 and k1 as of revision 5 (k1's change is an event too), the put of revision 6 and the
+        // deletion of revision 7.
         var header = new KvSnapshotHeader(machine.View.AppliedSlot, 7, 5, 1, 4, TimeSpan.FromSeconds(3), 1);
         Assert.Equal(header, KvSnapshotHeader.Parse(bytes));
         using var reader = new KvSnapshotReader();
@@ -127,9 +177,17 @@ public class SnapshotTests
         Assert.Null(reader.Header);
         reader.Add(bytes.AsSpan(63, 1));
         Assert.Equal(header, reader.Header);
-        Assert.Contains("only 63", Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes.AsSpan(0, 63))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "only 63",
+            Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes.AsSpan(0, 63))).Message,
+            StringComparison.Ordinal
+        );
         bytes[7] = 2;
-        Assert.Contains("format 2", Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "format 2",
+            Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes)).Message,
+            StringComparison.Ordinal
+        );
         bytes[0] = 0;
         Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes));
     }
@@ -145,7 +203,9 @@ public class SnapshotTests
         Assert.Equal(Bytes.Digest(machine.View), Bytes.Digest(Bytes.Restore(Convert.FromHexString(Golden)).View));
     }
 
-    /// <summary>Fills a machine with a small sample: revisions 2 to 5, compacted at 4, with a lease, a member and an alarm.</summary>
+    /// <summary>
+    /// Fills a machine with a small sample: revisions 2 to 5, compacted at 4, with a lease, a member and an alarm.
+    /// </summary>
     internal static void Fill(Machine machine)
     {
         machine.Run(new LeaseGrantCommand(5, 60));
@@ -159,31 +219,23 @@ public class SnapshotTests
     }
 
     private const string Golden =
-        "505853544F52450109000000000000000500000000000000040000000000000001000000000000000300000000000000000000000000000001000000" +
-        "00000000" +
-        "1900000001E20F840183B0335F1CDB4AC32E0E2402D056D43601010101" +
-        "08000000020A7880989ABC04" +
-        "0D00000003016104D60F04020AD60F0031" +
-        "0D00000004016208DA0F060400D80F0033" +
-        "060000000501620ADE0F" +
-        "0B0000000607000000000000000000" +
-        "0700000007020302010A78" +
-        "0700000007040104010200" +
-        "0700000007060106010200" +
-        "0700000007080108010200" +
-        "05000000070A020801" +
-        "08000000070C010A01030200" +
-        "05000000070E020A01" +
-        "0F0000000710070A0101030000000000000001" +
-        "160000000803000000000000000900000000000000016E010175" +
-        "0A00000009030000000000000001" +
-        "210000000A10F4B5F03D8A600B150EDCEA028F441AEF8F8BE62241251FC512493FB5402469";
+        "505853544F524501090000000000000005000000000000000400000000000000010000000000000003000000000000000000"
+        + "00000000000001000000000000001900000001E20F840183B0335F1CDB4AC32E0E2402D056D4360101010108000000020A78"
+        + "80989ABC040D00000003016104D60F04020AD60F00310D00000004016208DA0F060400D80F0033060000000501620ADE0F0B"
+        + "00000006070000000000000000000700000007020302010A7807000000070401040102000700000007060106010200070000"
+        + "000708010801020005000000070A02080108000000070C010A0103020005000000070E020A010F0000000710070A01010300"
+        + "00000000000001160000000803000000000000000900000000000000016E0101750A00000009030000000000000001210000"
+        + "000A10F4B5F03D8A600B150EDCEA028F441AEF8F8BE62241251FC512493FB5402469";
 
     private static byte[] Sample()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 60));
-        for (var i = 0; i < 20; i++) machine.Put("k" + (i % 5), "v" + i, lease: i % 3 == 0 ? 5 : 0);
+        for (var i = 0; i < 20; i++)
+        {
+            machine.Put("k" + (i % 5), "v" + i, lease: i % 3 == 0 ? 5 : 0);
+        }
+
         machine.Run(new CompactCommand(12));
         machine.Delete("k3");
         machine.Run(new PublishMemberCommand(3, "n", ["u"], 9));
@@ -213,33 +265,38 @@ public class SnapshotTests
         Assert.Contains($"at byte {bytes.Length}:", longer.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>Damage under a correct SHA-256 leads to a format error or to a usable state, and nothing else.</summary>
+    /// <summary>
+    /// Damage under a correct SHA-256 leads to a format error or to a usable state, and nothing else.
+    /// </summary>
     [Fact]
     public void Records_that_no_state_wrote_are_a_format_error_and_nothing_else()
     {
         var bytes = Sample();
         var refused = 0L;
-        Gen.Select(Gen.Int[KvSnapshotHeader.Length - 56, bytes.Length - 38], Gen.Byte, Gen.Int[0, 2]).Sample(
-            (position, value, kind) =>
-            {
-                byte[] damaged = kind switch
+        Gen.Select(Gen.Int[KvSnapshotHeader.Length - 56, bytes.Length - 38], Gen.Byte, Gen.Int[0, 2])
+            .Sample(
+                (position, value, kind) =>
                 {
-                    0 => [.. bytes[..position], value, .. bytes[(position + 1)..]],
-                    1 => [.. bytes[..position], .. bytes[(position + 1)..]],
-                    _ => [.. bytes[..position], value, .. bytes[position..]],
-                };
-                SHA256.HashData(damaged.AsSpan(0, damaged.Length - 37)).CopyTo(damaged.AsSpan(damaged.Length - 32));
-                try
-                {
-                    var state = Bytes.Restore(damaged);
-                    state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, TimeSpan.FromHours(2), 0, []));
-                }
-                catch (FormatException)
-                {
-                    Interlocked.Increment(ref refused);
-                }
-            },
-            iter: 30_000, threads: 2);
+                    byte[] damaged = kind switch
+                    {
+                        0 => [.. bytes[..position], value, .. bytes[(position + 1)..]],
+                        1 => [.. bytes[..position], .. bytes[(position + 1)..]],
+                        _ => [.. bytes[..position], value, .. bytes[position..]],
+                    };
+                    SHA256.HashData(damaged.AsSpan(0, damaged.Length - 37)).CopyTo(damaged.AsSpan(damaged.Length - 32));
+                    try
+                    {
+                        var state = Bytes.Restore(damaged);
+                        state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, TimeSpan.FromHours(2), 0, []));
+                    }
+                    catch (FormatException)
+                    {
+                        Interlocked.Increment(ref refused);
+                    }
+                },
+                iter: 30_000,
+                threads: 2
+            );
         Assert.True(refused > 20_000, $"only {refused} refused");
     }
 
@@ -257,7 +314,8 @@ public class SnapshotTests
         machine.Run(new PublishMemberCommand(3, "n", ["u"], 9));
         machine.Run(new AlarmCommand(true, 3, AlarmKind.Corrupt));
         var bytes = Bytes.Snapshot(machine.View);
-        var (one, other) = (Renewed(bytes, new RestoreOptions()), Renewed(bytes, new RestoreOptions()));
+        var one = Renewed(bytes, new RestoreOptions());
+        var other = Renewed(bytes, new RestoreOptions());
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
 
         var compacted = machine.View.Revision + RestoreOptions.DefaultRevisionJump;
@@ -303,7 +361,10 @@ public class SnapshotTests
     public void A_new_cluster_may_begin_at_another_slot_and_never_at_a_lower_revision()
     {
         var bytes = Sample();
-        Assert.Equal((7L, 122L), (Renewed(bytes, new RestoreOptions(100, 7)).View is var view ? view.AppliedSlot : 0, view.Revision));
+        Assert.Equal(
+            (7L, 122L),
+            (Renewed(bytes, new RestoreOptions(100, 7)).View is var view ? view.AppliedSlot : 0, view.Revision)
+        );
         Assert.Throws<ArgumentOutOfRangeException>(() => Renewed(bytes, new RestoreOptions(-1)));
         Assert.Throws<ArgumentOutOfRangeException>(() => Renewed(bytes, new RestoreOptions(long.MaxValue)));
         Assert.Throws<ArgumentOutOfRangeException>(() => Renewed(bytes, new RestoreOptions(1, -1)));

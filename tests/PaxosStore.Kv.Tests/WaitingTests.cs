@@ -19,7 +19,11 @@ public class WaitingTests
         _machine.Put("a", "2");
 
         List<KvEvent> events = [.. (await first).Events];
-        while (events.Count < 2) events.AddRange((await watcher.ReadAsync(1_000, Soon)).Events);
+        while (events.Count < 2)
+        {
+            events.AddRange((await watcher.ReadAsync(1_000, Soon)).Events);
+        }
+
         Assert.Equal(["1", "2"], events.Select(e => Bytes.Text(e.Kv.Value)));
     }
 

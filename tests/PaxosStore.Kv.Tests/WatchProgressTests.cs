@@ -1,14 +1,17 @@
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// Clients that ask for progress get a revision before a compaction removes it, so that they can resume after a lost connection. Only the very first compaction
-/// comes without such a notice.
+/// Clients that ask for progress get a revision before a compaction removes it, so that they can resume after a lost
+/// connection. Only the very first compaction comes without such a notice.
 /// </summary>
 public sealed class WatchProgressTests
 {
     private readonly Machine _machine = new();
 
-    /// <summary>Every five minutes, Kubernetes compacts to the revision of five minutes ago. The periodic rule does the same in smaller steps.</summary>
+    /// <summary>
+    /// Every five minutes, Kubernetes compacts to the revision of five minutes ago. The periodic rule does the same in
+    /// smaller steps.
+    /// </summary>
     [Theory]
     [InlineData(300, 1)]
     [InlineData(360, 10)]
@@ -18,16 +21,25 @@ public sealed class WatchProgressTests
         var random = new Random(lag);
         using var quiet = Open("quiet");
         using var rare = Open("rare");
-        var (heardQuiet, heardRare) = (1L, 1L);
+        var heardQuiet = 1L;
+        var heardRare = 1L;
         var current = new List<long>();
         for (var round = 0; round < 60; round++)
         {
             var writes = random.Next(4) == 0 ? random.Next(400) : random.Next(5);
-            for (var i = 0; i < writes; i++) _machine.Put(random.Next(50) == 0 ? "rare" : "busy", "v");
+            for (var i = 0; i < writes; i++)
+            {
+                _machine.Put(random.Next(50) == 0 ? "rare" : "busy", "v");
+            }
+
             _machine.Tick(seconds);
             Hear(rare, ref heardRare);
             current.Add(_machine.View.Revision);
-            if (round < lag) continue;
+            if (round < lag)
+            {
+                continue;
+            }
+
             var target = current[round - lag];
             if (_machine.View.CompactRevision < 1)
             {
@@ -36,9 +48,19 @@ public sealed class WatchProgressTests
                 Hear(rare, ref heardRare);
             }
 
-            Assert.True(heardQuiet + 1 >= target, $"round {round}: {heardQuiet} was heard, {target} is the oldest that is left");
-            Assert.True(heardRare + 1 >= target, $"round {round}: {heardRare} was heard, {target} is the oldest that is left");
-            if (target > _machine.View.CompactRevision) _machine.Run(new CompactCommand(target));
+            Assert.True(
+                heardQuiet + 1 >= target,
+                $"round {round}: {heardQuiet} was heard, {target} is the oldest that is left"
+            );
+            Assert.True(
+                heardRare + 1 >= target,
+                $"round {round}: {heardRare} was heard, {target} is the oldest that is left"
+            );
+            if (target > _machine.View.CompactRevision)
+            {
+                _machine.Run(new CompactCommand(target));
+            }
+
             Hear(quiet, ref heardQuiet);
             Hear(rare, ref heardRare);
         }
@@ -48,16 +70,28 @@ public sealed class WatchProgressTests
     public void Compactions_by_revisions_tell_in_time_and_not_each_time()
     {
         using var quiet = Open("quiet");
-        var (heard, told) = (1L, 0);
+        var heard = 1L;
+        var told = 0;
         for (var second = 0; second < 600; second++)
         {
-            for (var i = 0; i < 10; i++) _machine.Put("busy", "v");
+            for (var i = 0; i < 10; i++)
+            {
+                _machine.Put("busy", "v");
+            }
+
             _machine.Tick(1);
             var target = _machine.View.Revision - 1000;
-            if (target <= 1) continue;
+            if (target <= 1)
+            {
+                continue;
+            }
+
             Assert.True(told == 0 || heard + 1 >= target, $"{heard} was heard, {target} is the oldest that is left");
             _machine.Run(new CompactCommand(target));
-            if (Hear(quiet, ref heard)) told++;
+            if (Hear(quiet, ref heard))
+            {
+                told++;
+            }
         }
 
         Assert.InRange(told, 10, 21);
@@ -67,7 +101,11 @@ public sealed class WatchProgressTests
     public void Progress_follows_the_events_and_comes_only_when_all_were_read()
     {
         using var watcher = Open("a");
-        for (var i = 0; i < 5; i++) _machine.Put("a", "v");
+        for (var i = 0; i < 5; i++)
+        {
+            _machine.Put("a", "v");
+        }
+
         _machine.Put("b", "v");
         _machine.Run(new CompactCommand(2));
         Assert.True(watcher.TryRead(1) is { TellProgress: false, CaughtUp: false, Events.Count: 1 });
@@ -78,7 +116,11 @@ public sealed class WatchProgressTests
     [Fact]
     public void A_watcher_that_resumes_after_the_compaction_hears_too_and_one_of_the_future_does_not()
     {
-        for (var i = 0; i < 9; i++) _machine.Put("b", "v");
+        for (var i = 0; i < 9; i++)
+        {
+            _machine.Put("b", "v");
+        }
+
         _machine.Run(new CompactCommand(5));
         using var resumed = Open("a", start: 6);
         using var future = Open("a", start: 20);
@@ -106,8 +148,16 @@ public sealed class WatchProgressTests
     private static bool Hear(IKvWatcher watcher, ref long heard)
     {
         var batch = watcher.TryRead(int.MaxValue);
-        if (batch.Events.Count > 0) heard = batch.Events[^1].Kv.ModRevision;
-        if (batch.TellProgress) heard = batch.Revision;
+        if (batch.Events.Count > 0)
+        {
+            heard = batch.Events[^1].Kv.ModRevision;
+        }
+
+        if (batch.TellProgress)
+        {
+            heard = batch.Revision;
+        }
+
         return batch.TellProgress;
     }
 }

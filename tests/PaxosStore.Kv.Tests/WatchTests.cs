@@ -4,8 +4,13 @@ namespace PaxosStore.Kv.Tests;
 
 public class WatchTests
 {
-    private static IKvWatcher Open(Machine machine, KeyRange range, long start = 0, bool puts = true, bool deletes = true) =>
-        machine.State.Watches.Open(new WatchSpec(range, start, puts, deletes));
+    private static IKvWatcher Open(
+        Machine machine,
+        KeyRange range,
+        long start = 0,
+        bool puts = true,
+        bool deletes = true
+    ) => machine.State.Watches.Open(new WatchSpec(range, start, puts, deletes));
 
     [Fact]
     public void A_watcher_without_a_start_sees_what_comes_after_and_is_woken_once()
@@ -42,7 +47,9 @@ public class WatchTests
         for (var revision = 2; revision <= 5; revision++)
         {
             machine.Put("a", "v");
-            Assert.True(watcher.TryRead(100) is { CaughtUp: false, Events.Count: 0 } batch && batch.Revision == revision);
+            Assert.True(
+                watcher.TryRead(100) is { CaughtUp: false, Events.Count: 0 } batch && batch.Revision == revision
+            );
             Assert.Equal(5, watcher.DeliveredThrough);
         }
 
@@ -60,8 +67,10 @@ public class WatchTests
         using var watcher = Open(machine, Bytes.Everything);
         KvOp[] ops =
         [
-            new PutOp(Bytes.Of("b"), new byte[500]), new PutOp(Bytes.Of("a"), new byte[500]),
-            new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("b"))), new PutOp(Bytes.Of("b"), Bytes.Of("x")),
+            new PutOp(Bytes.Of("b"), new byte[500]),
+            new PutOp(Bytes.Of("a"), new byte[500]),
+            new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("b"))),
+            new PutOp(Bytes.Of("b"), Bytes.Of("x")),
         ];
         machine.Run(new WriteCommand(new TxnOp([], [.. ops], [])));
         machine.Put("c", "v");
@@ -80,7 +89,11 @@ public class WatchTests
         var machine = new Machine();
         using var idle = Open(machine, KeyRange.SingleKey(Bytes.Of("quiet")));
         using var slow = Open(machine, KeyRange.SingleKey(Bytes.Of("busy")));
-        for (var i = 0; i < 10; i++) machine.Put("busy", "v");
+        for (var i = 0; i < 10; i++)
+        {
+            machine.Put("busy", "v");
+        }
+
         machine.Run(new CompactCommand(8));
         machine.Tick(0);
         machine.Put("quiet", "v");
@@ -106,8 +119,9 @@ public class WatchTests
     }
 
     /// <summary>
-    /// A reader may see a new view before the state machine wakes it. The late wake-up then names a revision that the reader already has. The reader must not
-    /// treat events published after that wake-up, but before its next read, as seen.
+    /// A reader may see a new view before the state machine wakes it. The late wake-up then names a revision that the
+    /// reader already has. The reader must not treat events published after that wake-up, but before its next read, as
+    /// seen.
     /// </summary>
     [Fact]
     public void A_late_wake_up_hides_nothing_behind_it()
@@ -130,46 +144,79 @@ public class WatchTests
         var watchers = new List<IKvWatcher>();
         for (var i = 0; i < 100; i++)
         {
-            watchers.Add(Open(machine, i % 2 == 0 ? KeyRange.SingleKey(Bytes.Of("a" + (i % 6))) : Bytes.Range("a" + (i % 7), "b")));
+            watchers.Add(
+                Open(
+                    machine,
+                    i % 2 == 0 ? KeyRange.SingleKey(Bytes.Of("a" + (i % 6))) : Bytes.Range("a" + (i % 7), "b")
+                )
+            );
             watchers[^1].OnReady(() => calls++);
         }
 
-        foreach (var watcher in watchers) watcher.Dispose();
+        foreach (var watcher in watchers)
+        {
+            watcher.Dispose();
+        }
+
         watchers[0].Dispose();
-        for (var i = 0; i < 10; i++) machine.Put("a" + i, "v");
+        for (var i = 0; i < 10; i++)
+        {
+            machine.Put("a" + i, "v");
+        }
+
         Assert.Equal(0, calls);
         Assert.True(machine.State.Watches.IsEmpty);
     }
 
-    /// <summary>Compares the index of random intervals with a test of each interval: a key wakes exactly its watchers, also after some have closed.</summary>
+    /// <summary>
+    /// Compares the index of random intervals with a test of each interval: a key wakes exactly its watchers, also
+    /// after some have closed.
+    /// </summary>
     [Fact]
     public void Exactly_the_watchers_of_a_key_are_woken() =>
-        Gen.Select(Gens.Range.Array[0, 30], Gens.Key.Array[1, 5], Gen.Int[1, 4]).Sample(
-            (ranges, keys, every) =>
-            {
-                var machine = new Machine();
-                var woken = new int[ranges.Length];
-                var watchers = new IKvWatcher[ranges.Length];
-                for (var i = 0; i < ranges.Length; i++)
+        Gen.Select(Gens.Range.Array[0, 30], Gens.Key.Array[1, 5], Gen.Int[1, 4])
+            .Sample(
+                (ranges, keys, every) =>
                 {
-                    var me = i;
-                    watchers[i] = Open(machine, ranges[i]);
-                    watchers[i].OnReady(() => woken[me]++);
-                }
+                    var machine = new Machine();
+                    var woken = new int[ranges.Length];
+                    var watchers = new IKvWatcher[ranges.Length];
+                    for (var i = 0; i < ranges.Length; i++)
+                    {
+                        var me = i;
+                        watchers[i] = Open(machine, ranges[i]);
+                        watchers[i].OnReady(() => woken[me]++);
+                    }
 
-                for (var i = 0; i < ranges.Length; i += every) watchers[i].Dispose();
-                foreach (var key in keys) machine.Put(Bytes.Text(key), "v");
-                for (var i = 0; i < ranges.Length; i++)
-                {
-                    var expected = i % every != 0 && ranges[i].Space == KeySpace.User && keys.Any(key => ranges[i].Contains(key.Span)) ? 1 : 0;
-                    Assert.Equal(expected, woken[i]);
-                }
-            },
-            iter: 1_500, threads: 2);
+                    for (var i = 0; i < ranges.Length; i += every)
+                    {
+                        watchers[i].Dispose();
+                    }
+
+                    foreach (var key in keys)
+                    {
+                        machine.Put(Bytes.Text(key), "v");
+                    }
+
+                    for (var i = 0; i < ranges.Length; i++)
+                    {
+                        var expected =
+                            i % every != 0
+                            && ranges[i].Space == KeySpace.User
+                            && keys.Any(key => ranges[i].Contains(key.Span))
+                                ? 1
+                                : 0;
+                        Assert.Equal(expected, woken[i]);
+                    }
+                },
+                iter: 1_500,
+                threads: 2
+            );
 
     /// <summary>
-    /// Watchers open, read with small buffers, idle and close while the state machine applies batches. Each gets exactly the events of its keys from its start
-    /// on, in order, and no revision is split. No progress notification is ahead of its events.
+    /// Watchers open, read with small buffers, idle and close while the state machine applies batches. Each gets
+    /// exactly the events of its keys from its start on, in order, and no revision is split. No progress notification
+    /// is ahead of its events.
     /// </summary>
     [Fact]
     public async Task Watchers_miss_nothing_while_the_applier_runs()
@@ -177,40 +224,56 @@ public class WatchTests
         var machine = new Machine();
         const int Puts = 20_000;
         const int Keys = 7;
-        var readers = Enumerable.Range(0, 3).Select(reader => Task.Factory.StartNew(() =>
-        {
-            var rounds = 0;
-            var seen = 0L;
-            while (machine.State.View.Revision <= Puts)
-            {
-                // Revision r writes the key r mod Keys and, in the same transaction, the key "pair".
-                var key = (rounds + reader) % Keys;
-                var range = rounds % 2 == 0 ? KeyRange.SingleKey(Bytes.Of("k" + key)) : Bytes.Range("k" + key, "q");
-                var start = rounds % 3 == 0 ? 0 : Math.Max(1, machine.State.View.Revision - 20 + (rounds % 40));
-                using var watcher = machine.State.Watches.Open(new WatchSpec(range, start));
-                var ready = 1;
-                watcher.OnReady(() => Volatile.Write(ref ready, 1));
-                var next = start == 0 ? watcher.CreatedRevision + 1 : start;
-                var until = next + 300;
-                while (watcher.DeliveredThrough < until && machine.State.View.Revision <= Puts)
-                {
-                    if (rounds % 5 == 0 && Interlocked.Exchange(ref ready, 0) == 0)
+        var readers = Enumerable
+            .Range(0, 3)
+            .Select(reader =>
+                Task.Factory.StartNew(
+                    () =>
                     {
-                        Thread.Yield();
-                        continue;
-                    }
+                        var rounds = 0;
+                        var seen = 0L;
+                        while (machine.State.View.Revision <= Puts)
+                        {
+                            // Revision r writes the key r mod Keys and, in the same transaction, the key "pair".
+                            var key = (rounds + reader) % Keys;
+                            var range =
+                                rounds % 2 == 0 ? KeyRange.SingleKey(Bytes.Of("k" + key)) : Bytes.Range("k" + key, "q");
+                            var start =
+                                rounds % 3 == 0 ? 0 : Math.Max(1, machine.State.View.Revision - 20 + (rounds % 40));
+                            using var watcher = machine.State.Watches.Open(new WatchSpec(range, start));
+                            var ready = 1;
+                            watcher.OnReady(() => Volatile.Write(ref ready, 1));
+                            var next = start == 0 ? watcher.CreatedRevision + 1 : start;
+                            var until = next + 300;
+                            while (watcher.DeliveredThrough < until && machine.State.View.Revision <= Puts)
+                            {
+                                if (rounds % 5 == 0 && Interlocked.Exchange(ref ready, 0) == 0)
+                                {
+                                    Thread.Yield();
+                                    continue;
+                                }
 
-                    var batch = watcher.TryRead(100);
-                    if (!batch.CaughtUp) Volatile.Write(ref ready, 1);
-                    seen += batch.Events.Count;
-                    CheckBatch(batch, range, ref next, watcher.DeliveredThrough);
-                }
+                                var batch = watcher.TryRead(100);
+                                if (!batch.CaughtUp)
+                                {
+                                    Volatile.Write(ref ready, 1);
+                                }
 
-                rounds++;
-            }
+                                seen += batch.Events.Count;
+                                CheckBatch(batch, range, ref next, watcher.DeliveredThrough);
+                            }
 
-            return seen;
-        }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)).ToArray();
+                            rounds++;
+                        }
+
+                        return seen;
+                    },
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                )
+            )
+            .ToArray();
 
         for (var i = 2; i <= Puts + 1; i++)
         {
@@ -229,9 +292,16 @@ public class WatchTests
         {
             foreach (var key in new[] { "k" + (next % 7), "pair" })
             {
-                if (!range.Contains(Bytes.Of(key).Span)) continue;
+                if (!range.Contains(Bytes.Of(key).Span))
+                {
+                    continue;
+                }
+
                 Assert.True(position < batch.Events.Count, $"revision {next} of {key} is missing");
-                Assert.Equal((next, key), (batch.Events[position].Kv.ModRevision, Bytes.Text(batch.Events[position].Kv.Key)));
+                Assert.Equal(
+                    (next, key),
+                    (batch.Events[position].Kv.ModRevision, Bytes.Text(batch.Events[position].Kv.Key))
+                );
                 position++;
             }
         }

@@ -2,19 +2,26 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>What the simulator's model of ZooKeeper's tree does not see: restores, etcd's leases, quotas, history and sizes.</summary>
+/// <summary>
+/// What the simulator's model of ZooKeeper's tree does not see: restores, etcd's leases, quotas, history and sizes.
+/// </summary>
 public class ZnodeTests
 {
     private const string Quota = "/zookeeper/quota/q";
     private const string Limits = Quota + "/zookeeper_limits";
     private const string Stats = Quota + "/zookeeper_stats";
 
-    private static readonly ImmutableArray<AclEntry> LargeAcl = [.. ZnodeAcl.Open, new(ZnodeRights.Read, new AclId("digest", "u:" + new string('x', 8_000)))];
+    private static readonly ImmutableArray<AclEntry> LargeAcl =
+    [
+        .. ZnodeAcl.Open,
+        new(ZnodeRights.Read, new AclId("digest", "u:" + new string('x', 8_000))),
+    ];
 
     private readonly ZnodeSession _session;
     private Machine _machine = new();
 
-    public ZnodeTests() => _session = ((ZnodeConnectResult)_machine.Run(new ZnodeConnectCommand(0, Bytes.Of("secret"), 9_500))).Session;
+    public ZnodeTests() =>
+        _session = ((ZnodeConnectResult)_machine.Run(new ZnodeConnectCommand(0, Bytes.Of("secret"), 9_500))).Session;
 
     private ZnodeTree Tree => new(_machine.View);
 
@@ -22,15 +29,27 @@ public class ZnodeTests
     [Theory]
     [InlineData(false, 2.5, 7.5, 58)]
     [InlineData(true, 5, 10, 60)]
-    public void A_restored_state_keeps_znodes_sessions_and_timers(bool fromBackup, double ttlEnds, double sessionEnds, double containerEnds)
+    public void A_restored_state_keeps_znodes_sessions_and_timers(
+        bool fromBackup,
+        double ttlEnds,
+        double sessionEnds,
+        double containerEnds
+    )
     {
-        Must(Create("/c", mode: CreateMode.Container), Create("/c/x"), new ZnodeDelete("/c/x"), Create("/e", "v", CreateMode.Ephemeral));
+        Must(
+            Create("/c", mode: CreateMode.Container),
+            Create("/c/x"),
+            new ZnodeDelete("/c/x"),
+            Create("/e", "v", CreateMode.Ephemeral)
+        );
         Must(Create("/t", mode: CreateMode.Ttl) with { TtlMs = 4_500 }, new ZnodeSetData("/e", null));
         _machine.Run(new CompactCommand(_machine.View.Revision));
         _machine.Tick(2);
         var before = Show(Tree);
 
-        var state = fromBackup ? BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions(1_000)) : Bytes.Restore(Bytes.Snapshot(_machine.View));
+        var state = fromBackup
+            ? BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions(1_000))
+            : Bytes.Restore(Bytes.Snapshot(_machine.View));
         _machine = _machine.On(state);
         var start = _machine.Time = state.View.LogTime;
         _machine.Run(new OpenClientSessionCommand());
@@ -58,7 +77,8 @@ public class ZnodeTests
         var stored = _machine.View.Range(new RangeOp(Bytes.Everything with { Space = KeySpace.Znodes })).Kvs;
         Assert.Equal(
             ["632F=0204", "6E0061=01010176010606D60FD60F000000D80400", $"73{_session.Id:X16}=736563726574", "742F61="],
-            stored.Select(kv => $"{Convert.ToHexString(kv.Key.Span)}={Convert.ToHexString(kv.Value.Span)}"));
+            stored.Select(kv => $"{Convert.ToHexString(kv.Key.Span)}={Convert.ToHexString(kv.Value.Span)}")
+        );
     }
 
     [Fact]
@@ -75,7 +95,10 @@ public class ZnodeTests
             Assert.Equal(0, ((LeaseKeepAliveResult)_machine.Run(new LeaseKeepAliveCommand([id]))).TtlSeconds[0]);
             Assert.Equal(KvErrorCode.LeaseNotFound, Refusal(new LeaseRevokeCommand(id)));
             Assert.Equal(KvErrorCode.LeaseExists, Refusal(new LeaseGrantCommand(id, 1)));
-            Assert.Equal(KvErrorCode.LeaseNotFound, Refusal(new WriteCommand(new PutOp(Bytes.Of("k"), default) { Lease = id })));
+            Assert.Equal(
+                KvErrorCode.LeaseNotFound,
+                Refusal(new WriteCommand(new PutOp(Bytes.Of("k"), default) { Lease = id }))
+            );
         }
 
         _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.Everything)));
@@ -99,7 +122,8 @@ public class ZnodeTests
     {
         Must(Create("/q", "1"), Create("/q/a", "22"), Create("/q-b", "outside"));
         Must(Create(Quota), Create(Limits, "count=1,bytes=1=;byteHardLimit=5;countHardLimit=3"), Create(Stats));
-        var (revision, stat) = (Tree.Revision, Tree.Find(Stats)!.Stat);
+        var revision = Tree.Revision;
+        var stat = Tree.Find(Stats)!.Stat;
         Assert.Equal("count=2,bytes=3", Data(Stats));
 
         Assert.Equal(ZnodeError.QuotaExceeded, Write(Create("/q/b", "333")).Error);
@@ -120,14 +144,27 @@ public class ZnodeTests
     public void A_quota_that_a_multi_sets_counts_the_operations_before_and_after_it()
     {
         Must(Create("/q", "1"), Create("/q/old", "55555"));
-        Must(new ZnodeDelete("/q/old"), Create("/q/a", "22"), Create("/q-b", "1"), Create(Quota), Create(Limits), Create(Stats), Create("/q/b", "333"));
+        Must(
+            new ZnodeDelete("/q/old"),
+            Create("/q/a", "22"),
+            Create("/q-b", "1"),
+            Create(Quota),
+            Create(Limits),
+            Create(Stats),
+            Create("/q/b", "333")
+        );
         Assert.Equal("count=3,bytes=6", Data(Stats));
     }
 
     [Fact]
     public void A_session_ends_though_it_owns_the_quota_over_its_znodes()
     {
-        Must(Create(Quota), Create(Limits, mode: CreateMode.Ephemeral), Create(Stats, mode: CreateMode.Ephemeral), Create("/q", "1", CreateMode.Ephemeral));
+        Must(
+            Create(Quota),
+            Create(Limits, mode: CreateMode.Ephemeral),
+            Create(Stats, mode: CreateMode.Ephemeral),
+            Create("/q", "1", CreateMode.Ephemeral)
+        );
         _machine.Tick(10);
         Assert.Equal((null, 0), (Tree.Find("/q"), Tree.Children(Quota).Count));
     }
@@ -150,7 +187,10 @@ public class ZnodeTests
     public void An_acl_that_is_too_large_to_copy_with_each_write_is_invalid()
     {
         Must(Create("/a") with { Acl = LargeAcl });
-        Assert.Equal(ZnodeError.InvalidAcl, Write(new ZnodeSetAcl("/a", [.. LargeAcl, LargeAcl[1] with { Rights = ZnodeRights.Write }])).Error);
+        Assert.Equal(
+            ZnodeError.InvalidAcl,
+            Write(new ZnodeSetAcl("/a", [.. LargeAcl, LargeAcl[1] with { Rights = ZnodeRights.Write }])).Error
+        );
     }
 
     // History.
@@ -160,11 +200,19 @@ public class ZnodeTests
     {
         ImmutableArray<ZnodeOp>[] writes =
         [
-            [Create("/a", "1"), Create("/a/b")], [new ZnodeSetData("/a", null), new ZnodeSetData("/", Bytes.Of("r"))], [Create("/a/b/c")],
-            [new ZnodeDelete("/a/b/c"), new ZnodeDelete("/a/b"), Create("/a/b", "2")], [new ZnodeDelete("/a/b")], [new ZnodeDelete("/a")],
+            [Create("/a", "1"), Create("/a/b")],
+            [new ZnodeSetData("/a", null), new ZnodeSetData("/", Bytes.Of("r"))],
+            [Create("/a/b/c")],
+            [new ZnodeDelete("/a/b/c"), new ZnodeDelete("/a/b"), Create("/a/b", "2")],
+            [new ZnodeDelete("/a/b")],
+            [new ZnodeDelete("/a")],
         ];
         var shown = new Dictionary<long, string> { [Tree.Revision] = Show(Tree) };
-        foreach (var ops in writes) shown.Add(Write(ops).Revision, Show(Tree));
+        foreach (var ops in writes)
+        {
+            shown.Add(Write(ops).Revision, Show(Tree));
+        }
+
         var events = ZnodeEvent.After(0, _machine.View);
         Assert.Equal(18, events.Count);
 
@@ -172,10 +220,21 @@ public class ZnodeTests
         {
             _machine.Run(new CompactCommand(compacted));
             _machine.Tick(0);
-            var (view, gone) = (_machine.View, new ZnodeTree(_machine.View, compacted - 1));
-            foreach (var revision in shown.Keys.Where(r => r >= compacted)) Assert.Equal(shown[revision], Show(new ZnodeTree(view, revision)));
+            var view = _machine.View;
+            var gone = new ZnodeTree(_machine.View, compacted - 1);
+            foreach (var revision in shown.Keys.Where(r => r >= compacted))
+            {
+                Assert.Equal(shown[revision], Show(new ZnodeTree(view, revision)));
+            }
+
             Assert.Equal(events.Where(e => e.Revision > compacted), ZnodeEvent.After(compacted, view));
-            Action[] reads = [() => gone.Find("/a"), () => gone.Children("/a"), () => gone.CountDescendants("/a"), () => ZnodeEvent.After(compacted - 1, view)];
+            Action[] reads =
+            [
+                () => gone.Find("/a"),
+                () => gone.Children("/a"),
+                () => gone.CountDescendants("/a"),
+                () => ZnodeEvent.After(compacted - 1, view),
+            ];
             Assert.All(reads, read => Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(read).Code));
         }
 
@@ -186,16 +245,35 @@ public class ZnodeTests
     public void An_event_has_the_acl_of_its_znode_though_the_same_multi_replaces_that_znode()
     {
         Must(Create("/p"), Create("/p/c"));
-        Must(new ZnodeDelete("/p/c"), new ZnodeDelete("/p"), Create("/p") with { Acl = [new(ZnodeRights.Create, AclId.Anyone)] }, Create("/p/d"));
+        Must(
+            new ZnodeDelete("/p/c"),
+            new ZnodeDelete("/p"),
+            Create("/p") with
+            {
+                Acl = [new(ZnodeRights.Create, AclId.Anyone)],
+            },
+            Create("/p/d")
+        );
         Assert.Equal(
-            [(ZnodeChange.Children, true), (ZnodeChange.Deleted, true), (ZnodeChange.Created, false), (ZnodeChange.Children, false)],
-            ZnodeEvent.After(Tree.Revision - 1, _machine.View).Where(e => e.Path == "/p").Select(e => (e.Change, e.Acl.Allows([], ZnodeRights.Read))));
+            [
+                (ZnodeChange.Children, true),
+                (ZnodeChange.Deleted, true),
+                (ZnodeChange.Created, false),
+                (ZnodeChange.Children, false),
+            ],
+            ZnodeEvent
+                .After(Tree.Revision - 1, _machine.View)
+                .Where(e => e.Path == "/p")
+                .Select(e => (e.Change, e.Acl.Allows([], ZnodeRights.Read)))
+        );
     }
 
-    private static ZnodeCreate Create(string path, string data = "", CreateMode mode = CreateMode.Persistent) => new(path, Bytes.Of(data), ZnodeAcl.Open, mode);
+    private static ZnodeCreate Create(string path, string data = "", CreateMode mode = CreateMode.Persistent) =>
+        new(path, Bytes.Of(data), ZnodeAcl.Open, mode);
 
     private static string Show(ZnodeTree tree, string path = "") =>
-        $"{path} {(tree.Find(path)!.Data is { } data ? Bytes.Text(data) : "null")} {tree.Find(path)!.Stat} {tree.CountDescendants(path)}\n"
+        $"{path} {(tree.Find(path)!.Data is { } data ? Bytes.Text(data) : "null")} {tree.Find(path)!.Stat} "
+        + $"{tree.CountDescendants(path)}\n"
         + string.Concat(tree.Children(path).Select(name => Show(tree, $"{path}/{Bytes.Text(name)}")));
 
     private ZnodeWriteResult Write(params ImmutableArray<ZnodeOp> ops) =>

@@ -27,14 +27,21 @@ public sealed class DataDirectoryTests : IDisposable
     public void Of_two_nodes_that_found_the_directory_empty_only_one_gets_it()
     {
         using var late = DataDirectory.Open(_path);
-        using (var early = DataDirectory.Open(_path)) early.Claim();
+        using (var early = DataDirectory.Open(_path))
+        {
+            early.Claim();
+        }
+
         Assert.Throws<NodeStartupException>(late.Claim);
     }
 
     [Fact]
     public void A_node_does_not_start_on_a_journal_that_does_not_say_whose_it_is_and_leaves_it_as_it_is()
     {
-        var file = Path.Combine(Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName, "0000000000000001.log");
+        var file = Path.Combine(
+            Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName,
+            "0000000000000001.log"
+        );
         var content = new byte[5_000];
         content[3] = 1;
         File.WriteAllBytes(file, content);
@@ -57,13 +64,23 @@ public sealed class DataDirectoryTests : IDisposable
         {
             while (!enough.IsCancellationRequested)
             {
-                for (var i = 0; i < 50; i++) File.WriteAllText(Path.Combine(journal, $"{i}"), "1");
-                for (var i = 0; i < 50; i++) File.Delete(Path.Combine(journal, $"{i}"));
+                for (var i = 0; i < 50; i++)
+                {
+                    File.WriteAllText(Path.Combine(journal, $"{i}"), "1");
+                }
+
+                for (var i = 0; i < 50; i++)
+                {
+                    File.Delete(Path.Combine(journal, $"{i}"));
+                }
             }
         });
         try
         {
-            for (var i = 0; i < 2_000; i++) Assert.InRange(directory.Bytes, 5, 55);
+            for (var i = 0; i < 2_000; i++)
+            {
+                Assert.InRange(directory.Bytes, 5, 55);
+            }
         }
         finally
         {

@@ -2,7 +2,10 @@ using Akka.Dispatch;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>Actors that wait for the disk run in order on their own thread. Nothing is lost when the thread ends and another one starts.</summary>
+/// <summary>
+/// Actors that wait for the disk run in order on their own thread. Nothing is lost when the thread ends and another one
+/// starts.
+/// </summary>
 public sealed class DiskThreadTests
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
@@ -12,18 +15,32 @@ public sealed class DiskThreadTests
     {
         const int Runs = 20_000;
         var executor = new DiskThread("test", Limit);
-        var (next, done) = (0, new TaskCompletionSource<string>());
+        var next = 0;
+        var done = new TaskCompletionSource<string>();
         await Task.Run(() =>
         {
             for (var i = 0; i < Runs; i++)
             {
                 var number = i;
-                executor.Execute(new ActionRunnable(() =>
-                {
-                    if (Thread.CurrentThread.IsThreadPoolThread) done.TrySetResult("on the pool");
-                    if (next++ != number) done.TrySetResult("out of order");
-                    if (next == Runs) done.TrySetResult("");
-                }));
+                executor.Execute(
+                    new ActionRunnable(() =>
+                    {
+                        if (Thread.CurrentThread.IsThreadPoolThread)
+                        {
+                            done.TrySetResult("on the pool");
+                        }
+
+                        if (next++ != number)
+                        {
+                            done.TrySetResult("out of order");
+                        }
+
+                        if (next == Runs)
+                        {
+                            done.TrySetResult("");
+                        }
+                    })
+                );
             }
         });
         Assert.Equal("", await done.Task.WaitAsync(Limit));
@@ -43,10 +60,19 @@ public sealed class DiskThreadTests
     public async Task Nothing_is_lost_while_threads_come_and_go()
     {
         var executor = new DiskThread("test", TimeSpan.Zero);
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Run(async () =>
-        {
-            for (var i = 0; i < 5_000; i++) await ThreadOf(executor);
-        })));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 4)
+                .Select(_ =>
+                    Task.Run(async () =>
+                    {
+                        for (var i = 0; i < 5_000; i++)
+                        {
+                            await ThreadOf(executor);
+                        }
+                    })
+                )
+        );
     }
 
     private static Task<Thread> ThreadOf(DiskThread executor)

@@ -12,9 +12,20 @@ public sealed class GuideTests
         var inside = false;
         foreach (var line in Text("AkkaClientSample.cs").Split('\n'))
         {
-            if (line.Contains("// </sample>", StringComparison.Ordinal)) inside = false;
-            if (inside) sample.Append(line.Length > 4 ? line[4..] : "").Append('\n');
-            if (line.Contains("// <sample>", StringComparison.Ordinal)) inside = true;
+            if (line.Contains("// </sample>", StringComparison.Ordinal))
+            {
+                inside = false;
+            }
+
+            if (inside)
+            {
+                sample.Append(line.Length > 4 ? line[4..] : "").Append('\n');
+            }
+
+            if (line.Contains("// <sample>", StringComparison.Ordinal))
+            {
+                inside = true;
+            }
         }
 
         Assert.NotEqual(0, sample.Length);

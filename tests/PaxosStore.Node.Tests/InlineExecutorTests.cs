@@ -4,15 +4,20 @@ using Akka.TestKit.Xunit2;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>Actors on their sender's thread handle one message at a time, in order, and nest no deeper than the bound.</summary>
-public sealed class InlineExecutorTests() : TestKit("""
-    akka.loglevel = OFF
-    inline {
-      type = Dispatcher
-      throughput = 2
-      executor = "PaxosStore.Node.InlineExecutorConfigurator, PaxosStore.Node"
-    }
-    """)
+/// <summary>
+/// Actors on their sender's thread handle one message at a time, in order, and nest no deeper than the bound.
+/// </summary>
+public sealed class InlineExecutorTests()
+    : TestKit(
+        """
+        akka.loglevel = OFF
+        inline {
+          type = Dispatcher
+          throughput = 2
+          executor = "PaxosStore.Node.InlineExecutorConfigurator, PaxosStore.Node"
+        }
+        """
+    )
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
 
@@ -31,13 +36,23 @@ public sealed class InlineExecutorTests() : TestKit("""
     [Fact]
     public async Task Messages_of_many_threads_are_handled_one_at_a_time_and_in_order_for_each()
     {
-        const int Threads = 4, Each = 20_000;
+        const int Threads = 4,
+            Each = 20_000;
         var done = new TaskCompletionSource<string>();
         var actor = Sys.ActorOf(Props.Create(() => new Checker(Threads, Each, done)).WithDispatcher("inline"));
-        await Task.WhenAll(Enumerable.Range(0, Threads).Select(thread => Task.Run(() =>
-        {
-            for (var i = 0; i < Each; i++) actor.Tell((thread, i));
-        })));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Threads)
+                .Select(thread =>
+                    Task.Run(() =>
+                    {
+                        for (var i = 0; i < Each; i++)
+                        {
+                            actor.Tell((thread, i));
+                        }
+                    })
+                )
+        );
         Assert.Equal("", await done.Task.WaitAsync(Limit));
     }
 
@@ -46,8 +61,15 @@ public sealed class InlineExecutorTests() : TestKit("""
     public async Task Actors_that_send_to_each_other_do_not_pile_up_on_the_stack()
     {
         var done = new TaskCompletionSource<int>();
-        var actors = Enumerable.Range(0, 40).Select(_ => Sys.ActorOf(Props.Create(() => new Relay(done)).WithDispatcher("inline"))).ToArray();
-        for (var i = 0; i < actors.Length; i++) actors[i].Tell(actors[(i + 1) % actors.Length]);
+        var actors = Enumerable
+            .Range(0, 40)
+            .Select(_ => Sys.ActorOf(Props.Create(() => new Relay(done)).WithDispatcher("inline")))
+            .ToArray();
+        for (var i = 0; i < actors.Length; i++)
+        {
+            actors[i].Tell(actors[(i + 1) % actors.Length]);
+        }
+
         actors[0].Tell(200_000);
         Assert.InRange(await done.Task.WaitAsync(Limit), 1, InlineExecutor.MaxNested);
     }
@@ -57,23 +79,27 @@ public sealed class InlineExecutorTests() : TestKit("""
     {
         var executor = new InlineExecutor("test");
         using var depthHere = new ThreadLocal<int>();
-        var (deepest, later) = (0, new TaskCompletionSource<int>());
+        var deepest = 0;
+        var later = new TaskCompletionSource<int>();
         Nest();
         Assert.Equal(InlineExecutor.MaxNested, deepest);
         Assert.Equal(0, await later.Task.WaitAsync(Limit));
 
-        void Nest() => executor.Execute(new ActionRunnable(() =>
-        {
-            if (deepest == InlineExecutor.MaxNested)
-            {
-                later.SetResult(depthHere.Value);
-                return;
-            }
+        void Nest() =>
+            executor.Execute(
+                new ActionRunnable(() =>
+                {
+                    if (deepest == InlineExecutor.MaxNested)
+                    {
+                        later.SetResult(depthHere.Value);
+                        return;
+                    }
 
-            deepest = ++depthHere.Value;
-            Nest();
-            depthHere.Value--;
-        }));
+                    deepest = ++depthHere.Value;
+                    Nest();
+                    depthHere.Value--;
+                })
+            );
     }
 
     private sealed class WhichThread : ReceiveActor
@@ -93,13 +119,25 @@ public sealed class InlineExecutorTests() : TestKit("""
 
         public Checker(int threads, int each, TaskCompletionSource<string> done)
         {
-            (_next, _left) = (new int[threads], threads * each);
+            _next = new int[threads];
+            _left = threads * each;
             Receive<(int Thread, int Number)>(m =>
             {
-                if (Interlocked.Increment(ref _inside) != 1) done.TrySetResult("two threads at once");
-                if (_next[m.Thread]++ != m.Number) done.TrySetResult("out of order");
+                if (Interlocked.Increment(ref _inside) != 1)
+                {
+                    done.TrySetResult("two threads at once");
+                }
+
+                if (_next[m.Thread]++ != m.Number)
+                {
+                    done.TrySetResult("out of order");
+                }
+
                 Interlocked.Decrement(ref _inside);
-                if (--_left == 0) done.TrySetResult("");
+                if (--_left == 0)
+                {
+                    done.TrySetResult("");
+                }
             });
         }
     }
@@ -124,7 +162,11 @@ public sealed class InlineExecutorTests() : TestKit("""
                 }
 
                 _depth++;
-                if (_depth > Volatile.Read(ref _deepest)) Volatile.Write(ref _deepest, _depth);
+                if (_depth > Volatile.Read(ref _deepest))
+                {
+                    Volatile.Write(ref _deepest, _depth);
+                }
+
                 next.Tell(left - 1);
                 _depth--;
             });

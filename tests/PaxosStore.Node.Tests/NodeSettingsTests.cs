@@ -38,7 +38,11 @@ public sealed class NodeSettingsTests
     [InlineData("listen-peer-urls = \"http://127.0.0.1:1,http://127.0.0.1:2\"", "exactly one URL is supported, not 2")]
     [InlineData("listen-client-urls = \"here\"", "listen-client-urls: 'here' lacks its scheme")]
     public void What_is_wrong_is_named(string setting, string message) =>
-        Assert.Contains(message, Assert.Throws<NodeStartupException>(() => Read(setting)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            message,
+            Assert.Throws<NodeStartupException>(() => Read(setting)).Message,
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public void Urls_come_as_a_list_or_with_commas()
@@ -47,11 +51,13 @@ public sealed class NodeSettingsTests
         Assert.Equal(list, Read("listen-client-urls = \"http://127.0.0.1:1, http://127.0.0.1:2\"").ListenClientUrls);
     }
 
-    private static string Member(string name, int port) => $$"""
-        name = {{name}}
-        initial-advertise-peer-urls = "http://127.0.0.1:{{port}}"
-        initial-cluster = "{{Three}}"
-        """;
+    private static string Member(string name, int port) =>
+        $$"""
+            name = {{name}}
+            initial-advertise-peer-urls = "http://127.0.0.1:{{port}}"
+            initial-cluster = "{{Three}}"
+            """;
 
-    private static NodeSettings Read(string section) => NodeSettings.FromConfig(ConfigurationFactory.ParseString($"paxosstore {{\n{section}\n}}"));
+    private static NodeSettings Read(string section) =>
+        NodeSettings.FromConfig(ConfigurationFactory.ParseString($"paxosstore {{\n{section}\n}}"));
 }

@@ -6,10 +6,12 @@ namespace PaxosStore.Testing;
 /// <summary>A test kit with long time-outs for expected messages, as busy machines need them.</summary>
 public abstract class PatientTestKit(Config? config = null) : TestKit(MaxWait.WithFallback(config ?? Config.Empty))
 {
-    private static readonly Config MaxWait = ConfigurationFactory.ParseString("""
+    private static readonly Config MaxWait = ConfigurationFactory.ParseString(
+        """
         akka.test {
           single-expect-default = 30s
           default-timeout = 30s
         }
-        """);
+        """
+    );
 }

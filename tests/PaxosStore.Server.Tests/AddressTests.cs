@@ -29,7 +29,11 @@ public sealed class AddressTests
     {
         const string peer = "http://db1.example:2380";
 
-        Assert.Contains("--listen-peer-urls http://0.0.0.0:2380", Load.ErrorOf("--initial-advertise-peer-urls", peer), StringComparison.Ordinal);
+        Assert.Contains(
+            "--listen-peer-urls http://0.0.0.0:2380",
+            Load.ErrorOf("--initial-advertise-peer-urls", peer),
+            StringComparison.Ordinal
+        );
         var node = Load.From("--initial-advertise-peer-urls", peer, "--listen-peer-urls=http://0.0.0.0:2380").Node;
         Assert.Equal("db1.example", node.AdvertisePeerUrl.Host);
     }
@@ -45,7 +49,10 @@ public sealed class AddressTests
     [Fact]
     public void Clients_of_a_node_on_every_interface_are_told_the_host_its_peers_use()
     {
-        var options = Load.From("--listen-client-urls=http://0.0.0.0:2379", "--initial-advertise-peer-urls=http://10.1.2.3:2380");
+        var options = Load.From(
+            "--listen-client-urls=http://0.0.0.0:2379",
+            "--initial-advertise-peer-urls=http://10.1.2.3:2380"
+        );
 
         Assert.Equal(["http://10.1.2.3:2379/"], options.Node.AdvertiseClientUrls.Select(url => url.ToString()));
         Assert.Contains("--advertise-client-urls", Assert.Single(options.Notices), StringComparison.Ordinal);
@@ -57,38 +64,62 @@ public sealed class AddressTests
     public void An_address_that_means_every_interface_is_told_as_one_that_others_reach_with_one_warning(string every)
     {
         var options = Load.From(
-            $"--listen-client-urls=http://{every}:2379", $"--advertise-client-urls=http://{every}:2379/",
-            $"--listen-peer-urls=http://{every}:2380", $"--initial-advertise-peer-urls=http://{every}:2380", $"--initial-cluster=default=http://{every}:2380");
+            $"--listen-client-urls=http://{every}:2379",
+            $"--advertise-client-urls=http://{every}:2379/",
+            $"--listen-peer-urls=http://{every}:2380",
+            $"--initial-advertise-peer-urls=http://{every}:2380",
+            $"--initial-cluster=default=http://{every}:2380"
+        );
 
-        var (client, peer) = (Assert.Single(options.Node.AdvertiseClientUrls), options.Node.AdvertisePeerUrl);
+        var client = Assert.Single(options.Node.AdvertiseClientUrls);
+        var peer = options.Node.AdvertisePeerUrl;
         Assert.Equal((client.Host, 2379, 2380), (peer.Host, client.Port, peer.Port));
-        var own = NetworkInterface.GetAllNetworkInterfaces().SelectMany(card => card.GetIPProperties().UnicastAddresses).Select(unicast => unicast.Address).ToArray();
+        var own = NetworkInterface
+            .GetAllNetworkInterfaces()
+            .SelectMany(card => card.GetIPProperties().UnicastAddresses)
+            .Select(unicast => unicast.Address)
+            .ToArray();
         Assert.Contains(IPAddress.Parse(peer.DnsSafeHost), own);
         Assert.Equal(own.All(IPAddress.IsLoopback), peer.IsLoopback);
         Assert.Equal(peer, Assert.Single(options.Node.InitialCluster).Value);
         Assert.True(options.Node.AdvertisePeerUrlIsGuess);
         Assert.Equal(
-            $"clients are told http://{client.Authority} and members are told http://{peer.Authority}, since nobody can connect to 0.0.0.0 or [::]; " +
-            "if they can't reach this node there, set --advertise-client-urls and --initial-advertise-peer-urls", Assert.Single(options.Notices));
+            $"clients are told http://{client.Authority} and members are told http://{peer.Authority}, since "
+                + "nobody can connect to 0.0.0.0 or [::]; if they can't reach this node there, set "
+                + "--advertise-client-urls and --initial-advertise-peer-urls",
+            Assert.Single(options.Notices)
+        );
     }
 
     [Fact]
     public void What_the_cluster_calls_this_node_is_what_it_tells_members_and_clients()
     {
         var options = Load.From(
-            "--name=n1", "--initial-cluster=n1=http://db1:2380,n2=http://db2:2380", "--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://0.0.0.0:2380",
-            "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://0.0.0.0:2379");
+            "--name=n1",
+            "--initial-cluster=n1=http://db1:2380,n2=http://db2:2380",
+            "--listen-peer-urls=http://0.0.0.0:2380",
+            "--initial-advertise-peer-urls=http://0.0.0.0:2380",
+            "--listen-client-urls=http://0.0.0.0:2379",
+            "--advertise-client-urls=http://0.0.0.0:2379"
+        );
 
         Assert.Equal(("db1", false), (options.Node.AdvertisePeerUrl.Host, options.Node.AdvertisePeerUrlIsGuess));
         Assert.Equal("db1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
-        Assert.StartsWith("clients are told http://db1:2379, since", Assert.Single(options.Notices), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "clients are told http://db1:2379, since",
+            Assert.Single(options.Notices),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public void What_this_node_calls_itself_stands_in_for_its_wildcard_in_the_cluster()
     {
         var node = Load.From(
-            "--name=n1", "--initial-cluster=n1=http://0.0.0.0:2380,n2=http://10.0.0.2:2380", "--initial-advertise-peer-urls=http://10.0.0.1:2380").Node;
+            "--name=n1",
+            "--initial-cluster=n1=http://0.0.0.0:2380,n2=http://10.0.0.2:2380",
+            "--initial-advertise-peer-urls=http://10.0.0.1:2380"
+        ).Node;
 
         Assert.Equal(["10.0.0.1", "10.0.0.2"], node.InitialCluster.Values.Select(url => url.Host));
         Assert.Equal("10.0.0.1", node.AdvertisePeerUrl.Host);
@@ -97,19 +128,27 @@ public sealed class AddressTests
     [Fact]
     public void A_wildcard_for_another_member_is_refused_for_only_the_operator_knows_its_address() =>
         Assert.Equal(
-            "--initial-cluster: 'n2=http://0.0.0.0:2380' means every interface, which nobody can connect to; write an address that reaches n2",
-            Load.ErrorOf("--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://0.0.0.0:2380"));
+            "--initial-cluster: 'n2=http://0.0.0.0:2380' means every interface, which nobody can connect to; "
+                + "write an address that reaches n2",
+            Load.ErrorOf("--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://0.0.0.0:2380")
+        );
 
     [Fact]
     public void A_wildcard_takes_the_address_listened_on_before_a_guess()
     {
         var options = Load.From(
-            "--listen-client-urls=http://127.0.0.1:2379,http://10.0.0.1:2379", "--advertise-client-urls=http://0.0.0.0:2379", "--listen-peer-urls=http://127.0.0.1:2380",
-            "--initial-advertise-peer-urls=http://0.0.0.0:2380");
+            "--listen-client-urls=http://127.0.0.1:2379,http://10.0.0.1:2379",
+            "--advertise-client-urls=http://0.0.0.0:2379",
+            "--listen-peer-urls=http://127.0.0.1:2380",
+            "--initial-advertise-peer-urls=http://0.0.0.0:2380"
+        );
 
         Assert.Equal("10.0.0.1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
         Assert.Equal("127.0.0.1", options.Node.AdvertisePeerUrl.Host);
-        var local = Load.From("--initial-advertise-peer-urls=http://10.0.0.1:2380", "--advertise-client-urls=http://0.0.0.0:2379").Node;
+        var local = Load.From(
+            "--initial-advertise-peer-urls=http://10.0.0.1:2380",
+            "--advertise-client-urls=http://0.0.0.0:2379"
+        ).Node;
         Assert.Equal("127.0.0.1", Assert.Single(local.AdvertiseClientUrls).Host);
     }
 
@@ -117,13 +156,25 @@ public sealed class AddressTests
     public void Of_several_peer_addresses_one_is_used_and_the_others_are_told()
     {
         var options = Load.From(
-            "--name=n1", "--listen-peer-urls=http://127.0.0.1:2380,http://10.0.0.1:2380,http://10.0.0.1:7001", "--initial-advertise-peer-urls=http://10.0.0.1:7001,http://10.0.0.1:2380",
-            "--initial-cluster=n1=http://10.0.0.1:2380,n1=http://10.0.0.1:7001,n2=http://10.0.0.2:2380", "--advertise-client-urls=http://10.0.0.1:2379");
+            "--name=n1",
+            "--listen-peer-urls=http://127.0.0.1:2380,http://10.0.0.1:2380,http://10.0.0.1:7001",
+            "--initial-advertise-peer-urls=http://10.0.0.1:7001,http://10.0.0.1:2380",
+            "--initial-cluster=n1=http://10.0.0.1:2380,n1=http://10.0.0.1:7001,n2=http://10.0.0.2:2380",
+            "--advertise-client-urls=http://10.0.0.1:2379"
+        );
 
-        Assert.Equal(("http://10.0.0.1:2380/", "http://10.0.0.1:2380/"), (options.Node.ListenPeerUrl.ToString(), options.Node.AdvertisePeerUrl.ToString()));
+        Assert.Equal(
+            ("http://10.0.0.1:2380/", "http://10.0.0.1:2380/"),
+            (options.Node.ListenPeerUrl.ToString(), options.Node.AdvertisePeerUrl.ToString())
+        );
         Assert.Equal(2, options.Node.InitialCluster.Count);
         Assert.Equal(2, options.Notices.Count);
-        Assert.Empty(Load.From("--listen-peer-urls=http://127.0.0.1:2380,http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://127.0.0.1:2380").Notices);
+        Assert.Empty(
+            Load.From(
+                "--listen-peer-urls=http://127.0.0.1:2380,http://0.0.0.0:2380",
+                "--initial-advertise-peer-urls=http://127.0.0.1:2380"
+            ).Notices
+        );
     }
 
     [Theory]
@@ -132,38 +183,67 @@ public sealed class AddressTests
     [InlineData("http://localhost:2379,http://127.0.0.1:2379/", "http://localhost:2379/")]
     [InlineData("http://0.0.0.0:2379,http://[::1]:2379", "http://0.0.0.0:2379/", "http://[::1]:2379/")]
     public void An_address_that_another_one_covers_is_not_listened_on_twice(string flag, params string[] listened) =>
-        Assert.Equal(listened, Load.From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379").Node.ListenClientUrls.Select(url => url.ToString()));
+        Assert.Equal(
+            listened,
+            Load.From("--listen-client-urls", flag, "--advertise-client-urls=http://10.0.0.1:2379")
+                .Node.ListenClientUrls.Select(url => url.ToString())
+        );
 
     [Fact]
     public void Two_names_of_one_address_are_no_contradiction()
     {
-        var node = Load.From("--initial-advertise-peer-urls=http://127.0.0.1:2380", "--initial-cluster=default=http://localhost:2380").Node;
+        var node = Load.From(
+            "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+            "--initial-cluster=default=http://localhost:2380"
+        ).Node;
 
         Assert.Equal("localhost", node.AdvertisePeerUrl.Host);
     }
 
     [Theory]
-    [InlineData("--advertise-client-urls=http://localhost:2379", "clients are told http://localhost:2379, where only those on this machine find it")]
+    [InlineData(
+        "--advertise-client-urls=http://localhost:2379",
+        "clients are told http://localhost:2379, where only those on this machine find it"
+    )]
     [InlineData("--advertise-client-urls=http://10.0.0.1:2379", null)]
     public void Clients_of_several_machines_that_are_sent_to_their_own_are_worth_a_warning(string flag, string? warning)
     {
-        var notices = Load.From(flag, "--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380").Notices;
+        var notices = Load.From(
+            flag,
+            "--name=n1",
+            "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380"
+        ).Notices;
 
-        if (warning is null) Assert.Empty(notices);
-        else Assert.StartsWith(warning, Assert.Single(notices), StringComparison.Ordinal);
+        if (warning is null)
+        {
+            Assert.Empty(notices);
+        }
+        else
+        {
+            Assert.StartsWith(warning, Assert.Single(notices), StringComparison.Ordinal);
+        }
     }
 
     [Fact]
     public void A_member_that_the_others_seek_on_their_own_machines_is_worth_a_warning() =>
         Assert.Contains(
             "members on other machines can't reach n2 at http://localhost:2380",
-            Load.From("--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://localhost:2380", "--advertise-client-urls=http://10.0.0.1:2379").Notices.Single(),
-            StringComparison.Ordinal);
+            Load.From(
+                    "--name=n1",
+                    "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://localhost:2380",
+                    "--advertise-client-urls=http://10.0.0.1:2379"
+                )
+                .Notices.Single(),
+            StringComparison.Ordinal
+        );
 
     [Theory]
     [InlineData]
     [InlineData("--listen-http-urls=http://127.0.0.1:5", "127.0.0.1:5")]
     [InlineData("--listen-client-http-urls=http://127.0.0.1:5,http://127.0.0.2:6", "127.0.0.1:5", "127.0.0.2:6")]
     public void Only_the_client_ports_serve_http_unless_others_are_given(params string[] flagAndAddresses) =>
-        Assert.Equal(flagAndAddresses.Skip(1), Load.From([.. flagAndAddresses.Take(1)]).Get(OptionTable.ListenHttpUrls).Select(url => url.Authority));
+        Assert.Equal(
+            flagAndAddresses.Skip(1),
+            Load.From([.. flagAndAddresses.Take(1)]).Get(OptionTable.ListenHttpUrls).Select(url => url.Authority)
+        );
 }

@@ -22,33 +22,81 @@ public sealed class BadInputTests
     [Theory]
     [InlineData("--name", "", "--name: '' is not usable; expected a name")]
     [InlineData("--name", "a b", "--name: 'a b' is not usable; expected a name")]
-    [InlineData("--request-timeout", "soon", "--request-timeout: 'soon' is not usable; expected a duration such as 100ms")]
+    [InlineData(
+        "--request-timeout",
+        "soon",
+        "--request-timeout: 'soon' is not usable; expected a duration such as 100ms"
+    )]
     [InlineData("--request-timeout", "-5", "--request-timeout: '-5' is not usable; expected a duration")]
     [InlineData("--request-timeout", "0", "expected a duration from 1ms to 24h")]
-    [InlineData("--pipeline-window", "0", "--pipeline-window: '0' is not usable; expected a whole number of at least 1")]
-    [InlineData("--log-level", "loud", "--log-level: 'loud' is not usable; expected debug or info or warn or error or dpanic or panic or fatal")]
-    [InlineData("--grpc-keepalive-timeout", "1m30", "--grpc-keepalive-timeout: '1m30' is not usable; expected a duration such as 100ms")]
+    [InlineData(
+        "--pipeline-window",
+        "0",
+        "--pipeline-window: '0' is not usable; expected a whole number of at least 1"
+    )]
+    [InlineData(
+        "--log-level",
+        "loud",
+        "--log-level: 'loud' is not usable; expected debug or info or warn or error or dpanic or panic or fatal"
+    )]
+    [InlineData(
+        "--grpc-keepalive-timeout",
+        "1m30",
+        "--grpc-keepalive-timeout: '1m30' is not usable; expected a duration such as 100ms"
+    )]
     [InlineData("--bcrypt-cost", "3", "expected a whole number from 4 to 31")]
     [InlineData("--auth-token", "paper", "'paper' is neither 'simple' nor 'jwt,sign-method=METHOD")]
     [InlineData("--auth-token", "jwt,sign-method=RS256", "pub-key or priv-key is missing")]
     [InlineData("--tls-min-version", "SSL3", "expected TLS1.2 or TLS1.3")]
-    [InlineData("--cipher-suites", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA257", "did you mean TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256?")]
+    [InlineData(
+        "--cipher-suites",
+        "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA257",
+        "did you mean TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256?"
+    )]
     [InlineData("--force-new-cluster", "true", "paxosctl recover --data-dir ")]
     [InlineData("--discovery", "http://10.0.0.1/x", "name the members with --initial-cluster")]
     [InlineData("--proxy", "on", "the v2 proxy does not exist here")]
-    [InlineData("--initial-cluster-state", "old", "--initial-cluster-state: 'old' is not usable; expected new or existing")]
+    [InlineData(
+        "--initial-cluster-state",
+        "old",
+        "--initial-cluster-state: 'old' is not usable; expected new or existing"
+    )]
     [InlineData("--quota-backend-bytes", "2GB", "expected a whole number of bytes such as 4294967296")]
     [InlineData("--auto-compaction-mode", "daily", "expected periodic or revision")]
-    [InlineData("--auto-compaction-retention", "soon", "'soon' is not usable; expected hours such as 8, or a duration such as 30m or 1h30m")]
+    [InlineData(
+        "--auto-compaction-retention",
+        "soon",
+        "'soon' is not usable; expected hours such as 8, or a duration such as 30m or 1h30m"
+    )]
     [InlineData("--auto-compaction-retention", "-1", "'-1' is not usable; expected hours")]
     [InlineData("--max-learners", "0", "expected a whole number of at least 1")]
-    [InlineData("--listen-client-urls", "127.0.0.1:2379", "lacks its scheme; expected http://127.0.0.1:2379 or https://127.0.0.1:2379")]
-    [InlineData("--listen-client-urls", "http://127.0.0.1", "is not usable; expected URLs with an IP address or localhost")]
-    [InlineData("--listen-client-urls", "http://example.org:2379", "is not usable; expected URLs with an IP address or localhost")]
-    [InlineData("--listen-client-urls", "http://127.0.0.1:99999", "--listen-client-urls: 'http://127.0.0.1:99999' is not usable")]
+    [InlineData(
+        "--listen-client-urls",
+        "127.0.0.1:2379",
+        "lacks its scheme; expected http://127.0.0.1:2379 or https://127.0.0.1:2379"
+    )]
+    [InlineData(
+        "--listen-client-urls",
+        "http://127.0.0.1",
+        "is not usable; expected URLs with an IP address or localhost"
+    )]
+    [InlineData(
+        "--listen-client-urls",
+        "http://example.org:2379",
+        "is not usable; expected URLs with an IP address or localhost"
+    )]
+    [InlineData(
+        "--listen-client-urls",
+        "http://127.0.0.1:99999",
+        "--listen-client-urls: 'http://127.0.0.1:99999' is not usable"
+    )]
     [InlineData("--listen-client-urls", "http://127.0.0.1:2379/v3", "is not usable")]
     [InlineData("--initial-cluster", "http://127.0.0.1:2380", "expected members as name=url")]
-    public void A_bad_value_is_answered_with_the_flag_the_value_and_what_is_expected(string flag, string value, string message)
+    public void A_bad_value_is_answered_with_the_flag_the_value_and_what_is_expected(
+        string flag,
+        string value,
+        string message
+    )
     {
         var error = Load.ErrorOf(flag, value);
 
@@ -79,7 +127,10 @@ public sealed class BadInputTests
     [InlineData("paxosstore = 5", "'paxosstore' must be a section")]
     [InlineData("paxosstore {\n  log-level = loud\n}", "paxosstore.log-level: 'loud' is not usable; expected debug or")]
     [InlineData("paxosstore {\n  name { a = 1 }\n}", "paxosstore.name must be one value")]
-    [InlineData("paxosstore {\n\n  listen-peer-urls = http://127.0.0.1:2380\n}", ", line 3: put the address in quotation marks")]
+    [InlineData(
+        "paxosstore {\n\n  listen-peer-urls = http://127.0.0.1:2380\n}",
+        ", line 3: put the address in quotation marks"
+    )]
     [InlineData("paxosstore {\n  name = \"x\n}", ", line 2: a quotation mark is not closed")]
     [InlineData("paxosstore {\n  name = ${HOSTNAME}\n}", ", line 2: environment variables are not substituted")]
     [InlineData("include \"other.conf\"", ", line 1: 'include' is not supported")]
@@ -110,7 +161,9 @@ public sealed class BadInputTests
     [Fact]
     public void Comments_and_quoted_text_may_contain_anything()
     {
-        using var file = new TemporaryFile("# { \" http://x ${HOME}\npaxosstore { // }\n  initial-cluster-token = \"a{b#c//d\" # \"\n}\n");
+        using var file = new TemporaryFile(
+            "# { \" http://x ${HOME}\npaxosstore { // }\n  initial-cluster-token = \"a{b#c//d\" # \"\n}\n"
+        );
 
         Assert.Equal("a{b#c//d", Load.From("--config-file", file.Path).Node.ClusterToken);
     }
@@ -119,11 +172,15 @@ public sealed class BadInputTests
     public void A_retention_must_fit_its_mode() =>
         Assert.Equal(
             "--auto-compaction-retention: '30m' is not usable; expected a number of revisions such as 1000",
-            Load.ErrorOf("--auto-compaction-mode=revision", "--auto-compaction-retention=30m"));
+            Load.ErrorOf("--auto-compaction-mode=revision", "--auto-compaction-retention=30m")
+        );
 
     [Fact]
     public void A_switch_is_true_or_false() =>
-        Assert.Equal("--strict-reconfig-check: 'maybe' is not usable; expected true or false", Load.ErrorOf("--strict-reconfig-check=maybe"));
+        Assert.Equal(
+            "--strict-reconfig-check: 'maybe' is not usable; expected true or false",
+            Load.ErrorOf("--strict-reconfig-check=maybe")
+        );
 
     [Theory]
     [InlineData("n4", null, "n4")]
@@ -131,7 +188,10 @@ public sealed class BadInputTests
     public void A_node_must_be_in_the_cluster_under_its_own_peer_url(string name, string? advertised, string mentioned)
     {
         string[] flags = ["--name", name, "--initial-cluster", Three];
-        if (advertised is not null) flags = [.. flags, "--initial-advertise-peer-urls", advertised];
+        if (advertised is not null)
+        {
+            flags = [.. flags, "--initial-advertise-peer-urls", advertised];
+        }
 
         var error = Load.ErrorOf(flags);
 
@@ -146,15 +206,41 @@ public sealed class BadInputTests
     {
         string[] flags = ["--heartbeat-interval", heartbeat, "--election-timeout", election];
 
-        if (fine) Load.From(flags);
-        else Assert.Contains("must be at least 5 times heartbeat-interval", Load.ErrorOf(flags), StringComparison.Ordinal);
+        if (fine)
+        {
+            Load.From(flags);
+        }
+        else
+        {
+            Assert.Contains(
+                "must be at least 5 times heartbeat-interval",
+                Load.ErrorOf(flags),
+                StringComparison.Ordinal
+            );
+        }
     }
 
     [Theory]
-    [InlineData("--listen-client-urls", "http://127.0.0.1:2380", "--listen-client-urls and --listen-peer-urls both use port 2380")]
-    [InlineData("--listen-client-urls", "http://0.0.0.0:2380", "--listen-client-urls and --listen-peer-urls both use port 2380")]
-    [InlineData("--listen-http-urls", "http://localhost:2379", "--listen-client-urls and --listen-http-urls both use port 2379")]
-    [InlineData("--listen-http-urls", "http://127.0.0.1:2380", "--listen-http-urls and --listen-peer-urls both use port 2380")]
+    [InlineData(
+        "--listen-client-urls",
+        "http://127.0.0.1:2380",
+        "--listen-client-urls and --listen-peer-urls both use port 2380"
+    )]
+    [InlineData(
+        "--listen-client-urls",
+        "http://0.0.0.0:2380",
+        "--listen-client-urls and --listen-peer-urls both use port 2380"
+    )]
+    [InlineData(
+        "--listen-http-urls",
+        "http://localhost:2379",
+        "--listen-client-urls and --listen-http-urls both use port 2379"
+    )]
+    [InlineData(
+        "--listen-http-urls",
+        "http://127.0.0.1:2380",
+        "--listen-http-urls and --listen-peer-urls both use port 2380"
+    )]
     public void Two_listeners_may_not_share_a_port(string flag, string url, string message) =>
         Assert.Contains(message, Load.ErrorOf(flag, url), StringComparison.Ordinal);
 
@@ -169,6 +255,8 @@ public sealed class BadInputTests
         Assert.Equal(2, code);
         Assert.Empty(output.ToString());
         Assert.Equal(
-            "error: unknown flag --nmae; did you mean --name?\nRun with --help to see all options.\n", errors.ToString().ReplaceLineEndings("\n"));
+            "error: unknown flag --nmae; did you mean --name?\nRun with --help to see all options.\n",
+            errors.ToString().ReplaceLineEndings("\n")
+        );
     }
 }

@@ -27,9 +27,20 @@ public sealed class CertificateTests : IDisposable
         var files = Open();
 
         Assert.Null(Refusal(files, _authority.Issue("alice")));
-        Assert.Equal("it does not come from an authority in the trusted CA file", Refusal(files, _other.Issue("alice")));
-        Assert.Contains("expired or not valid yet", Refusal(files, _authority.Issue("alice", fromDay: -9, untilDay: -2)), StringComparison.Ordinal);
-        Assert.Contains("extended key usage", Refusal(files, _authority.Issue("alice", client: false)), StringComparison.Ordinal);
+        Assert.Equal(
+            "it does not come from an authority in the trusted CA file",
+            Refusal(files, _other.Issue("alice"))
+        );
+        Assert.Contains(
+            "expired or not valid yet",
+            Refusal(files, _authority.Issue("alice", fromDay: -9, untilDay: -2)),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "extended key usage",
+            Refusal(files, _authority.Issue("alice", client: false)),
+            StringComparison.Ordinal
+        );
         Assert.Null(Refusal(files, _authority.Issue("alice", client: false), use: CertificateUse.Server));
     }
 
@@ -58,7 +69,8 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public void A_certificate_taken_back_is_refused_whatever_form_the_list_has()
     {
-        var (good, bad) = (_authority.Issue("good"), _authority.Issue("bad"));
+        var good = _authority.Issue("good");
+        var bad = _authority.Issue("bad");
         var foreign = _other.Issue("foreign");
         var pem = _other.Revoke(foreign) + _authority.Revoke(bad);
         foreach (var list in (byte[][])[System.Text.Encoding.ASCII.GetBytes(pem), Der(_authority.Revoke(bad))])
@@ -80,7 +92,9 @@ public sealed class CertificateTests : IDisposable
 
     [Fact]
     public void An_empty_list_takes_nothing_back() =>
-        Assert.Null(Refusal(Open(revoked: System.Text.Encoding.ASCII.GetBytes(_authority.Revoke())), _authority.Issue("good")));
+        Assert.Null(
+            Refusal(Open(revoked: System.Text.Encoding.ASCII.GetBytes(_authority.Revoke())), _authority.Issue("good"))
+        );
 
     [Fact]
     public void Names_may_be_demanded()
@@ -88,9 +102,15 @@ public sealed class CertificateTests : IDisposable
         var alice = _authority.Issue("alice", ["a.example"]);
 
         Assert.Null(Refusal(Open(s => s with { AllowedNames = ["bob", "alice"] }), alice));
-        Assert.Equal("its common name is 'alice', not bob", Refusal(Open(s => s with { AllowedNames = ["bob"] }), alice));
+        Assert.Equal(
+            "its common name is 'alice', not bob",
+            Refusal(Open(s => s with { AllowedNames = ["bob"] }), alice)
+        );
         Assert.Null(Refusal(Open(s => s with { AllowedHosts = ["a.example"] }), alice));
-        Assert.Equal("it does not carry the host name b.example", Refusal(Open(s => s with { AllowedHosts = ["b.example"] }), alice));
+        Assert.Equal(
+            "it does not carry the host name b.example",
+            Refusal(Open(s => s with { AllowedHosts = ["b.example"] }), alice)
+        );
     }
 
     [Fact]
@@ -106,7 +126,11 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(first, files.Current.Certificate.SerialNumber);
         _clock.Advance(TimeSpan.FromSeconds(2));
         Assert.Equal(first, files.Current.Certificate.SerialNumber);
-        Assert.Contains("TLS files have changed but can't be used, the last good ones stay in force: the key in", Assert.Single(_log.Written), StringComparison.Ordinal);
+        Assert.Contains(
+            "TLS files have changed but can't be used, the last good ones stay in force: the key in",
+            Assert.Single(_log.Written),
+            StringComparison.Ordinal
+        );
 
         File.Delete(At("server.key"));
         for (var i = 0; i < 3; i++)
@@ -129,7 +153,11 @@ public sealed class CertificateTests : IDisposable
     {
         Open(server: _authority.Issue("old", fromDay: -9, untilDay: -2));
 
-        Assert.Contains("the certificate is not valid now, and others will refuse it", Assert.Single(_log.Written), StringComparison.Ordinal);
+        Assert.Contains(
+            "the certificate is not valid now, and others will refuse it",
+            Assert.Single(_log.Written),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -139,13 +167,41 @@ public sealed class CertificateTests : IDisposable
         var encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
 
         Assert.Contains("--cert-file: ", ErrorOf(server with { Chain = server.Key }), StringComparison.Ordinal);
-        Assert.Contains("holds no certificate in PEM form", ErrorOf(server with { Chain = server.Key }), StringComparison.Ordinal);
-        Assert.Contains("holds no private key in PEM form", ErrorOf(server with { Key = server.Chain }), StringComparison.Ordinal);
-        Assert.Contains("has a passphrase, which a server can't type", ErrorOf(server with { Key = encrypted }), StringComparison.Ordinal);
-        Assert.Contains("does not belong to the first certificate", ErrorOf(server with { Key = _authority.Issue("x").Key }), StringComparison.Ordinal);
-        Assert.Contains("--trusted-ca-file: ", Assert.Throws<NodeStartupException>(() => Open(authority: "nothing")).Message, StringComparison.Ordinal);
-        Assert.Contains("--client-crl-file: ", Assert.Throws<NodeStartupException>(() => Open(revoked: [1, 2, 3])).Message, StringComparison.Ordinal);
-        Assert.Contains("--client-crl-file: ", Assert.Throws<NodeStartupException>(() => Open(revoked: [0x30, 2, 3])).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "holds no certificate in PEM form",
+            ErrorOf(server with { Chain = server.Key }),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "holds no private key in PEM form",
+            ErrorOf(server with { Key = server.Chain }),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "has a passphrase, which a server can't type",
+            ErrorOf(server with { Key = encrypted }),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "does not belong to the first certificate",
+            ErrorOf(server with { Key = _authority.Issue("x").Key }),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "--trusted-ca-file: ",
+            Assert.Throws<NodeStartupException>(() => Open(authority: "nothing")).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "--client-crl-file: ",
+            Assert.Throws<NodeStartupException>(() => Open(revoked: [1, 2, 3])).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "--client-crl-file: ",
+            Assert.Throws<NodeStartupException>(() => Open(revoked: [0x30, 2, 3])).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -155,13 +211,24 @@ public sealed class CertificateTests : IDisposable
         var list = System.Text.Encoding.ASCII.GetBytes(_authority.Revoke(good));
         Open(revoked: list);
         string[] names = [At("server.crt"), At("server.key"), At("ca.crt"), At("revoked.crl")];
-        var settings = new TlsSettings { CertFile = names[0], KeyFile = names[1], TrustedCaFile = names[2], CrlFile = names[3] };
+        var settings = new TlsSettings
+        {
+            CertFile = names[0],
+            KeyFile = names[1],
+            TrustedCaFile = names[2],
+            CrlFile = names[3],
+        };
         var contents = names.ToDictionary(name => name, File.ReadAllBytes);
         contents[names[3]] = Der(System.Text.Encoding.ASCII.GetString(list));
-        var (refused, random) = (0, new Random(7));
+        var refused = 0;
+        var random = new Random(7);
         for (var round = 0; round < 400; round++)
         {
-            foreach (var (name, bytes) in contents) File.WriteAllBytes(name, round % 4 == Array.IndexOf(names, name) ? Altered(bytes, random) : bytes);
+            foreach (var (name, bytes) in contents)
+            {
+                File.WriteAllBytes(name, round % 4 == Array.IndexOf(names, name) ? Altered(bytes, random) : bytes);
+            }
+
             try
             {
                 TlsFiles.Open(settings, _log, _clock);
@@ -178,40 +245,71 @@ public sealed class CertificateTests : IDisposable
 
     private static byte[] Altered(byte[] bytes, Random random)
     {
-        if (random.Next(3) == 0) return bytes[..random.Next(bytes.Length)];
+        if (random.Next(3) == 0)
+        {
+            return bytes[..random.Next(bytes.Length)];
+        }
+
         var altered = (byte[])bytes.Clone();
-        for (var i = random.Next(1, 4); i > 0; i--) altered[random.Next(altered.Length)] = (byte)random.Next(256);
+        for (var i = random.Next(1, 4); i > 0; i--)
+        {
+            altered[random.Next(altered.Length)] = (byte)random.Next(256);
+        }
+
         return altered;
     }
 
     [Fact]
     public void A_made_certificate_is_kept_until_it_no_longer_fits()
     {
-        TlsSettings Provide(params string[] hosts) => SelfSigned.Provide(new TlsSettings { Auto = true, SelfSignedYears = 1 }, At("fixtures"), hosts, _clock);
-        string Serial() => TlsFiles.Open(Provide("127.0.0.1", "localhost"), _log, _clock).Current.Certificate.SerialNumber;
+        TlsSettings Provide(params string[] hosts) =>
+            SelfSigned.Provide(new TlsSettings { Auto = true, SelfSignedYears = 1 }, At("fixtures"), hosts, _clock);
+        string Serial() =>
+            TlsFiles.Open(Provide("127.0.0.1", "localhost"), _log, _clock).Current.Certificate.SerialNumber;
 
         var first = Serial();
         Assert.Equal(first, Serial());
-        Assert.NotEqual(first, TlsFiles.Open(Provide("127.0.0.1", "localhost", "n1.example"), _log, _clock).Current.Certificate.SerialNumber);
+        Assert.NotEqual(
+            first,
+            TlsFiles
+                .Open(Provide("127.0.0.1", "localhost", "n1.example"), _log, _clock)
+                .Current.Certificate.SerialNumber
+        );
         var second = Serial();
         _clock.Advance(TimeSpan.FromDays(400));
         Assert.NotEqual(second, Serial());
-        if (!OperatingSystem.IsWindows()) Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(At("fixtures"), "key.pem")));
+        if (!OperatingSystem.IsWindows())
+        {
+            Assert.Equal(
+                UnixFileMode.UserRead | UnixFileMode.UserWrite,
+                File.GetUnixFileMode(Path.Combine(At("fixtures"), "key.pem"))
+            );
+        }
     }
 
     private static byte[] Der(string pem) =>
         Convert.FromBase64String(string.Concat(pem.Split('\n').Where(line => line.Length > 0 && line[0] != '-')));
 
-    private string ErrorOf(TestIdentity server) => Assert.Throws<NodeStartupException>(() => Open(server: server)).Message;
+    private string ErrorOf(TestIdentity server) =>
+        Assert.Throws<NodeStartupException>(() => Open(server: server)).Message;
 
     private string At(string name) => Path.Combine(_directory, name);
 
     private TlsFiles Open(
-        Func<TlsSettings, TlsSettings>? change = null, string? authority = null, byte[]? revoked = null, TestIdentity? server = null)
+        Func<TlsSettings, TlsSettings>? change = null,
+        string? authority = null,
+        byte[]? revoked = null,
+        TestIdentity? server = null
+    )
     {
         (server ?? _authority.Issue("server")).Write(_directory, "server");
         File.WriteAllText(At("ca.crt"), authority ?? _authority.Pem);
-        var settings = new TlsSettings { CertFile = At("server.crt"), KeyFile = At("server.key"), TrustedCaFile = At("ca.crt") };
+        var settings = new TlsSettings
+        {
+            CertFile = At("server.crt"),
+            KeyFile = At("server.key"),
+            TrustedCaFile = At("ca.crt"),
+        };
         if (revoked is not null)
         {
             File.WriteAllBytes(At("revoked.crl"), revoked);
@@ -221,7 +319,12 @@ public sealed class CertificateTests : IDisposable
         return TlsFiles.Open(change is null ? settings : change(settings), _log, _clock);
     }
 
-    private static string? Refusal(TlsFiles files, TestIdentity identity, X509Certificate2Collection? shown = null, CertificateUse use = CertificateUse.Client)
+    private static string? Refusal(
+        TlsFiles files,
+        TestIdentity identity,
+        X509Certificate2Collection? shown = null,
+        CertificateUse use = CertificateUse.Client
+    )
     {
         using var certificate = identity.Load();
         return CertificateCheck.Refusal(files.Settings, files.Current, certificate, shown, use);
@@ -249,7 +352,12 @@ public sealed class CertificateTests : IDisposable
 
         public bool IsEnabled(LogLevel logLevel) => true;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            Written.Add(formatter(state, exception));
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => Written.Add(formatter(state, exception));
     }
 }

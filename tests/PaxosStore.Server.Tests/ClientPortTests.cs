@@ -38,7 +38,11 @@ public sealed class ClientPortTests : IDisposable
         using var alice = Exportable(_authority.Issue("alice", server: false));
         using var client = Client(alice);
 
-        using var request = new HttpRequestMessage(HttpMethod.Get, host.Url) { Version = Version.Parse(version), VersionPolicy = HttpVersionPolicy.RequestVersionExact };
+        using var request = new HttpRequestMessage(HttpMethod.Get, host.Url)
+        {
+            Version = Version.Parse(version),
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
 
         var reply = await client.SendAsync(request);
 
@@ -55,10 +59,15 @@ public sealed class ClientPortTests : IDisposable
         await using var tls = new SslStream(tcp.GetStream());
 
         // The client offers HTTP, and the server does not choose it.
-        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
-        {
-            TargetHost = "127.0.0.1", CertificateChainPolicy = Trusting(), ClientCertificates = [alice], ApplicationProtocols = [SslApplicationProtocol.Http2],
-        });
+        await tls.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions
+            {
+                TargetHost = "127.0.0.1",
+                CertificateChainPolicy = Trusting(),
+                ClientCertificates = [alice],
+                ApplicationProtocols = [SslApplicationProtocol.Http2],
+            }
+        );
         await tls.WriteAsync("who am I?"u8.ToArray());
         using var reader = new StreamReader(tls);
 
@@ -113,16 +122,27 @@ public sealed class ClientPortTests : IDisposable
     [Fact]
     public async Task Only_the_suites_chosen_are_spoken()
     {
-        await using var host = await StartAsync(Https(), "--tls-max-version=TLS1.2", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
+        await using var host = await StartAsync(
+            Https(),
+            "--tls-max-version=TLS1.2",
+            "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
+        );
         using var tcp = new System.Net.Sockets.TcpClient("127.0.0.1", new Uri(host.Url).Port);
         await using var tls = new SslStream(tcp.GetStream());
 
-        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = "127.0.0.1", CertificateChainPolicy = Trusting() });
+        await tls.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions { TargetHost = "127.0.0.1", CertificateChainPolicy = Trusting() }
+        );
 
-        Assert.Equal((SslProtocols.Tls12, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256), (tls.SslProtocol, tls.NegotiatedCipherSuite));
+        Assert.Equal(
+            (SslProtocols.Tls12, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256),
+            (tls.SslProtocol, tls.NegotiatedCipherSuite)
+        );
     }
 
-    /// <summary>.NET's TLS throws an unexpected exception on a greeting that ends within the length of its extensions.</summary>
+    /// <summary>
+    /// .NET's TLS throws an unexpected exception on a greeting that ends within the length of its extensions.
+    /// </summary>
     [Fact]
     public async Task A_greeting_that_trips_the_runtime_up_is_a_warning_and_ends_that_connection_only()
     {
@@ -137,14 +157,20 @@ public sealed class ClientPortTests : IDisposable
 
         using var client = Client(null);
         Assert.Equal("nobody", await client.GetStringAsync(host.Url));
-        Assert.StartsWith("Warning a TLS handshake on a client port failed from=127.0.0.1:", Assert.Single(_log.Lines), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "Warning a TLS handshake on a client port failed from=127.0.0.1:",
+            Assert.Single(_log.Lines),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public async Task A_made_certificate_can_be_trusted_by_who_has_its_file()
     {
         await using var host = await StartAsync("https", "--auto-tls", $"--data-dir={_directory}");
-        using var made = X509CertificateLoader.LoadCertificateFromFile(Path.Combine(_directory, "fixtures", "client", "cert.pem"));
+        using var made = X509CertificateLoader.LoadCertificateFromFile(
+            Path.Combine(_directory, "fixtures", "client", "cert.pem")
+        );
         using var client = Client(null, authority: made);
 
         Assert.Equal("nobody", await client.GetStringAsync(host.Url));
@@ -171,7 +197,10 @@ public sealed class ClientPortTests : IDisposable
 
         Assert.Equal(["https://a.example"], await OriginsAsync(client, host.Url, HttpMethod.Get, "https://a.example"));
         Assert.Empty(await OriginsAsync(client, host.Url, HttpMethod.Get, "https://b.example"));
-        Assert.Equal(["https://a.example"], await OriginsAsync(client, host.Url, HttpMethod.Options, "https://a.example"));
+        Assert.Equal(
+            ["https://a.example"],
+            await OriginsAsync(client, host.Url, HttpMethod.Options, "https://a.example")
+        );
     }
 
     [Fact]
@@ -190,7 +219,8 @@ public sealed class ClientPortTests : IDisposable
         Assert.Equal(HttpStatusCode.NotFound, other.StatusCode);
     }
 
-    private static HttpRequestMessage Asking(string url, string host) => new(HttpMethod.Get, url) { Headers = { Host = host } };
+    private static HttpRequestMessage Asking(string url, string host) =>
+        new(HttpMethod.Get, url) { Headers = { Host = host } };
 
     private static async Task<string[]> OriginsAsync(HttpClient client, string url, HttpMethod method, string origin)
     {
@@ -212,25 +242,43 @@ public sealed class ClientPortTests : IDisposable
     private async Task<Host> StartAsync(string scheme, params string[] flags)
     {
         var url = $"{scheme}://127.0.0.1:{FreePorts.One()}";
-        string[] files = scheme == "https" && !flags.Contains("--auto-tls") ? [$"--cert-file={At("server.crt")}", $"--key-file={At("server.key")}"] : [];
+        string[] files =
+            scheme == "https" && !flags.Contains("--auto-tls")
+                ? [$"--cert-file={At("server.crt")}", $"--key-file={At("server.key")}"]
+                : [];
         var options = Load.From([$"--listen-client-urls={url}", .. files, .. flags]);
         var tls = new ClientCertificates(options, _log, TimeProvider.System);
         tls.Open();
         var ownProtocolPort = FreePorts.One();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(_log);
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
-        {
-            foreach (var secure in CrossChecks.TlsUrls(options)) kestrel.Listen(Ports.Address(secure), secure.Port, tls.Use);
-            if (scheme == "https") kestrel.Listen(IPAddress.Loopback, ownProtocolPort, port =>
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
             {
-                port.Protocols = HttpProtocols.None;
-                tls.Use(port);
-                port.Run(EchoAsync);
+                foreach (var secure in CrossChecks.TlsUrls(options))
+                {
+                    kestrel.Listen(Ports.Address(secure), secure.Port, tls.Use);
+                }
+
+                if (scheme == "https")
+                {
+                    kestrel.Listen(IPAddress.Loopback, ownProtocolPort, port =>
+                    {
+                        port.Protocols = HttpProtocols.None;
+                        tls.Use(port);
+                        port.Run(EchoAsync);
+                    });
+                }
+
+                var plain = options
+                    .Node.ListenClientUrls.Concat(options.Get(OptionTable.ListenMetricsUrls))
+                    .Where(u => u.Scheme == "http");
+                foreach (var port in plain.Select(u => u.Port))
+                {
+                    kestrel.Listen(IPAddress.Loopback, port);
+                }
             });
-            var plain = options.Node.ListenClientUrls.Concat(options.Get(OptionTable.ListenMetricsUrls)).Where(u => u.Scheme == "http");
-            foreach (var port in plain.Select(u => u.Port)) kestrel.Listen(IPAddress.Loopback, port);
-        });
         var app = builder.Build();
         HttpAccessControl.Use(app, options);
         app.Run(context => context.Response.WriteAsync(context.Connection.ClientCertificate?.Subject ?? "nobody"));
@@ -238,25 +286,44 @@ public sealed class ClientPortTests : IDisposable
         return new Host(app, url, ownProtocolPort);
     }
 
-    /// <summary>A protocol other than HTTP: answers with the received text and the subject of the client's certificate.</summary>
+    /// <summary>
+    /// A protocol other than HTTP: answers with the received text and the subject of the client's certificate.
+    /// </summary>
     private static async Task EchoAsync(ConnectionContext connection)
     {
         var heard = await connection.Transport.Input.ReadAsync();
-        var answer = $"{Encoding.ASCII.GetString(heard.Buffer)} {connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate?.Subject}";
+        var answer =
+            $"{Encoding.ASCII.GetString(heard.Buffer)} "
+            + $"{connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate?.Subject}";
         connection.Transport.Input.AdvanceTo(heard.Buffer.End);
         await connection.Transport.Output.WriteAsync(Encoding.ASCII.GetBytes(answer));
     }
 
-    private HttpClient Client(X509Certificate2? shown, SslProtocols protocols = SslProtocols.None, X509Certificate2? authority = null)
+    private HttpClient Client(
+        X509Certificate2? shown,
+        SslProtocols protocols = SslProtocols.None,
+        X509Certificate2? authority = null
+    )
     {
-        var handler = new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = Trusting(authority), EnabledSslProtocols = protocols } };
-        if (shown is not null) handler.SslOptions.ClientCertificates = [shown];
+        var handler = new SocketsHttpHandler
+        {
+            SslOptions = { CertificateChainPolicy = Trusting(authority), EnabledSslProtocols = protocols },
+        };
+        if (shown is not null)
+        {
+            handler.SslOptions.ClientCertificates = [shown];
+        }
+
         return new HttpClient(handler);
     }
 
     private X509ChainPolicy Trusting(X509Certificate2? authority = null)
     {
-        var policy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
         policy.CustomTrustStore.Add(authority ?? _authority.Certificate);
         return policy;
     }
@@ -279,14 +346,21 @@ public sealed class ClientPortTests : IDisposable
 
         public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        )
         {
-            if (IsEnabled(logLevel)) Lines.Enqueue($"{logLevel} {formatter(state, exception)}");
+            if (IsEnabled(logLevel))
+            {
+                Lines.Enqueue($"{logLevel} {formatter(state, exception)}");
+            }
         }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 
     private sealed class Host(WebApplication app, string url, int ownProtocolPort) : IAsyncDisposable

@@ -3,8 +3,7 @@ namespace PaxosStore.Server.Tests;
 /// <summary>etcd's own configuration file, in the form that packages and kubeadm write.</summary>
 public sealed class EtcdConfigFileTests
 {
-    private const string Sample =
-        """
+    private const string Sample = """
         # This is the configuration file for the etcd server.
         name: 'n1'
         data-dir: /tmp/paxosstore-n1
@@ -45,36 +44,70 @@ public sealed class EtcdConfigFileTests
 
         var options = Load.From("--config-file", file.Path);
 
-        Assert.Equal(("n1", "/tmp/paxosstore-n1", 5000), (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount));
-        Assert.Equal((TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)), (options.Node.HeartbeatInterval, options.Node.ElectionTimeout));
+        Assert.Equal(
+            ("n1", "/tmp/paxosstore-n1", 5000),
+            (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount)
+        );
+        Assert.Equal(
+            (TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1)),
+            (options.Node.HeartbeatInterval, options.Node.ElectionTimeout)
+        );
         Assert.Equal(TimeSpan.FromSeconds(5), options.Get(OptionTable.WatchProgressInterval));
-        Assert.Equal(("c.crt", "c.key", "ca.crt", true), (
-            options.ClientTls.Settings.CertFile, options.ClientTls.Settings.KeyFile, options.ClientTls.Settings.TrustedCaFile, options.ClientTls.Settings.ClientCertAuth));
-        Assert.Equal(("p.crt", "p.key", "peers.crt"), (options.Node.PeerTls.CertFile, options.Node.PeerTls.KeyFile, options.Node.PeerTls.TrustedCaFile));
+        Assert.Equal(
+            ("c.crt", "c.key", "ca.crt", true),
+            (
+                options.ClientTls.Settings.CertFile,
+                options.ClientTls.Settings.KeyFile,
+                options.ClientTls.Settings.TrustedCaFile,
+                options.ClientTls.Settings.ClientCertAuth
+            )
+        );
+        Assert.Equal(
+            ("p.crt", "p.key", "peers.crt"),
+            (options.Node.PeerTls.CertFile, options.Node.PeerTls.KeyFile, options.Node.PeerTls.TrustedCaFile)
+        );
         Assert.Equal(["peer"], options.Node.PeerTls.AllowedNames);
-        Assert.EndsWith("line 14: enable-pprof has no effect: it is Go's; use dotnet-counters and dotnet-trace", options.Notices[0], StringComparison.Ordinal);
+        Assert.EndsWith(
+            "line 14: enable-pprof has no effect: it is Go's; use dotnet-counters and dotnet-trace",
+            options.Notices[0],
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public void Nothing_else_counts_beside_it_and_that_is_told()
     {
         using var file = new TemporaryFile("name: file\n", ".yml");
-        var environment = new Dictionary<string, string> { ["ETCD_CONFIG_FILE"] = file.Path, ["ETCD_SNAPSHOT_COUNT"] = "7" };
+        var environment = new Dictionary<string, string>
+        {
+            ["ETCD_CONFIG_FILE"] = file.Path,
+            ["ETCD_SNAPSHOT_COUNT"] = "7",
+        };
 
         var options = Load.With(environment, "--name", "flag", "--enable-v2");
 
         Assert.Equal("file", options.Node.Name);
         Assert.Equal(NodeDefaults.Reference.GetInt("paxosstore.snapshot-count"), options.Node.SnapshotCount);
-        Assert.StartsWith("--enable-v2, --name, environment variable ETCD_SNAPSHOT_COUNT ignored: ", Assert.Single(options.Notices), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "--enable-v2, --name, environment variable ETCD_SNAPSHOT_COUNT ignored: ",
+            Assert.Single(options.Notices),
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
     [InlineData("name: x\nsnapshot-cuont: 7\n", ", line 2: unknown key snapshot-cuont; did you mean snapshot-count?")]
-    [InlineData("name: x\nsnapshot-count: many\n", ", line 2: snapshot-count: 'many' is not usable; expected a whole number")]
+    [InlineData(
+        "name: x\nsnapshot-count: many\n",
+        ", line 2: snapshot-count: 'many' is not usable; expected a whole number"
+    )]
     [InlineData("name: [x\n", ": not valid YAML: ")]
     [InlineData("- name\n", ", line 1: expected keys with values, as in 'name: n1'")]
     [InlineData("name: {a: b}\n", ", line 1: name must be one value or a list")]
-    [InlineData("client-transport-security:\n  cert-fil: x\n", ", line 2: unknown key client-transport-security.cert-fil; did you mean cert-file?")]
+    [InlineData(
+        "client-transport-security:\n  cert-fil: x\n",
+        ", line 2: unknown key client-transport-security.cert-fil; did you mean cert-file?"
+    )]
     [InlineData("proxy: 'on'\n", ", line 1: proxy: the v2 proxy does not exist here")]
     public void A_mistake_in_it_names_the_file_and_the_line(string text, string message)
     {

@@ -4,8 +4,7 @@ namespace PaxosStore.Server.Tests;
 internal static class EtcdFlagList
 {
     // Each line: the minor versions that have the flag with this default, the flag, the default.
-    private const string Table =
-        """
+    private const string Table = """
         456 name=default
         456 data-dir=default.etcd
         456 wal-dir=
@@ -164,8 +163,17 @@ internal static class EtcdFlagList
 
     /// <summary>Flag and default of a minor version.</summary>
     internal static (string Name, string Default)[] Of(int minor) =>
-    [
-        .. Table.Split('\n').Select(line => line.Split((char[])[' ', '='], 3, StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
-            .Where(parts => parts[0].Contains($"{minor}", StringComparison.Ordinal)).Select(parts => (parts[1], parts.Length > 2 ? parts[2] : "")),
-    ];
+        [
+            .. Table
+                .Split('\n')
+                .Select(line =>
+                    line.Split(
+                        (char[])[' ', '='],
+                        3,
+                        StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
+                    )
+                )
+                .Where(parts => parts[0].Contains($"{minor}", StringComparison.Ordinal))
+                .Select(parts => (parts[1], parts.Length > 2 ? parts[2] : "")),
+        ];
 }

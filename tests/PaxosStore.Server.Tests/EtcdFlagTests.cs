@@ -13,10 +13,16 @@ public sealed class EtcdFlagTests
     public async Task Every_flag_of_a_real_etcd_is_an_option_or_known_to_have_no_meaning_here()
     {
         var help = (await Needs.RunAsync("etcd", "--help")).Output;
-        var flags = Regex.Matches(help, @"^\s+--([a-z0-9-]+)", RegexOptions.Multiline).Select(match => match.Groups[1].Value).Except(NoFlags).ToArray();
+        var flags = Regex
+            .Matches(help, @"^\s+--([a-z0-9-]+)", RegexOptions.Multiline)
+            .Select(match => match.Groups[1].Value)
+            .Except(NoFlags)
+            .ToArray();
 
         Assert.True(flags.Length > 70, $"only {flags.Length} flags were found in etcd's help");
-        Assert.All(flags, flag => Assert.True(OptionTable.Find(flag) is not null, $"--{flag} is a flag of etcd's that is not known here"));
+        Assert.All(flags, flag =>
+            Assert.True(OptionTable.Find(flag) is not null, $"--{flag} is a flag of etcd's that is not known here")
+        );
     }
 
     [Theory]
@@ -30,13 +36,29 @@ public sealed class EtcdFlagTests
 
         Assert.All(flags, flag => Assert.Empty(Load.From($"--{flag.Name}={flag.Default}").Notices));
         Assert.Empty(Load.From([.. flags.Select(flag => $"--{flag.Name}={flag.Default}")]).Notices);
-        Assert.Empty(Load.With(flags.ToDictionary(flag => "ETCD_" + flag.Name.Replace('-', '_').ToUpperInvariant(), flag => flag.Default)).Notices);
+        Assert.Empty(
+            Load.With(
+                flags.ToDictionary(
+                    flag => "ETCD_" + flag.Name.Replace('-', '_').ToUpperInvariant(),
+                    flag => flag.Default
+                )
+            ).Notices
+        );
     }
 
     [Fact]
     public void A_flag_that_would_change_something_elsewhere_is_accepted_with_one_line_that_says_so()
     {
-        var options = Load.From("--enable-v2", "--max-wals", "3", "-logger=zap", "--experimental-initial-corrupt-check=true", "--proxy=off", "--force-new-cluster=false", "--log-outputs=x.log");
+        var options = Load.From(
+            "--enable-v2",
+            "--max-wals",
+            "3",
+            "-logger=zap",
+            "--experimental-initial-corrupt-check=true",
+            "--proxy=off",
+            "--force-new-cluster=false",
+            "--log-outputs=x.log"
+        );
 
         Assert.Equal(
             [
@@ -44,13 +66,18 @@ public sealed class EtcdFlagTests
                 "--log-outputs has no effect: the log goes to standard error; redirect it from there",
                 "--max-wals has no effect: old log and snapshots go by themselves",
             ],
-            options.Notices);
+            options.Notices
+        );
     }
 
     [Fact]
     public void Discovery_does_no_harm_where_the_members_are_named()
     {
-        Assert.Contains("name the members with --initial-cluster", Load.ErrorOf("--discovery-srv=example.org"), StringComparison.Ordinal);
+        Assert.Contains(
+            "name the members with --initial-cluster",
+            Load.ErrorOf("--discovery-srv=example.org"),
+            StringComparison.Ordinal
+        );
 
         var options = Load.From("--discovery-srv=example.org", "--initial-cluster=default=http://127.0.0.1:2380");
 
@@ -63,7 +90,11 @@ public sealed class EtcdFlagTests
         var options = Load.From("--max-request-bytes=33554432");
 
         Assert.Equal(4 << 20, options.Get(OptionTable.MaxRequestBytes));
-        Assert.Contains("refuses writes of more than 4194304 bytes", Assert.Single(options.Notices), StringComparison.Ordinal);
+        Assert.Contains(
+            "refuses writes of more than 4194304 bytes",
+            Assert.Single(options.Notices),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -86,21 +117,52 @@ public sealed class EtcdFlagTests
         var environment = new Dictionary<string, string> { ["ETCD_LISTEN_CLIENT_HTTP_URLS"] = "http://127.0.0.1:7777" };
 
         Assert.Equal(7777, Assert.Single(Load.With(environment).Get(OptionTable.ListenHttpUrls)).Port);
-        Assert.Equal(7777, Assert.Single(Load.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls)).Port);
-        Assert.Equal(7778, Assert.Single(Load.With(environment, "--listen-http-urls=http://127.0.0.1:7778").Get(OptionTable.ListenHttpUrls)).Port);
+        Assert.Equal(
+            7777,
+            Assert
+                .Single(Load.From("--listen-client-http-urls=http://127.0.0.1:7777").Get(OptionTable.ListenHttpUrls))
+                .Port
+        );
+        Assert.Equal(
+            7778,
+            Assert
+                .Single(
+                    Load.With(environment, "--listen-http-urls=http://127.0.0.1:7778").Get(OptionTable.ListenHttpUrls)
+                )
+                .Port
+        );
     }
 
     [Fact]
     public void Limits_and_access_are_read()
     {
         var options = Load.From(
-            "--max-txn-ops=7", "--max-request-bytes=1000", "--max-concurrent-streams=4294967295", "--grpc-keepalive-interval=0s", "--grpc-keepalive-timeout=1s",
-            "--cors=https://a.example,https://b.example", "--host-whitelist=", "--listen-metrics-urls=http://127.0.0.1:5555");
+            "--max-txn-ops=7",
+            "--max-request-bytes=1000",
+            "--max-concurrent-streams=4294967295",
+            "--grpc-keepalive-interval=0s",
+            "--grpc-keepalive-timeout=1s",
+            "--cors=https://a.example,https://b.example",
+            "--host-whitelist=",
+            "--listen-metrics-urls=http://127.0.0.1:5555"
+        );
 
-        Assert.Equal((7, 1000, uint.MaxValue), (options.Get(OptionTable.MaxTxnOps), options.Get(OptionTable.MaxRequestBytes), options.Get(OptionTable.MaxConcurrentStreams)));
+        Assert.Equal(
+            (7, 1000, uint.MaxValue),
+            (
+                options.Get(OptionTable.MaxTxnOps),
+                options.Get(OptionTable.MaxRequestBytes),
+                options.Get(OptionTable.MaxConcurrentStreams)
+            )
+        );
         Assert.Equal(
             (TimeSpan.FromMinutes(10), TimeSpan.Zero, TimeSpan.FromSeconds(1)),
-            (options.Get(OptionTable.WatchProgressInterval), options.Get(OptionTable.KeepAliveInterval), options.Get(OptionTable.KeepAliveTimeout)));
+            (
+                options.Get(OptionTable.WatchProgressInterval),
+                options.Get(OptionTable.KeepAliveInterval),
+                options.Get(OptionTable.KeepAliveTimeout)
+            )
+        );
         Assert.Equal(["https://a.example", "https://b.example"], options.Get(OptionTable.Cors));
         Assert.Equal(["*"], options.Get(OptionTable.HostWhitelist));
         Assert.Equal(5555, Assert.Single(options.Get(OptionTable.ListenMetricsUrls)).Port);
@@ -115,20 +177,35 @@ public sealed class EtcdFlagTests
         static (string, int, int) Read(params string[] flags)
         {
             var options = Load.From(flags);
-            return (options.Get(OptionTable.AuthToken), options.Get(OptionTable.AuthTokenTtl), options.Get(OptionTable.BcryptCost));
+            return (
+                options.Get(OptionTable.AuthToken),
+                options.Get(OptionTable.AuthTokenTtl),
+                options.Get(OptionTable.BcryptCost)
+            );
         }
     }
 
     [Fact]
     public void Of_a_variable_and_a_flag_with_other_values_the_flag_wins_with_one_warning()
     {
-        var environment = new Dictionary<string, string> { ["ETCD_NAME"] = "y", ["ETCD_DATA_DIR"] = "/y", ["ETCD_ENABLE_V2"] = "true", ["PAXOSSTORE_SNAPSHOT_COUNT"] = "7" };
+        var environment = new Dictionary<string, string>
+        {
+            ["ETCD_NAME"] = "y",
+            ["ETCD_DATA_DIR"] = "/y",
+            ["ETCD_ENABLE_V2"] = "true",
+            ["PAXOSSTORE_SNAPSHOT_COUNT"] = "7",
+        };
 
         var options = Load.With(environment, "--name=x", "--data-dir=/x", "--enable-v2=false", "--snapshot-count=8");
 
         Assert.Equal(("x", "/x", 8), (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount));
         Assert.Equal(
-            ["environment variables ETCD_DATA_DIR, ETCD_ENABLE_V2, ETCD_NAME have no effect: the command line has another value and wins; remove one of the two"], options.Notices);
+            [
+                "environment variables ETCD_DATA_DIR, ETCD_ENABLE_V2, ETCD_NAME have no effect: the command "
+                    + "line has another value and wins; remove one of the two",
+            ],
+            options.Notices
+        );
     }
 
     [Theory]
@@ -146,17 +223,32 @@ public sealed class EtcdFlagTests
     {
         var environment = new Dictionary<string, string>
         {
-            ["ETCD_INITIAL_CLUSTER"] = "", ["ETCD_LISTEN_PEER_URLS"] = "\"\"", ["ETCD_UNSUPPORTED_ARCH"] = "arm64", ["ETCD_VERSION"] = "3.5.0", ["ETCD_ROOT"] = "/etcd",
+            ["ETCD_INITIAL_CLUSTER"] = "",
+            ["ETCD_LISTEN_PEER_URLS"] = "\"\"",
+            ["ETCD_UNSUPPORTED_ARCH"] = "arm64",
+            ["ETCD_VERSION"] = "3.5.0",
+            ["ETCD_ROOT"] = "/etcd",
         };
 
-        Assert.Equal(["environment variables ETCD_ROOT, ETCD_VERSION have no effect: PaxosStore has no such option"], Load.With(environment).Notices);
-        Assert.Contains("etcdctl auth enable", Assert.Single(Load.With(new() { ["ETCD_ROOT_PASSWORD"] = "x" }).Notices), StringComparison.Ordinal);
+        Assert.Equal(
+            ["environment variables ETCD_ROOT, ETCD_VERSION have no effect: PaxosStore has no such option"],
+            Load.With(environment).Notices
+        );
+        Assert.Contains(
+            "etcdctl auth enable",
+            Assert.Single(Load.With(new() { ["ETCD_ROOT_PASSWORD"] = "x" }).Notices),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public void A_variable_without_a_meaning_here_is_told_like_the_flag()
     {
-        var environment = new Dictionary<string, string> { ["ETCD_ENABLE_V2"] = "true", ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL"] = "7s" };
+        var environment = new Dictionary<string, string>
+        {
+            ["ETCD_ENABLE_V2"] = "true",
+            ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL"] = "7s",
+        };
 
         var options = Load.With(environment);
 
@@ -171,7 +263,10 @@ public sealed class EtcdFlagTests
 
         var node = Load.With(environment, "--name", "n1").Node;
 
-        Assert.Equal(("n1.etcd", "etcd-cluster", TimeSpan.FromSeconds(1)), (Path.GetFileName(node.DataDirectory), node.ClusterToken, node.ElectionTimeout));
+        Assert.Equal(
+            ("n1.etcd", "etcd-cluster", TimeSpan.FromSeconds(1)),
+            (Path.GetFileName(node.DataDirectory), node.ClusterToken, node.ElectionTimeout)
+        );
         Assert.Equal("/x", Load.With(environment, "--data-dir", "/x").Node.DataDirectory);
         Assert.StartsWith("etcd Version: ", Lifecycle.VersionText(asEtcd: true), StringComparison.Ordinal);
     }

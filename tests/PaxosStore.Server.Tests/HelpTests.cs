@@ -17,7 +17,9 @@ public sealed class HelpTests
         var option = OptionTable.Find(name)!;
 
         var start = $"  {option.Flag} {option.Placeholder}";
-        var line = Assert.Single(HelpText.Render().Split('\n'), line => line.StartsWith(start, StringComparison.Ordinal));
+        var line = Assert.Single(HelpText.Render().Split('\n'), line =>
+            line.StartsWith(start, StringComparison.Ordinal)
+        );
 
         var shown = option.Default.Length > 0 ? option.Default : option.DerivedDefault;
         Assert.NotEmpty(shown);
@@ -37,11 +39,22 @@ public sealed class HelpTests
     {
         using var output = new StringWriter();
 
-        Assert.Equal(0, await Lifecycle.MainAsync(["--name", "x", "--help"], new Dictionary<string, string>(), output, TextWriter.Null));
+        Assert.Equal(
+            0,
+            await Lifecycle.MainAsync(
+                ["--name", "x", "--help"],
+                new Dictionary<string, string>(),
+                output,
+                TextWriter.Null
+            )
+        );
         Assert.StartsWith("PaxosStore:", output.ToString(), StringComparison.Ordinal);
 
         output.GetStringBuilder().Clear();
-        Assert.Equal(0, await Lifecycle.MainAsync(["--version"], new Dictionary<string, string>(), output, TextWriter.Null));
+        Assert.Equal(
+            0,
+            await Lifecycle.MainAsync(["--version"], new Dictionary<string, string>(), output, TextWriter.Null)
+        );
         Assert.Matches(@"^PaxosStore Version: \d+\.\d+\.\d+\S*\netcd Version: \d+\.\d+\.\d+\n", output.ToString());
     }
 
@@ -63,7 +76,10 @@ public sealed class HelpTests
             end = page.IndexOf(TableEnd, StringComparison.Ordinal);
         }
 
-        Assert.True(HelpText.Markdown() == page[start..end], $"{path} is out of date: run this test with PAXOSSTORE_UPDATE_DOCS=1");
+        Assert.True(
+            HelpText.Markdown() == page[start..end],
+            $"{path} is out of date: run this test with PAXOSSTORE_UPDATE_DOCS=1"
+        );
     }
 
     [Fact]
@@ -72,7 +88,11 @@ public sealed class HelpTests
         var sample = Repository.Read("config/paxosstore.conf");
         foreach (var option in OptionTable.All.Where(option => option != OptionTable.ConfigFile))
         {
-            var match = Regex.Match(sample, $@"^  #{Regex.Escape(option.Name)} = ""?(?<value>[^""\n]*)""?$", RegexOptions.Multiline);
+            var match = Regex.Match(
+                sample,
+                $@"^  #{Regex.Escape(option.Name)} = ""?(?<value>[^""\n]*)""?$",
+                RegexOptions.Multiline
+            );
             Assert.True(match.Success, $"config/paxosstore.conf lacks '#{option.Name} = ...'");
             Assert.Equal(option.Default, match.Groups["value"].Value);
         }
@@ -85,7 +105,10 @@ public sealed class HelpTests
     [InlineData("config/three-nodes/n2.conf", 3)]
     [InlineData("config/three-nodes/n3.conf", 3)]
     public void The_sample_files_are_usable(string path, int members) =>
-        Assert.Equal(members, Load.From("--config-file", Path.Combine(Repository.Root, path)).Node.InitialCluster.Count);
+        Assert.Equal(
+            members,
+            Load.From("--config-file", Path.Combine(Repository.Root, path)).Node.InitialCluster.Count
+        );
 
     [Fact]
     public void The_sample_for_a_database_is_usable_with_its_connection()
@@ -93,14 +116,20 @@ public sealed class HelpTests
         var path = Path.Combine(Repository.Root, "config/postgresql.conf");
         var node = Load.From("--config-file", path, "--storage-connection", "Host=db;Password='a\"b\\;c'").Node;
         Assert.Equal(new SqlStorage("PostgreSQL.15", "Host=db;Password='a\"b\\;c'"), node.Sql);
-        Assert.Contains("storage-connection", Assert.Throws<NodeStartupException>(() => Load.From("--config-file", path)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "storage-connection",
+            Assert.Throws<NodeStartupException>(() => Load.From("--config-file", path)).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public void The_sample_with_all_keys_is_usable_when_every_key_is_set()
     {
         var sample = Repository.Read("config/paxosstore.conf");
-        using var file = new TemporaryFile(Regex.Replace(sample, @"^  #(?=[a-z-]+ = (?!""""))", "  ", RegexOptions.Multiline));
+        using var file = new TemporaryFile(
+            Regex.Replace(sample, @"^  #(?=[a-z-]+ = (?!""""))", "  ", RegexOptions.Multiline)
+        );
 
         Assert.Equal(Load.From().Node.ElectionTimeout, Load.From("--config-file", file.Path).Node.ElectionTimeout);
     }

@@ -5,7 +5,9 @@ namespace PaxosStore.Server.Tests;
 
 public sealed class LayerTests
 {
-    private static readonly TimeSpan RequestTimeoutByDefault = NodeDefaults.Reference.GetTimeSpan("paxosstore.request-timeout");
+    private static readonly TimeSpan RequestTimeoutByDefault = NodeDefaults.Reference.GetTimeSpan(
+        "paxosstore.request-timeout"
+    );
 
     [Fact]
     public void Without_any_option_one_node_runs_on_the_loopback_interface()
@@ -32,7 +34,12 @@ public sealed class LayerTests
         Assert.Equal("file", Load.From(fileFlag).Node.Name);
         Assert.Equal("etcd", Load.With(etcd, fileFlag).Node.Name);
         Assert.Equal("own", Load.With(both, fileFlag).Node.Name);
-        var all = Load.With(new Dictionary<string, string> { ["PAXOSSTORE_NAME"] = "own" }, fileFlag, "--name", "flag").Node;
+        var all = Load.With(
+            new Dictionary<string, string> { ["PAXOSSTORE_NAME"] = "own" },
+            fileFlag,
+            "--name",
+            "flag"
+        ).Node;
         Assert.Equal("flag", all.Name);
         Assert.Equal(TimeSpan.FromSeconds(11), all.RequestTimeout);
         Assert.NotEqual(RequestTimeoutByDefault, all.RequestTimeout);
@@ -74,7 +81,8 @@ public sealed class LayerTests
     [InlineData(2L << 30, "--quota-backend-bytes=0")]
     [InlineData(0, "--quota-backend-bytes", "-1")]
     [InlineData(1000, "--quota-backend-bytes", "1000")]
-    public void The_quota_is_etcds(long bytes, params string[] flags) => Assert.Equal(bytes, Load.From(flags).Node.QuotaBytes);
+    public void The_quota_is_etcds(long bytes, params string[] flags) =>
+        Assert.Equal(bytes, Load.From(flags).Node.QuotaBytes);
 
     [Theory]
     [InlineData(false)]
@@ -86,14 +94,18 @@ public sealed class LayerTests
     [InlineData(true, "--auto-tls=TRUE")]
     [InlineData(false, "--auto-tls", "false")]
     [InlineData(true, "--auto-tls", "--name", "n")]
-    public void A_switch_needs_no_value(bool on, params string[] flags) => Assert.Equal(on, Load.From(flags).ClientTls.Settings.Auto);
+    public void A_switch_needs_no_value(bool on, params string[] flags) =>
+        Assert.Equal(on, Load.From(flags).ClientTls.Settings.Auto);
 
     [Fact]
     public void What_operators_of_etcd_set_for_storage_and_members_is_read()
     {
         var node = Load.From(
-            "--max-learners=3", "--snapshot-count=5", "--initial-cluster-state=existing",
-            "--initial-cluster=default=http://127.0.0.1:2380,n2=http://127.0.0.1:22380").Node;
+            "--max-learners=3",
+            "--snapshot-count=5",
+            "--initial-cluster-state=existing",
+            "--initial-cluster=default=http://127.0.0.1:2380,n2=http://127.0.0.1:22380"
+        ).Node;
 
         Assert.Equal((3, 5, ClusterState.Existing), (node.MaxNonVoting, node.SnapshotCount, node.ClusterState));
         Assert.Equal(ClusterState.New, Load.From().Node.ClusterState);
@@ -107,7 +119,10 @@ public sealed class LayerTests
         Assert.Equal(default, Load.From().Node.Retention);
         Assert.Equal(new Retention(TimeSpan.FromHours(8)), Load.From(retention, "8").Node.Retention);
         Assert.Equal(new Retention(TimeSpan.FromMinutes(90)), Load.From(retention, "1h30m").Node.Retention);
-        Assert.Equal(new Retention(Revisions: 8), Load.From(retention, "8", "--auto-compaction-mode", "revision").Node.Retention);
+        Assert.Equal(
+            new Retention(Revisions: 8),
+            Load.From(retention, "8", "--auto-compaction-mode", "revision").Node.Retention
+        );
     }
 
     [Theory]
@@ -126,9 +141,21 @@ public sealed class LayerTests
 
         Assert.Empty(Load.From().ZooKeeperUrls);
         Assert.Equal(2181, Assert.Single(Load.From("--zookeeper").ZooKeeperUrls).Port);
-        Assert.Equal([false, false, true], Load.From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls").ZooKeeperUrls.Select(NodeSettings.IsTls));
-        Assert.Contains("tcp://127.0.0.1:2181", Assert.Throws<NodeStartupException>(() => Load.From(urls, "zk1:2181")).Message, StringComparison.Ordinal);
-        Assert.Contains("both use port", Assert.Throws<NodeStartupException>(() => Load.From(urls, "127.0.0.1:2379")).Message, StringComparison.Ordinal);
+        Assert.Equal(
+            [false, false, true],
+            Load.From(urls, "0.0.0.0:1,tcp://[::1]:2,tls://localhost:3", "--auto-tls")
+                .ZooKeeperUrls.Select(NodeSettings.IsTls)
+        );
+        Assert.Contains(
+            "tcp://127.0.0.1:2181",
+            Assert.Throws<NodeStartupException>(() => Load.From(urls, "zk1:2181")).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "both use port",
+            Assert.Throws<NodeStartupException>(() => Load.From(urls, "127.0.0.1:2379")).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -137,7 +164,10 @@ public sealed class LayerTests
     [InlineData("1h0m0s", 60)]
     [InlineData("\"1\"", 60)]
     public void A_retention_is_read_as_Go_writes_it(string text, int minutes) =>
-        Assert.Equal(new Retention(TimeSpan.FromMinutes(minutes)), Load.From("--auto-compaction-retention", text).Node.Retention);
+        Assert.Equal(
+            new Retention(TimeSpan.FromMinutes(minutes)),
+            Load.From("--auto-compaction-retention", text).Node.Retention
+        );
 
     [Theory]
     [InlineData(600)]
@@ -149,7 +179,9 @@ public sealed class LayerTests
     [Fact]
     public void A_file_may_give_several_addresses_as_a_list()
     {
-        using var file = new TemporaryFile("paxosstore { listen-client-urls = [\"http://127.0.0.1:1001\", \"http://127.0.0.2:1002\"] }");
+        using var file = new TemporaryFile(
+            "paxosstore { listen-client-urls = [\"http://127.0.0.1:1001\", \"http://127.0.0.2:1002\"] }"
+        );
 
         Assert.Equal([1001, 1002], Load.From("--config-file", file.Path).Node.ListenClientUrls.Select(url => url.Port));
     }
@@ -177,7 +209,10 @@ public sealed class LayerTests
     {
         var environment = new Dictionary<string, string>
         {
-            ["ETCD_CERTFILE"] = "/cert", ["PAXOSSTORE_NAM"] = "n", ["PAXOSSTORE_SERVER_DLL"] = "x", ["ETCDCTL_API"] = "3",
+            ["ETCD_CERTFILE"] = "/cert",
+            ["PAXOSSTORE_NAM"] = "n",
+            ["PAXOSSTORE_SERVER_DLL"] = "x",
+            ["ETCDCTL_API"] = "3",
         };
 
         var notices = Load.With(environment).Notices;

@@ -13,16 +13,24 @@ public sealed class PortTests
         taken.Start();
         var port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
-        var error = Assert.Throws<NodeStartupException>(() => Ports.RequireFree([("--listen-client-urls", new Uri($"http://127.0.0.1:{port}"))]));
+        var error = Assert.Throws<NodeStartupException>(() =>
+            Ports.RequireFree([("--listen-client-urls", new Uri($"http://127.0.0.1:{port}"))])
+        );
 
-        Assert.StartsWith($"port {port} is in use: can't listen on 127.0.0.1:{port}.", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            $"port {port} is in use: can't listen on 127.0.0.1:{port}.",
+            error.Message,
+            StringComparison.Ordinal
+        );
         Assert.EndsWith("choose another address with --listen-client-urls", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public void An_address_of_another_machine_is_told()
     {
-        var error = Assert.Throws<NodeStartupException>(() => Ports.RequireFree([("--listen-peer-urls", new Uri("http://192.0.2.1:2380"))]));
+        var error = Assert.Throws<NodeStartupException>(() =>
+            Ports.RequireFree([("--listen-peer-urls", new Uri("http://192.0.2.1:2380"))])
+        );
 
         Assert.Contains("192.0.2.1:2380", error.Message, StringComparison.Ordinal);
         Assert.Contains("--listen-peer-urls", error.Message, StringComparison.Ordinal);

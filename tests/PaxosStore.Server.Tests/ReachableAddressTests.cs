@@ -16,10 +16,20 @@ public sealed class ReachableAddressTests : IDisposable
     {
         var ports = FreePorts.Take(3);
         string[] Flags(int peer) =>
-        [
-            "--data-dir", Path.Combine(_directory, "data"), "--listen-client-urls", $"http://0.0.0.0:{ports[0]}", "--advertise-client-urls", $"http://0.0.0.0:{ports[0]}",
-            "--listen-peer-urls", $"http://0.0.0.0:{peer}", "--initial-advertise-peer-urls", $"http://0.0.0.0:{peer}", "--initial-cluster", $"default=http://0.0.0.0:{peer}",
-        ];
+            [
+                "--data-dir",
+                Path.Combine(_directory, "data"),
+                "--listen-client-urls",
+                $"http://0.0.0.0:{ports[0]}",
+                "--advertise-client-urls",
+                $"http://0.0.0.0:{ports[0]}",
+                "--listen-peer-urls",
+                $"http://0.0.0.0:{peer}",
+                "--initial-advertise-peer-urls",
+                $"http://0.0.0.0:{peer}",
+                "--initial-cluster",
+                $"default=http://0.0.0.0:{peer}",
+            ];
 
         await using (var server = ServerProcess.Start([], Flags(ports[1])))
         {
@@ -27,7 +37,10 @@ public sealed class ReachableAddressTests : IDisposable
             var members = await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[0]}", "member", "list");
             var told = new Uri(members.Output.Split(", ")[4]);
             Assert.DoesNotContain("0.0.0.0", members.Output, StringComparison.Ordinal);
-            Assert.Equal((0, "OK\n"), await Needs.RunAsync("etcdctl", $"--endpoints={told.Authority}", "put", "k", "v"));
+            Assert.Equal(
+                (0, "OK\n"),
+                await Needs.RunAsync("etcdctl", $"--endpoints={told.Authority}", "put", "k", "v")
+            );
             Assert.Single(server.Log.Split('\n'), line => line.Contains("WRN", StringComparison.Ordinal));
             Assert.Equal(0, await server.StopAsync());
         }
@@ -36,13 +49,25 @@ public sealed class ReachableAddressTests : IDisposable
         await using (var server = ServerProcess.Start([], Flags(ports[2])))
         {
             await server.ReadyAsync();
-            Assert.Equal((0, "k\nv\n"), await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[0]}", "get", "k"));
+            Assert.Equal(
+                (0, "k\nv\n"),
+                await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[0]}", "get", "k")
+            );
             Assert.Equal(0, await server.StopAsync());
         }
 
         // With another name too, the node is another member.
         await using var other = ServerProcess.Start(
-            [], "--name", "other", "--data-dir", Path.Combine(_directory, "data"), "--listen-client-urls", $"http://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"http://127.0.0.1:{ports[2]}");
+            [],
+            "--name",
+            "other",
+            "--data-dir",
+            Path.Combine(_directory, "data"),
+            "--listen-client-urls",
+            $"http://127.0.0.1:{ports[0]}",
+            "--listen-peer-urls",
+            $"http://127.0.0.1:{ports[2]}"
+        );
         Assert.Equal(1, await other.EndAsync());
         Assert.Contains("belongs to member", other.Log, StringComparison.Ordinal);
     }
@@ -54,18 +79,37 @@ public sealed class ReachableAddressTests : IDisposable
         var ports = FreePorts.Take(4);
         var cluster = $"n1=http://[::1]:{ports[0]},n2=http://[::1]:{ports[1]}";
         string[] Flags(int i) =>
-        [
-            "--name", $"n{i}", "--initial-cluster", cluster, "--data-dir", Path.Combine(_directory, $"n{i}"),
-            "--listen-client-urls", $"http://[::]:{ports[i + 1]}", "--advertise-client-urls", $"http://[::1]:{ports[i + 1]}", "--listen-peer-urls", $"http://[::]:{ports[i - 1]}",
-        ];
+            [
+                "--name",
+                $"n{i}",
+                "--initial-cluster",
+                cluster,
+                "--data-dir",
+                Path.Combine(_directory, $"n{i}"),
+                "--listen-client-urls",
+                $"http://[::]:{ports[i + 1]}",
+                "--advertise-client-urls",
+                $"http://[::1]:{ports[i + 1]}",
+                "--listen-peer-urls",
+                $"http://[::]:{ports[i - 1]}",
+            ];
 
         await using var first = ServerProcess.Start([], Flags(1));
         await using var second = ServerProcess.Start([], Flags(2));
         await Task.WhenAll(first.ReadyAsync(), second.ReadyAsync());
 
-        Assert.Equal((0, "OK\n"), await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[2]}", "put", "k", "v"));
+        Assert.Equal(
+            (0, "OK\n"),
+            await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[2]}", "put", "k", "v")
+        );
         Assert.Equal((0, "k\nv\n"), await Needs.RunAsync("etcdctl", $"--endpoints=[::1]:{ports[3]}", "get", "k"));
-        var health = await Needs.RunAsync("etcdctl", $"--endpoints=127.0.0.1:{ports[2]}", "endpoint", "health", "--cluster");
+        var health = await Needs.RunAsync(
+            "etcdctl",
+            $"--endpoints=127.0.0.1:{ports[2]}",
+            "endpoint",
+            "health",
+            "--cluster"
+        );
         Assert.Equal(0, health.Code);
         Assert.Contains($"http://[::1]:{ports[3]} is healthy", health.Output, StringComparison.Ordinal);
     }

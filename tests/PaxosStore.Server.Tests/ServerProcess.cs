@@ -17,26 +17,43 @@ internal sealed class ServerProcess : IAsyncDisposable
         _process = Process.Start(start)!;
         _process.ErrorDataReceived += (_, line) =>
         {
-            if (line.Data is null) _ready.TrySetException(new InvalidOperationException($"the server ended:\n{Log}"));
-            else Add(line.Data);
+            if (line.Data is null)
+            {
+                _ready.TrySetException(new InvalidOperationException($"the server ended:\n{Log}"));
+            }
+            else
+            {
+                Add(line.Data);
+            }
         };
         _process.BeginErrorReadLine();
     }
 
     /// <summary>The published server if the environment names one, or else the one built with the tests.</summary>
-    internal static string Program { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL") ?? Path.Combine(AppContext.BaseDirectory, "PaxosStore.Server.dll");
+    internal static string Program { get; } =
+        Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL")
+        ?? Path.Combine(AppContext.BaseDirectory, "PaxosStore.Server.dll");
 
     /// <summary>The log so far.</summary>
     internal string Log => string.Join('\n', _log);
 
-    internal static ServerProcess Start(Dictionary<string, string> environment, params string[] flags) => Launch("dotnet", [Program, .. flags], environment);
+    internal static ServerProcess Start(Dictionary<string, string> environment, params string[] flags) =>
+        Launch("dotnet", [Program, .. flags], environment);
 
     /// <summary>Starts the server as a service manager does: with only these variables and the search path.</summary>
     internal static ServerProcess Launch(string program, string[] arguments, Dictionary<string, string> environment)
     {
         var start = new ProcessStartInfo(program, arguments);
-        foreach (var name in start.Environment.Keys.Where(name => name is not ("PATH" or "DOTNET_ROOT")).ToArray()) start.Environment.Remove(name);
-        foreach (var (name, value) in environment) start.Environment[name] = value;
+        foreach (var name in start.Environment.Keys.Where(name => name is not ("PATH" or "DOTNET_ROOT")).ToArray())
+        {
+            start.Environment.Remove(name);
+        }
+
+        foreach (var (name, value) in environment)
+        {
+            start.Environment[name] = value;
+        }
+
         return new ServerProcess(start);
     }
 
@@ -46,7 +63,11 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <summary>Stops the server and returns its exit code.</summary>
     internal async Task<int> StopAsync()
     {
-        using (var kill = Process.Start("kill", ["-TERM", $"{_process.Id}"])) await kill.WaitForExitAsync();
+        using (var kill = Process.Start("kill", ["-TERM", $"{_process.Id}"]))
+        {
+            await kill.WaitForExitAsync();
+        }
+
         return await EndAsync();
     }
 
@@ -59,7 +80,11 @@ internal sealed class ServerProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (!_process.HasExited) _process.Kill();
+        if (!_process.HasExited)
+        {
+            _process.Kill();
+        }
+
         await _process.WaitForExitAsync();
         _process.Dispose();
     }
@@ -67,6 +92,9 @@ internal sealed class ServerProcess : IAsyncDisposable
     private void Add(string line)
     {
         _log.Enqueue(line);
-        if (line.Contains("ready to serve client requests", StringComparison.Ordinal)) _ready.TrySetResult();
+        if (line.Contains("ready to serve client requests", StringComparison.Ordinal))
+        {
+            _ready.TrySetResult();
+        }
     }
 }

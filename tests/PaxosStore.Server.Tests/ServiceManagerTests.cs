@@ -20,9 +20,19 @@ public sealed class ServiceManagerTests : IDisposable
         var ports = FreePorts.Take(2);
         await using var server = ServerProcess.Start(
             new() { ["NOTIFY_SOCKET"] = systemd.Name, ["WATCHDOG_USEC"] = "500000" },
-            "--data-dir", Path.Combine(_directory, "data"), "--listen-client-urls", $"http://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"http://127.0.0.1:{ports[1]}");
+            "--data-dir",
+            Path.Combine(_directory, "data"),
+            "--listen-client-urls",
+            $"http://127.0.0.1:{ports[0]}",
+            "--listen-peer-urls",
+            $"http://127.0.0.1:{ports[1]}"
+        );
 
-        Assert.Contains($"STATUS=serving clients at http://127.0.0.1:{ports[0]}", await systemd.HearAsync("READY=1"), StringComparison.Ordinal);
+        Assert.Contains(
+            $"STATUS=serving clients at http://127.0.0.1:{ports[0]}",
+            await systemd.HearAsync("READY=1"),
+            StringComparison.Ordinal
+        );
         await systemd.HearAsync("WATCHDOG=1");
         Assert.Equal(0, await server.StopAsync());
         await systemd.HearAsync("STOPPING=1");
@@ -35,14 +45,27 @@ public sealed class ServiceManagerTests : IDisposable
         var ports = FreePorts.Take(4);
         var cluster = $"n1=http://127.0.0.1:{ports[0]},n2=http://127.0.0.1:{ports[1]}";
         string[] Flags(int i) =>
-            ["--name", $"n{i}", "--initial-cluster", cluster, "--data-dir", Path.Combine(_directory, $"n{i}"), "--listen-client-urls", $"http://127.0.0.1:{ports[i + 1]}"];
+            [
+                "--name",
+                $"n{i}",
+                "--initial-cluster",
+                cluster,
+                "--data-dir",
+                Path.Combine(_directory, $"n{i}"),
+                "--listen-client-urls",
+                $"http://127.0.0.1:{ports[i + 1]}",
+            ];
 
         await using var first = ServerProcess.Start(new() { ["NOTIFY_SOCKET"] = systemd.Name }, Flags(1));
         var started = await systemd.HearAsync("READY=1");
         await using var second = ServerProcess.Start([], Flags(2));
         var served = await systemd.HearAsync("STATUS=serving");
 
-        Assert.Contains($"STATUS=waiting for a majority of the members n1@127.0.0.1:{ports[0]},n2@127.0.0.1:{ports[1]}", started, StringComparison.Ordinal);
+        Assert.Contains(
+            $"STATUS=waiting for a majority of the members n1@127.0.0.1:{ports[0]},n2@127.0.0.1:{ports[1]}",
+            started,
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain("READY", served, StringComparison.Ordinal);
     }
 
@@ -52,34 +75,56 @@ public sealed class ServiceManagerTests : IDisposable
         var ports = FreePorts.Take(2);
         await using var server = ServerProcess.Start(
             new() { ["NOTIFY_SOCKET"] = Path.Combine(_directory, "nobody") },
-            "--data-dir", Path.Combine(_directory, "data"), "--listen-client-urls", $"http://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"http://127.0.0.1:{ports[1]}");
+            "--data-dir",
+            Path.Combine(_directory, "data"),
+            "--listen-client-urls",
+            $"http://127.0.0.1:{ports[0]}",
+            "--listen-peer-urls",
+            $"http://127.0.0.1:{ports[1]}"
+        );
 
         await server.ReadyAsync();
 
         Assert.Equal(0, await server.StopAsync());
-        Assert.Contains("WRN Server systemd can't be told how this node is doing", server.Log, StringComparison.Ordinal);
+        Assert.Contains(
+            "WRN Server systemd can't be told how this node is doing",
+            server.Log,
+            StringComparison.Ordinal
+        );
     }
 
     [SkippableFact]
     public async Task The_unit_is_valid()
     {
-        var (code, output) = await Needs.RunAsync("systemd-analyze", "verify", Path.Combine(Repository.Root, "config/paxosstore.service"));
+        var (code, output) = await Needs.RunAsync(
+            "systemd-analyze",
+            "verify",
+            Path.Combine(Repository.Root, "config/paxosstore.service")
+        );
 
         Assert.Equal((0, ""), (code, output));
     }
 
-    /// <summary>The unit of the package etcd-server with another program. The variables of /etc/default/etcd come last, as in systemd.</summary>
+    /// <summary>
+    /// The unit of the package etcd-server with another program. The variables of /etc/default/etcd come last, as in
+    /// systemd.
+    /// </summary>
     [SkippableFact]
     public async Task Debians_unit_of_etcd_starts_the_launcher()
     {
         var unit = await File.ReadAllLinesAsync(Needs.File("/lib/systemd/system/etcd.service"));
         using var systemd = new Listener(Path.Combine(_directory, "notify"));
         var ports = FreePorts.Take(2);
-        var environment = unit.Where(line => line.StartsWith("Environment=", StringComparison.Ordinal)).Select(line => line.Split('=', 3))
-            .ToDictionary(parts => parts[1], parts => parts[2].Replace("%H", Environment.MachineName, StringComparison.Ordinal));
+        var environment = unit.Where(line => line.StartsWith("Environment=", StringComparison.Ordinal))
+            .Select(line => line.Split('=', 3))
+            .ToDictionary(
+                parts => parts[1],
+                parts => parts[2].Replace("%H", Environment.MachineName, StringComparison.Ordinal)
+            );
         Assert.Equal("/var/lib/etcd/default", environment["ETCD_DATA_DIR"]);
         environment["ETCD_DATA_DIR"] = Path.Combine(_directory, "data");
-        environment["ETCD_LISTEN_CLIENT_URLS"] = environment["ETCD_ADVERTISE_CLIENT_URLS"] = $"http://localhost:{ports[0]}";
+        environment["ETCD_LISTEN_CLIENT_URLS"] = environment["ETCD_ADVERTISE_CLIENT_URLS"] =
+            $"http://localhost:{ports[0]}";
         environment["ETCD_LISTEN_PEER_URLS"] = $"http://localhost:{ports[1]}";
         environment["NOTIFY_SOCKET"] = systemd.Name;
         environment["PAXOSSTORE_SERVER_DLL"] = ServerProcess.Program;
@@ -116,7 +161,10 @@ public sealed class ServiceManagerTests : IDisposable
             {
                 var length = await _socket.ReceiveAsync(buffer, limit.Token);
                 var message = Encoding.UTF8.GetString(buffer, 0, length);
-                if (message.Contains(part, StringComparison.Ordinal)) return message;
+                if (message.Contains(part, StringComparison.Ordinal))
+                {
+                    return message;
+                }
             }
         }
     }

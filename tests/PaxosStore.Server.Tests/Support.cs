@@ -11,7 +11,8 @@ internal static class Load
     internal static ServerOptions With(Dictionary<string, string> environment, params string[] arguments) =>
         ServerOptions.Load(CommandLine.Parse(arguments), environment);
 
-    internal static string ErrorOf(params string[] arguments) => Assert.Throws<NodeStartupException>(() => From(arguments)).Message;
+    internal static string ErrorOf(params string[] arguments) =>
+        Assert.Throws<NodeStartupException>(() => From(arguments)).Message;
 }
 
 /// <summary>A temporary configuration file, deleted with the object.</summary>
@@ -38,7 +39,11 @@ internal static class Repository
     private static string Find()
     {
         var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        while (directory is not null && !File.Exists(Path.Combine(directory.FullName, "Directory.Packages.props"))) directory = directory.Parent;
+        while (directory is not null && !File.Exists(Path.Combine(directory.FullName, "Directory.Packages.props")))
+        {
+            directory = directory.Parent;
+        }
+
         return directory?.FullName ?? throw new InvalidOperationException("the tests must run inside the repository");
     }
 }
@@ -46,7 +51,9 @@ internal static class Repository
 /// <summary>Programs and files that tests need.</summary>
 internal static class Needs
 {
-    /// <summary>Path of a program. If it is missing, the test is skipped, or fails if PAXOSSTORE_REQUIRE_ALL=1.</summary>
+    /// <summary>
+    /// Path of a program. If it is missing, the test is skipped, or fails if PAXOSSTORE_REQUIRE_ALL=1.
+    /// </summary>
     internal static string Program(string name) => Found(RealEtcd.Find(name), name);
 
     /// <summary>Path of a file, with the same rule.</summary>
@@ -55,7 +62,11 @@ internal static class Needs
     /// <summary>Runs a program and returns its exit code and output.</summary>
     internal static async Task<(int Code, string Output)> RunAsync(string program, params string[] arguments)
     {
-        var start = new ProcessStartInfo(Program(program), arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(Program(program), arguments)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         start.Environment["ETCDCTL_API"] = "3";
         using var process = Process.Start(start)!;
         var error = process.StandardError.ReadToEndAsync();
@@ -66,7 +77,10 @@ internal static class Needs
 
     private static string Found(string? path, string what)
     {
-        Assert.True(path is not null || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1", $"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1 (scripts/install-test-tools.sh)");
+        Assert.True(
+            path is not null || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1",
+            $"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1 (scripts/install-test-tools.sh)"
+        );
         Skip.If(path is null, $"{what} is not there (scripts/install-test-tools.sh)");
         return path!;
     }

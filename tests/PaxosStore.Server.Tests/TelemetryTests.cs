@@ -25,7 +25,10 @@ public sealed class TelemetryTests : IDisposable
         await server.ReadyAsync();
         await server.StopAsync();
 
-        var messages = server.Log.Split('\n').Select(line => JsonElement.Parse(line).GetProperty("Message").GetString()!).ToList();
+        var messages = server
+            .Log.Split('\n')
+            .Select(line => JsonElement.Parse(line).GetProperty("Message").GetString()!)
+            .ToList();
         Assert.Contains(messages, message => message.StartsWith("Akka: Remoting started", StringComparison.Ordinal));
     }
 
@@ -43,11 +46,17 @@ public sealed class TelemetryTests : IDisposable
                 ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf",
                 ["OTEL_SERVICE_NAME"] = "my-store",
             },
-            $"--consul-listen-urls={consulUrl}", "--consul-dns-port=0", $"--zookeeper-listen-urls=tcp://127.0.0.1:{zooKeeperPort}");
+            $"--consul-listen-urls={consulUrl}",
+            "--consul-dns-port=0",
+            $"--zookeeper-listen-urls=tcp://127.0.0.1:{zooKeeperPort}"
+        );
         await server.ReadyAsync();
 
         using var http = new HttpClient();
-        http.DefaultRequestHeaders.Add("traceparent", $"00-{Convert.ToHexStringLower("the-client-trace"u8)}-00f067aa0ba902b7-01");
+        http.DefaultRequestHeaders.Add(
+            "traceparent",
+            $"00-{Convert.ToHexStringLower("the-client-trace"u8)}-00f067aa0ba902b7-01"
+        );
         await http.PutAsync($"{consulUrl}/v1/kv/secret", new StringContent("secret"));
         using var etcd = new EtcdClient(_clientUrl);
         await etcd.Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8("secret") });
@@ -84,7 +93,14 @@ public sealed class TelemetryTests : IDisposable
         return collector;
     }
 
-    private ServerProcess Start(Dictionary<string, string> environment, params string[] flags) => ServerProcess.Start(
-        environment,
-        [$"--data-dir={_directory}/data", $"--listen-client-urls={_clientUrl}", $"--listen-peer-urls=http://127.0.0.1:{FreePorts.One()}", .. flags]);
+    private ServerProcess Start(Dictionary<string, string> environment, params string[] flags) =>
+        ServerProcess.Start(
+            environment,
+            [
+                $"--data-dir={_directory}/data",
+                $"--listen-client-urls={_clientUrl}",
+                $"--listen-peer-urls=http://127.0.0.1:{FreePorts.One()}",
+                .. flags,
+            ]
+        );
 }

@@ -11,7 +11,8 @@ public sealed class WorkerPaceTests
     private long _completed;
 
     [Fact]
-    public void One_worker_that_gets_on_is_enough() => Assert.All(Looks(200, cores: 0.5), workers => Assert.Equal(1, workers));
+    public void One_worker_that_gets_on_is_enough() =>
+        Assert.All(Looks(200, cores: 0.5), workers => Assert.Equal(1, workers));
 
     [Fact]
     public void A_worker_that_stands_still_while_others_wait_gets_help_at_once_and_for_a_second()

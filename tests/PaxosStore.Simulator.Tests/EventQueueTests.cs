@@ -5,7 +5,10 @@ public class EventQueueTests
     [Fact]
     public void Events_come_by_time_and_then_as_they_were_planned_wherever_they_are_kept()
     {
-        var (queue, random, model, number) = (new EventQueue(), new Random(7), new List<(long Time, long Number)>(), 0L);
+        var queue = new EventQueue();
+        var random = new Random(7);
+        var model = new List<(long Time, long Number)>();
+        var number = 0L;
         for (var round = 0; round < 400; round++)
         {
             for (var i = random.Next(4); i > 0; i--, number++)

@@ -4,7 +4,9 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>Histories that no correct store has, one for each thing the judge looks at; and some that one has.</summary>
+/// <summary>
+/// Histories that no correct store has, one for each thing the judge looks at; and some that one has.
+/// </summary>
 public class HistoryJudgeTests
 {
     private static readonly RangeOp Key = new(KeyRange.SingleKey("a1"u8.ToArray()));
@@ -17,7 +19,13 @@ public class HistoryJudgeTests
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         var result = _bench.Apply(put);
         _bench.Judge.Answered(put, ReplyText.Of(result), result.Revision);
-        _bench.Judge.ReadAnswered(ModelBench.Read(Key, floorSlot: put.Slot), _bench.View.AppliedSlot, ReplyText.Of(_bench.View.Range(Key)), -1, fresh: true);
+        _bench.Judge.ReadAnswered(
+            ModelBench.Read(Key, floorSlot: put.Slot),
+            _bench.View.AppliedSlot,
+            ReplyText.Of(_bench.View.Range(Key)),
+            -1,
+            fresh: true
+        );
 
         Assert.Equal((put.Slot, result.Revision), (_bench.Judge.KnownSlot, _bench.Judge.KnownRevision));
     }
@@ -101,23 +109,36 @@ public class HistoryJudgeTests
         var slot = _bench.View.AppliedSlot;
         var read = ModelBench.Read(Key, floorSlot: slot + 1);
 
-        Fails("stale read", () => _bench.Judge.ReadAnswered(read, slot, ReplyText.Of(_bench.View.Range(Key)), -1, fresh: true));
+        Fails("stale read", () =>
+            _bench.Judge.ReadAnswered(read, slot, ReplyText.Of(_bench.View.Range(Key)), -1, fresh: true)
+        );
         _bench.Judge.ReadAnswered(read, slot, ReplyText.Of(_bench.View.Range(Key)), -1, fresh: false);
     }
 
     [Fact]
     public void A_read_of_what_never_was() => Fails("read differs from the log", () =>
-    {
-        _bench.Apply(ModelBench.Put("a1", "one"));
-        _bench.Judge.ReadAnswered(ModelBench.Read(Key), _bench.View.AppliedSlot, ReplyText.Range(["a1=two@2/2v1"], false, 1), -1, fresh: true);
-    });
+        {
+            _bench.Apply(ModelBench.Put("a1", "one"));
+            _bench.Judge.ReadAnswered(
+                ModelBench.Read(Key),
+                _bench.View.AppliedSlot,
+                ReplyText.Range(["a1=two@2/2v1"], false, 1),
+                -1,
+                fresh: true
+            );
+        });
 
     [Fact]
     public void A_store_that_applies_something_else()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         var logged = _bench.Encode(put.Command!, put);
-        var other = CommandCodec.Encode(7, 2, 2, new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey("a1"u8.ToArray()))));
+        var other = CommandCodec.Encode(
+            7,
+            2,
+            2,
+            new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey("a1"u8.ToArray())))
+        );
 
         Fails("reply differs from the log", () => _bench.Again(logged, other));
     }
@@ -158,7 +179,9 @@ public class HistoryJudgeTests
     [Fact]
     public void A_lease_that_takes_the_id_of_one_revoked_in_the_same_slot_owes_nothing_for_it()
     {
-        var (grant, keep, keepLate) = (ModelBench.Write(new LeaseGrantCommand(1, 10)), ModelBench.Write(new LeaseKeepAliveCommand([1])), ModelBench.Write(new LeaseKeepAliveCommand([1])));
+        var grant = ModelBench.Write(new LeaseGrantCommand(1, 10));
+        var keep = ModelBench.Write(new LeaseKeepAliveCommand([1]));
+        var keepLate = ModelBench.Write(new LeaseKeepAliveCommand([1]));
         Answered(grant, _bench.Apply(grant));
         Answered(keep, _bench.Apply(keep));
         var late = _bench.Apply(keepLate);
@@ -183,16 +206,20 @@ public class HistoryJudgeTests
         Fails("lease ended early", () => _bench.Nothing(storesTime: TimeSpan.FromSeconds(10)));
     }
 
-    private void Answered(Call call, KvResult result) => _bench.Judge.Answered(call, ReplyText.Of(result), result.Revision);
+    private void Answered(Call call, KvResult result) =>
+        _bench.Judge.Answered(call, ReplyText.Of(result), result.Revision);
 
     // Consul's API.
 
     [Fact]
     public void A_catalog_that_holds_another_service() => Fails("catalog differs from the log", () =>
-    {
-        Registered(Service(port: 80), Service(port: 81));
-        while (_bench.View.AppliedSlot < 8) _bench.Nothing(TimeSpan.Zero);
-    });
+        {
+            Registered(Service(port: 80), Service(port: 81));
+            while (_bench.View.AppliedSlot < 8)
+            {
+                _bench.Nothing(TimeSpan.Zero);
+            }
+        });
 
     [Fact]
     public void A_check_that_lapses_at_another_time() =>
@@ -201,10 +228,30 @@ public class HistoryJudgeTests
     private void Registered(CatalogRegisterCommand logged, CatalogRegisterCommand applied) =>
         _bench.Again(_bench.Encode(logged, ModelBench.Write(logged)), CommandCodec.Encode(7, 2, 2, applied));
 
-    private static CatalogRegisterCommand Service(int port = 80, int ttl = 5) => new(
-        new CatalogNode("n1", "", "10.0.0.1", Texts.Empty, Texts.Empty, IsImplied: false), KeepsNode: false,
-        new CatalogService("n1", "web", "web", [], "", port, Texts.Empty, Texts.Empty, 1, 1, false),
-        [new CatalogCheck("n1", "c", "", "web", "web", CheckStatus.Passing, "", "", "ttl", "", TimeSpan.FromSeconds(ttl), TimeSpan.Zero)], KeepsStatus: false, ReplacesChecks: false);
+    private static CatalogRegisterCommand Service(int port = 80, int ttl = 5) =>
+        new(
+            new CatalogNode("n1", "", "10.0.0.1", Texts.Empty, Texts.Empty, IsImplied: false),
+            KeepsNode: false,
+            new CatalogService("n1", "web", "web", [], "", port, Texts.Empty, Texts.Empty, 1, 1, false),
+            [
+                new CatalogCheck(
+                    "n1",
+                    "c",
+                    "",
+                    "web",
+                    "web",
+                    CheckStatus.Passing,
+                    "",
+                    "",
+                    "ttl",
+                    "",
+                    TimeSpan.FromSeconds(ttl),
+                    TimeSpan.Zero
+                ),
+            ],
+            KeepsStatus: false,
+            ReplacesChecks: false
+        );
 
     // Users and roles.
 
@@ -221,9 +268,20 @@ public class HistoryJudgeTests
     public void A_write_refused_to_one_who_may()
     {
         Forbidden();
-        var put = ModelBench.Write(ModelBench.Put("b1", "x") with { Caller = new Caller("ann", _bench.View.Auth.Revision) });
+        var put = ModelBench.Write(
+            ModelBench.Put("b1", "x") with
+            {
+                Caller = new Caller("ann", _bench.View.Auth.Revision),
+            }
+        );
 
-        Fails("permission", () => _bench.Apply(put, a => a with { Result = new RefusedResult(KvErrorCode.PermissionDenied) { Revision = a.Result.Revision, Term = a.Result.Term } }));
+        Fails("permission", () => _bench.Apply(put, a => a with { Result = new RefusedResult(
+                        KvErrorCode.PermissionDenied
+                    )
+                    {
+                        Revision = a.Result.Revision,
+                        Term = a.Result.Term,
+                    } }));
     }
 
     [Fact]
@@ -231,8 +289,22 @@ public class HistoryJudgeTests
     {
         var caller = Forbidden().Caller;
 
-        Fails("permission", () => _bench.Judge.ReadAnswered(ModelBench.Read(Key, caller), _bench.View.AppliedSlot, ReplyText.Of(_bench.View.Range(Key)), -1, fresh: true));
-        _bench.Judge.ReadAnswered(ModelBench.Read(Key, caller), _bench.View.AppliedSlot, ReplyText.Refused(KvErrorCode.PermissionDenied), -1, fresh: true);
+        Fails("permission", () =>
+            _bench.Judge.ReadAnswered(
+                ModelBench.Read(Key, caller),
+                _bench.View.AppliedSlot,
+                ReplyText.Of(_bench.View.Range(Key)),
+                -1,
+                fresh: true
+            )
+        );
+        _bench.Judge.ReadAnswered(
+            ModelBench.Read(Key, caller),
+            _bench.View.AppliedSlot,
+            ReplyText.Refused(KvErrorCode.PermissionDenied),
+            -1,
+            fresh: true
+        );
     }
 
     /// <summary>Callers are checked, ann may read and write what begins with b; a write of hers elsewhere.</summary>
@@ -241,12 +313,27 @@ public class HistoryJudgeTests
         _bench.Apply(ModelBench.Put("a1", "secret"));
         KvCommand[] setup =
         [
-            new UserAddCommand("root", "hash"), new UserRoleCommand("root", "root", Grant: true), new UserAddCommand("ann", "hash"), new RoleAddCommand("writer"),
-            new RoleGrantCommand("writer", new Permission(Access.ReadWrite, ModelBench.Prefix("b"))), new UserRoleCommand("ann", "writer", Grant: true), new AuthSwitchCommand(true),
+            new UserAddCommand("root", "hash"),
+            new UserRoleCommand("root", "root", Grant: true),
+            new UserAddCommand("ann", "hash"),
+            new RoleAddCommand("writer"),
+            new RoleGrantCommand("writer", new Permission(Access.ReadWrite, ModelBench.Prefix("b"))),
+            new UserRoleCommand("ann", "writer", Grant: true),
+            new AuthSwitchCommand(true),
         ];
-        foreach (var command in setup) Assert.IsType<DoneResult>(_bench.Apply(command));
-        return ModelBench.Write(ModelBench.Put("a1", "two") with { Caller = new Caller("ann", _bench.View.Auth.Revision) });
+        foreach (var command in setup)
+        {
+            Assert.IsType<DoneResult>(_bench.Apply(command));
+        }
+
+        return ModelBench.Write(
+            ModelBench.Put("a1", "two") with
+            {
+                Caller = new Caller("ann", _bench.View.Auth.Revision),
+            }
+        );
     }
 
-    private static void Fails(string invariant, Action act) => Assert.Equal(invariant, Assert.Throws<ViolationException>(act).Invariant);
+    private static void Fails(string invariant, Action act) =>
+        Assert.Equal(invariant, Assert.Throws<ViolationException>(act).Invariant);
 }

@@ -19,23 +19,38 @@ internal sealed class ModelBench
 
     public KvView View => _machine.View;
 
-    public static KeyRange Prefix(string letter) => new(ReplyText.Bytes(letter), ReplyText.Bytes(((char)(letter[0] + 1)).ToString()));
+    public static KeyRange Prefix(string letter) =>
+        new(ReplyText.Bytes(letter), ReplyText.Bytes(((char)(letter[0] + 1)).ToString()));
 
     public static PutOp PutOp(string key, string value) => new(ReplyText.Bytes(key), ReplyText.Bytes(value));
 
     public static WriteCommand Put(string key, string value) => new(PutOp(key, value));
 
     public static Call Write(KvCommand command, long floorSlot = 0, long floorRevision = 0) =>
-        new(default, 1) { Command = command, Caller = command.Caller, FloorSlot = floorSlot, FloorRevision = floorRevision };
+        new(default, 1)
+        {
+            Command = command,
+            Caller = command.Caller,
+            FloorSlot = floorSlot,
+            FloorRevision = floorRevision,
+        };
 
     public static Call Read(KvOp question, Caller? caller = null, long floorSlot = 0, long floorRevision = 0) =>
-        new(default, 1) { Question = question, Caller = caller, FloorSlot = floorSlot, FloorRevision = floorRevision };
+        new(default, 1)
+        {
+            Question = question,
+            Caller = caller,
+            FloorSlot = floorSlot,
+            FloorRevision = floorRevision,
+        };
 
     public void Pass(TimeSpan time) => _time += time;
 
     public KvResult Apply(KvCommand command) => Apply(Write(command));
 
-    /// <summary>A command stands in the next slot; the store answers what <paramref name="change"/> makes of its answer.</summary>
+    /// <summary>
+    /// A command stands in the next slot; the store answers what <paramref name="change"/> makes of its answer.
+    /// </summary>
     public KvResult Apply(Call call, Func<AppliedCommand, AppliedCommand>? change = null)
     {
         var bytes = CommandCodec.Encode(Client, ++_number, _number, call.Command!);
@@ -44,12 +59,21 @@ internal sealed class ModelBench
     }
 
     /// <summary>The log has one command in the next slot, the store is given another.</summary>
-    public KvResult Again(ReadOnlyMemory<byte> logged, ReadOnlyMemory<byte> applied, Func<AppliedCommand, AppliedCommand>? change = null)
+    public KvResult Again(
+        ReadOnlyMemory<byte> logged,
+        ReadOnlyMemory<byte> applied,
+        Func<AppliedCommand, AppliedCommand>? change = null
+    )
     {
         var slot = _machine.View.AppliedSlot + 1;
         var value = new Value(1, _time, 0, [logged]);
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, [applied]));
-        Judge.Applied(0, new ChosenValue(new Slot(slot), value, null), _machine.View, [.. results.Select(r => change?.Invoke(r) ?? r)]);
+        Judge.Applied(
+            0,
+            new ChosenValue(new Slot(slot), value, null),
+            _machine.View,
+            [.. results.Select(r => change?.Invoke(r) ?? r)]
+        );
         return results[0].Result;
     }
 
@@ -59,7 +83,12 @@ internal sealed class ModelBench
         ReadOnlyMemory<byte>[] commands = [.. calls.Select(c => (ReadOnlyMemory<byte>)Encode(c.Command!, c))];
         var slot = _machine.View.AppliedSlot + 1;
         var results = _machine.Apply(new LogBatch(slot, 1, _time, 0, commands));
-        Judge.Applied(0, new ChosenValue(new Slot(slot), new Value(1, _time, 0, [.. commands]), null), _machine.View, results);
+        Judge.Applied(
+            0,
+            new ChosenValue(new Slot(slot), new Value(1, _time, 0, [.. commands]), null),
+            _machine.View,
+            results
+        );
         return [.. results.Select(r => r.Result)];
     }
 

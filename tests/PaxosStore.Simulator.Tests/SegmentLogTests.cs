@@ -3,7 +3,9 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>What the journal's files have reported as written is there whatever happens to the machine, or its loss is told.</summary>
+/// <summary>
+/// What the journal's files have reported as written is there whatever happens to the machine, or its loss is told.
+/// </summary>
 public class SegmentLogTests
 {
     private const int FileBytes = 4096;
@@ -13,11 +15,16 @@ public class SegmentLogTests
     {
         for (var seed = 1UL; seed <= 700; seed++)
         {
-            var (random, disk) = (new SplitMix(seed), new SimulatedDisk());
+            var random = new SplitMix(seed);
+            var disk = new SimulatedDisk();
             var run = new Run(disk);
             for (var life = 0; life < 6; life++)
             {
-                for (var steps = random.Below(40); steps > 0; steps--) run.Step(random);
+                for (var steps = random.Below(40); steps > 0; steps--)
+                {
+                    run.Step(random);
+                }
+
                 run.Die(random);
                 disk.LosePower(random);
                 run.Restart(seed);
@@ -28,13 +35,19 @@ public class SegmentLogTests
     [Fact]
     public void A_killed_process_loses_nothing_and_every_spoiled_byte_of_a_record_is_noticed()
     {
-        var (noticed, harmless) = (0, 0);
+        var noticed = 0;
+        var harmless = 0;
         for (var seed = 1UL; seed <= 700; seed++)
         {
-            var (random, disk) = (new SplitMix(seed), new SimulatedDisk());
+            var random = new SplitMix(seed);
+            var disk = new SimulatedDisk();
             var run = new Run(disk);
             run.Append(random, 100);
-            for (var steps = random.Below(40); steps > 0; steps--) run.Step(random);
+            for (var steps = random.Below(40); steps > 0; steps--)
+            {
+                run.Step(random);
+            }
+
             run.Restart(seed);
 
             var files = disk.Contents.ToArray();
@@ -57,18 +70,28 @@ public class SegmentLogTests
     [Fact]
     public void A_missing_file_is_damage()
     {
-        var (random, disk) = (new SplitMix(1), new SimulatedDisk());
+        var random = new SplitMix(1);
+        var disk = new SimulatedDisk();
         var run = new Run(disk);
-        while (disk.List().Count < 4) run.Append(random, 700);
+        while (disk.List().Count < 4)
+        {
+            run.Append(random, 700);
+        }
+
         disk.Delete(disk.List()[1]);
-        Assert.Contains("are missing", Assert.Throws<JournalCorruptException>(() => run.Restart(1)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "are missing",
+            Assert.Throws<JournalCorruptException>(() => run.Restart(1)).Message,
+            StringComparison.Ordinal
+        );
         Assert.NotEmpty(SegmentLog.Salvage(disk));
     }
 
     [Fact]
     public void Files_are_used_again_and_a_long_record_gets_one_of_its_own()
     {
-        var (random, disk) = (new SplitMix(1), new SimulatedDisk());
+        var random = new SplitMix(1);
+        var disk = new SimulatedDisk();
         var run = new Run(disk);
         for (var round = 0; round < 50; round++)
         {
@@ -96,8 +119,14 @@ public class SegmentLogTests
 
         public void Step(SplitMix random)
         {
-            if (random.Below(8) > 0) Append(random, 1 + random.Below(random.Below(10) == 0 ? 2 * FileBytes : 600));
-            else Truncate(Math.Max(_truncated, Written - random.Below(20)));
+            if (random.Below(8) > 0)
+            {
+                Append(random, 1 + random.Below(random.Below(10) == 0 ? 2 * FileBytes : 600));
+            }
+            else
+            {
+                Truncate(Math.Max(_truncated, Written - random.Below(20)));
+            }
         }
 
         public void Append(SplitMix random, int length)
@@ -116,7 +145,11 @@ public class SegmentLogTests
         /// <summary>Sometimes in the middle of a write, which may survive all the same.</summary>
         public void Die(SplitMix random)
         {
-            if (random.Below(3) == 0) return;
+            if (random.Below(3) == 0)
+            {
+                return;
+            }
+
             var bytes = Make(random, 1 + random.Below(1_500));
             disk.FailsToFlush = true;
             Assert.Throws<IOException>(() => _log.Append(Written + 1, bytes));
@@ -129,15 +162,29 @@ public class SegmentLogTests
             _log.Dispose();
             Found = [];
             _log = SegmentLog.Open(disk, (number, bytes) => Found.Add(number, bytes.ToArray()), FileBytes);
-            Assert.True(_log.Last >= Written && _log.Last <= Written + 1, $"seed {seed}: {Written} records were written, {_log.Last} are there");
-            for (var number = _truncated + 1; number <= _log.Last; number++) Assert.True(_expected[number].AsSpan().SequenceEqual(Found[number]), $"seed {seed}: record {number} differs");
+            Assert.True(
+                _log.Last >= Written && _log.Last <= Written + 1,
+                $"seed {seed}: {Written} records were written, {_log.Last} are there"
+            );
+            for (var number = _truncated + 1; number <= _log.Last; number++)
+            {
+                Assert.True(
+                    _expected[number].AsSpan().SequenceEqual(Found[number]),
+                    $"seed {seed}: record {number} differs"
+                );
+            }
+
             Written = _log.Last;
         }
 
         private static byte[] Make(SplitMix random, int length)
         {
             var bytes = new byte[length];
-            for (var i = 0; i < length; i++) bytes[i] = (byte)random.Below(256);
+            for (var i = 0; i < length; i++)
+            {
+                bytes[i] = (byte)random.Below(256);
+            }
+
             return bytes;
         }
     }

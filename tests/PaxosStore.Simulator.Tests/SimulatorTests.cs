@@ -10,7 +10,10 @@ public class SimulatorTests
 
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
         var totals = batch.Totals();
-        Assert.True(totals.Chosen > 20_000 && totals.Crashes > 1_000 && totals.Partitions > 1_000 && totals.Reads > 20_000, $"too tame a run:\n{totals}");
+        Assert.True(
+            totals.Chosen > 20_000 && totals.Crashes > 1_000 && totals.Partitions > 1_000 && totals.Reads > 20_000,
+            $"too tame a run:\n{totals}"
+        );
     }
 
     [Fact]
@@ -41,13 +44,21 @@ public class SimulatorTests
 
         var caught = Runner.FirstFailure(mutant.Defects, from, 200, mutant.IsWhole);
 
-        Assert.True(caught is not null, $"{name} survived 200 seeds from {from} on; find another with --mutants --search {name} and write it into Mutants.txt");
+        Assert.True(
+            caught is not null,
+            $"{name} survived 200 seeds from {from} on; find another with --mutants --search {name} and write "
+                + "it into Mutants.txt"
+        );
     }
 
     public static TheoryData<string, ulong> Mutants()
     {
         var data = new TheoryData<string, ulong>();
-        foreach (var mutant in Mutant.All) data.Add(mutant.Name, Mutant.KnownSeeds.GetValueOrDefault(mutant.Name));
+        foreach (var mutant in Mutant.All)
+        {
+            data.Add(mutant.Name, Mutant.KnownSeeds.GetValueOrDefault(mutant.Name));
+        }
+
         return data;
     }
 
@@ -69,7 +80,8 @@ public class SimulatorTests
     [InlineData(3359)]
     [InlineData(3503)]
     [InlineData(4897)]
-    public void Nobody_could_prove_what_was_chosen_below_a_leader_that_started_at_a_dead_nodes_watermark(ulong seed) => Passes(seed);
+    public void Nobody_could_prove_what_was_chosen_below_a_leader_that_started_at_a_dead_nodes_watermark(ulong seed) =>
+        Passes(seed);
 
     [Fact]
     public void Clock_of_a_replaced_leader_made_leases_of_its_successor_expire_early() => Passes(2157);
@@ -85,16 +97,19 @@ public class SimulatorTests
     public void Who_lost_its_journal_is_promoted_on_the_word_of_its_earlier_life() => Passes(54617);
 
     [Fact]
-    public void An_answer_that_took_half_a_second_made_a_voter_of_a_node_that_had_lost_its_journal_since() => Passes(58612);
+    public void An_answer_that_took_half_a_second_made_a_voter_of_a_node_that_had_lost_its_journal_since() =>
+        Passes(58612);
 
     [Fact]
     public void A_founder_that_lost_its_disk_voted_again_where_it_had_once_been_the_only_voter() => Passes(91230);
 
     [Fact]
-    public void Who_votes_no_more_where_a_forgetful_node_goes_on_leads_nothing_with_a_promise_that_was_forgotten() => Passes(857822);
+    public void Who_votes_no_more_where_a_forgetful_node_goes_on_leads_nothing_with_a_promise_that_was_forgotten() =>
+        Passes(857822);
 
     [Fact]
-    public void A_node_that_lost_records_led_again_under_a_ballot_that_it_had_forgotten_on_answers_to_its_former_self() => Passes(1000013989);
+    public void A_node_that_lost_records_led_again_under_a_ballot_that_it_had_forgotten_on_answers_to_its_former_self() =>
+        Passes(1000013989);
 
     [Fact]
     public void Members_that_were_behind_vouched_for_a_voter_that_had_lost_its_journal() => Passes(1000216120);
@@ -112,7 +127,8 @@ public class SimulatorTests
     public void Answers_to_a_leader_from_before_its_sleep_started_its_clock_again() => Passes(1099511627863);
 
     [Fact]
-    public void Whose_answers_took_longer_than_an_election_timeout_began_the_same_snapshot_for_ever() => Passes(1000076853);
+    public void Whose_answers_took_longer_than_an_election_timeout_began_the_same_snapshot_for_ever() =>
+        Passes(1000076853);
 
     [Fact]
     public void Who_lost_its_vote_while_it_prepared_took_nobody_else_for_the_leader() => Passes(1005906139);
@@ -129,12 +145,15 @@ public class SimulatorTests
     public void A_founder_that_comes_late_is_not_taken_for_one_that_forgot(ulong seed) => Passes(seed);
 
     [Fact]
-    public void The_only_one_that_could_lead_was_overtaken_for_ever_by_those_whose_vote_was_to_go() => Passes(1021967873);
+    public void The_only_one_that_could_lead_was_overtaken_for_ever_by_those_whose_vote_was_to_go() =>
+        Passes(1021967873);
 
-    // Faults of the simulator's: an addition that was chosen after the end had nobody to join, voters gone for good were counted, a founder that was admitted only
-    // after the members had changed was held to those that came later, an id was used again that had left before its node was started, a voter that had lost its journal
-    // was counted because nobody could tell it so, as were a candidate promoted after it had lost its own and a voter whose only snapshot was damaged, nodes far behind
-    // were given too little time, and somebody was to lead though a change had replaced all voters but one that was gone.
+    // Faults of the simulator's: an addition that was chosen after the end had nobody to join, voters gone for good
+    // were counted, a founder that was admitted only after the members had changed was held to those that came later,
+    // an id was used again that had left before its node was started, a voter that had lost its journal was counted
+    // because nobody could tell it so, as were a candidate promoted after it had lost its own and a voter whose only
+    // snapshot was damaged, nodes far behind were given too little time, and somebody was to lead though a change had
+    // replaced all voters but one that was gone.
     [Theory]
     [InlineData(609077)]
     [InlineData(187262)]

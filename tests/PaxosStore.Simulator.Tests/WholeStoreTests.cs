@@ -8,9 +8,15 @@ public class WholeStoreTests
         var batch = new Batch(20_000_000, 300, 2, whole: true);
         batch.Run();
 
-        Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0], whole: true));
+        Assert.True(
+            batch.Failures.Count == 0,
+            batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0], whole: true)
+        );
         var totals = batch.Totals();
-        Assert.True(totals.Writes > 30_000 && totals.Reads > 10_000 && totals.WatchEvents > 6_000 && totals.Installed > 50, $"too tame a run:\n{totals}");
+        Assert.True(
+            totals.Writes > 30_000 && totals.Reads > 10_000 && totals.WatchEvents > 6_000 && totals.Installed > 50,
+            $"too tame a run:\n{totals}"
+        );
     }
 
     [Fact]
@@ -71,10 +77,12 @@ public class WholeStoreTests
     public void Shrinking_leaves_what_the_failure_needs()
     {
         var plan = Plan.WholeFromSeed(3);
-        var (first, second) = (plan.Steps![17], plan.Steps[60]);
+        var first = plan.Steps![17];
+        var second = plan.Steps[60];
 
         // Fails exactly when both steps are there and some node is hurt.
-        string? Fails(Plan p) => p.Steps!.Contains(first) && p.Steps.Contains(second) && p.Faults.Count > 0 ? "both" : null;
+        string? Fails(Plan p) =>
+            p.Steps!.Contains(first) && p.Steps.Contains(second) && p.Faults.Count > 0 ? "both" : null;
         var shrinker = new Shrinker(plan, Fails);
         var shortest = shrinker.Shrink();
 
@@ -102,7 +110,12 @@ public class WholeStoreTests
     public void A_real_failure_shrinks_and_still_fails_when_read_from_its_file()
     {
         var mutant = Mutant.All.Single(m => m.Name == "progress-ahead");
-        var caught = Runner.FirstFailure(mutant.Defects, Mutant.KnownSeeds.GetValueOrDefault(mutant.Name), 200, whole: true);
+        var caught = Runner.FirstFailure(
+            mutant.Defects,
+            Mutant.KnownSeeds.GetValueOrDefault(mutant.Name),
+            200,
+            whole: true
+        );
         var plan = Plan.WholeFromSeed(caught!.Seed);
         var shortest = new Shrinker(plan, p => Runner.Run(p, mutant.Defects).Invariant, mostRuns: 150).Shrink();
         var path = Path.GetTempFileName();
@@ -110,8 +123,14 @@ public class WholeStoreTests
         {
             new PlanFile(shortest, mutant.Name, null).Write(path);
 
-            Assert.True(shortest.Steps!.Count < plan.Steps!.Count / 4, $"{shortest.Steps.Count} of {plan.Steps.Count} steps are left");
-            Assert.Equal(Runner.Run(plan, mutant.Defects).Invariant, Runner.Run(PlanFile.Read(path).Plan, mutant.Defects).Invariant);
+            Assert.True(
+                shortest.Steps!.Count < plan.Steps!.Count / 4,
+                $"{shortest.Steps.Count} of {plan.Steps.Count} steps are left"
+            );
+            Assert.Equal(
+                Runner.Run(plan, mutant.Defects).Invariant,
+                Runner.Run(PlanFile.Read(path).Plan, mutant.Defects).Invariant
+            );
         }
         finally
         {

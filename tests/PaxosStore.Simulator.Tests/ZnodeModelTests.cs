@@ -10,22 +10,39 @@ public class ZnodeModelTests
     [Fact]
     public void Store_and_model_agree_over_hours_of_log_time_and_the_requests_meet_every_error()
     {
-        var (r, outcomes, swept) = (new SplitMix(1), new List<ZnodeError>(), 0);
+        var r = new SplitMix(1);
+        var outcomes = new List<ZnodeError>();
+        var swept = 0;
         for (var run = 0; run < 20; run++)
         {
             var bench = new ModelBench();
             for (var id = 0; id < 500; id++)
             {
-                var kind = r.Below(3) == 0 ? StepKind.ZnodeSequence : r.Below(10) == 0 ? StepKind.Compact : StepKind.ZnodeMulti;
-                var command = Requests.Command(new Step(id, 0, 0, kind, 0, r.Below(1 << 16), r.Below(1 << 16)), bench.View)!;
-                var leaving = bench.Judge.Model.Znodes.Nodes.Values.Where(n => n is { IsContainer: true, Stat.NumChildren: 0 }).ToList();
+                var kind =
+                    r.Below(3) == 0 ? StepKind.ZnodeSequence
+                    : r.Below(10) == 0 ? StepKind.Compact
+                    : StepKind.ZnodeMulti;
+                var command = Requests.Command(
+                    new Step(id, 0, 0, kind, 0, r.Below(1 << 16), r.Below(1 << 16)),
+                    bench.View
+                )!;
+                var leaving = bench
+                    .Judge.Model.Znodes.Nodes.Values.Where(n => n is { IsContainer: true, Stat.NumChildren: 0 })
+                    .ToList();
                 bench.Pass(TimeSpan.FromMilliseconds(r.Below(20) == 0 ? 30_000 : 100 * (r.Below(3) / 2)));
-                if (bench.Apply(command) is ZnodeWriteResult result) outcomes.Add(result.Error);
+                if (bench.Apply(command) is ZnodeWriteResult result)
+                {
+                    outcomes.Add(result.Error);
+                }
+
                 swept += leaving.Count(n => n.Until <= bench.View.LogTime);
             }
         }
 
-        Assert.Equal([-114, -111, -110, -108, -103, -102, -101, -8, 0], outcomes.Select(e => (int)e).Distinct().Order());
+        Assert.Equal(
+            [-114, -111, -110, -108, -103, -102, -101, -8, 0],
+            outcomes.Select(e => (int)e).Distinct().Order()
+        );
         Assert.InRange(outcomes.Count(e => e == ZnodeError.None), 1_500, int.MaxValue);
         Assert.InRange(swept, 20, int.MaxValue);
     }

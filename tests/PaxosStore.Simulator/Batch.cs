@@ -2,7 +2,9 @@ using System.Diagnostics;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Runs a range of seeds on several threads, each run on one. Stops at the first failure, unless it is a survey.</summary>
+/// <summary>
+/// Runs a range of seeds on several threads, each run on one. Stops at the first failure, unless it is a survey.
+/// </summary>
 internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = false, bool whole = false)
 {
     private readonly Lock _lock = new();
@@ -25,14 +27,25 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
     public void Run()
     {
         var threads = Enumerable.Range(0, jobs).Select(i => new Thread(() => Work(i))).ToArray();
-        foreach (var thread in threads) thread.Start();
-        foreach (var thread in threads) thread.Join();
+        foreach (var thread in threads)
+        {
+            thread.Start();
+        }
+
+        foreach (var thread in threads)
+        {
+            thread.Join();
+        }
     }
 
     public Counters Totals()
     {
         var total = new Counters();
-        foreach (var counters in _counters) total.Add(counters);
+        foreach (var counters in _counters)
+        {
+            total.Add(counters);
+        }
+
         return total;
     }
 
@@ -41,11 +54,18 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
         while (!_stop)
         {
             var index = (ulong)(Interlocked.Increment(ref _next) - 1);
-            if (index >= count) return;
+            if (index >= count)
+            {
+                return;
+            }
+
             var outcome = Runner.Run(from + index, whole: whole);
             _counters[job].Add(outcome.Counters);
             Interlocked.Increment(ref _done);
-            if (outcome.Failed || index % 100 == 0) Keep(outcome);
+            if (outcome.Failed || index % 100 == 0)
+            {
+                Keep(outcome);
+            }
         }
     }
 
@@ -54,14 +74,20 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
         lock (_lock)
         {
             Hashes[outcome.Seed] = outcome.Hash;
-            if (!outcome.Failed) return;
+            if (!outcome.Failed)
+            {
+                return;
+            }
+
             Failures.Add(outcome);
             _stop = !survey;
         }
     }
 }
 
-/// <summary>Runs seeds again in another process, to find runs that depend on hash seeds, addresses or the order of allocation.</summary>
+/// <summary>
+/// Runs seeds again in another process, to find runs that depend on hash seeds, addresses or the order of allocation.
+/// </summary>
 internal static class Verification
 {
     public static bool Check(IReadOnlyDictionary<ulong, ulong> hashes, bool whole)
@@ -71,7 +97,11 @@ internal static class Verification
         {
             foreach (var (seed, hash) in InAnotherProcess(chunk, whole))
             {
-                if (hashes[seed] == hash) continue;
+                if (hashes[seed] == hash)
+                {
+                    continue;
+                }
+
                 wrong++;
                 Console.WriteLine($"seed {seed}: trace hash {hashes[seed]:x16} here, {hash:x16} in another process");
             }
@@ -85,9 +115,17 @@ internal static class Verification
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };
         start.ArgumentList.Add(typeof(Verification).Assembly.Location);
-        if (whole) start.ArgumentList.Add("--whole");
+        if (whole)
+        {
+            start.ArgumentList.Add("--whole");
+        }
+
         start.ArgumentList.Add("--hash");
-        foreach (var seed in seeds) start.ArgumentList.Add(seed.ToString());
+        foreach (var seed in seeds)
+        {
+            start.ArgumentList.Add(seed.ToString());
+        }
+
         using var process = Process.Start(start) ?? throw new InvalidOperationException("could not start dotnet");
         while (process.StandardOutput.ReadLine() is { } line)
         {

@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// The clients of the core's world. Each has one request at a time and sends it through the client side of some node to the leader. A client repeats an
-/// unanswered request under the same number, perhaps through another node.
+/// The clients of the core's world. Each has one request at a time and sends it through the client side of some node to
+/// the leader. A client repeats an unanswered request under the same number, perhaps through another node.
 /// </summary>
 internal sealed class Clients : IWorkload
 {
@@ -24,7 +24,11 @@ internal sealed class Clients : IWorkload
 
     public Clients(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, Judge judge)
     {
-        (_simulation, _plan, _defects, _nodes, _judge) = (simulation, plan, defects, nodes, judge);
+        _simulation = simulation;
+        _plan = plan;
+        _defects = defects;
+        _nodes = nodes;
+        _judge = judge;
         _random = new SplitMix(Plan.Mix(plan.Seed, 6));
         _issued = new int[plan.Clients + 1];
         _clients = [.. Enumerable.Range(0, plan.Clients + 1).Select(i => new Client(i))];
@@ -37,7 +41,11 @@ internal sealed class Clients : IWorkload
     /// <summary>A random node. Where members change, clients pick only running ones.</summary>
     private int PickHome()
     {
-        if (_plan.Extras.Churn == Churn.None) return _random.Below(_plan.Nodes);
+        if (_plan.Extras.Churn == Churn.None)
+        {
+            return _random.Below(_plan.Nodes);
+        }
+
         var up = _nodes.Where(n => n.Up).ToArray();
         return up.Length > 0 ? up[_random.Below(up.Length)].Index : _random.Below(_plan.FirstNodes);
     }
@@ -61,23 +69,39 @@ internal sealed class Clients : IWorkload
     public bool Asked(ReadOnlyMemory<byte> command)
     {
         var c = Command.Decode(command.Span);
-        return c.Client < _issued.Length && c.Request <= _issued[c.Client] && c.Word == Command.WordOf(c.Client, c.Request);
+        return c.Client < _issued.Length
+            && c.Request <= _issued[c.Client]
+            && c.Word == Command.WordOf(c.Client, c.Request);
     }
 
     /// <summary>Begins a client's next request, or repeats the one under way.</summary>
     public void Turn(int index, long turn)
     {
         var client = _clients[index];
-        if (client.Turn != turn) return;
+        if (client.Turn != turn)
+        {
+            return;
+        }
+
         if (client.Doing != Doing.Nothing)
         {
             Retry(client);
         }
         else if (!_probing)
         {
-            if (_random.Below(4) == 0) client.Home = PickHome();
-            if (_random.NextUnit() < _plan.ReadShare) StartRead(client);
-            else StartWrite(client);
+            if (_random.Below(4) == 0)
+            {
+                client.Home = PickHome();
+            }
+
+            if (_random.NextUnit() < _plan.ReadShare)
+            {
+                StartRead(client);
+            }
+            else
+            {
+                StartWrite(client);
+            }
         }
     }
 
@@ -85,14 +109,24 @@ internal sealed class Clients : IWorkload
     {
         _simulation.Counters.Retries++;
         var lost = !_nodes[client.Home].Up || _nodes[client.Home].Incarnation != client.HomeIncarnation;
-        if (client != Probe && (lost || _random.Below(2) == 0)) client.Home = PickHome();
-        if (client == Probe && lost) client.Home = _simulation.ProbeHome();
+        if (client != Probe && (lost || _random.Below(2) == 0))
+        {
+            client.Home = PickHome();
+        }
+
+        if (client == Probe && lost)
+        {
+            client.Home = _simulation.ProbeHome();
+        }
+
         Attempt(client);
     }
 
     private void StartWrite(Client client)
     {
-        (client.Doing, client.Floor, client.Attempts) = (Doing.Write, _judge.Witnessed, 0);
+        client.Doing = Doing.Write;
+        client.Floor = _judge.Witnessed;
+        client.Attempts = 0;
         _issued[client.Index] = ++client.Request;
         client.Bytes = Command.Encode(client.Index, client.Request, _plan.CommandBytes);
         Attempt(client);
@@ -100,16 +134,24 @@ internal sealed class Clients : IWorkload
 
     private void StartRead(Client client)
     {
-        (client.Doing, client.Floor, client.Attempts) = (Doing.Read, _judge.Witnessed, 0);
+        client.Doing = Doing.Read;
+        client.Floor = _judge.Witnessed;
+        client.Attempts = 0;
         Attempt(client);
     }
 
     private void Attempt(Client client)
     {
         var node = _nodes[client.Home];
-        (client.Number, client.Barrier, client.HomeIncarnation) = (++_numbers, -1, node.Incarnation);
+        client.Number = ++_numbers;
+        client.Barrier = -1;
+        client.HomeIncarnation = node.Incarnation;
         Schedule(client, MaxWait << Math.Min(client.Attempts++, 3));
-        if (!node.Up || node.Paused) return;
+        if (!node.Up || node.Paused)
+        {
+            return;
+        }
+
         if (node.Proposer.Leader is not { } leader)
         {
             Schedule(client, Plan.Heartbeat);
@@ -123,10 +165,21 @@ internal sealed class Clients : IWorkload
         }
 
         _simulation.SendFromClient(node, leader, new Propose(client.Number, [client.Bytes]));
-        if (_defects.AckAtVote) ClaimDone(client);
+        if (_defects.AckAtVote)
+        {
+            ClaimDone(client);
+        }
+
         // Sometimes a command goes out twice, or an empty proposal only advances log time.
-        if (_random.Below(8) == 0) _simulation.SendFromClient(node, leader, new Propose(++_numbers, [client.Bytes]));
-        if (_random.Below(8) == 0) _simulation.SendFromClient(node, leader, new Propose(++_numbers, []));
+        if (_random.Below(8) == 0)
+        {
+            _simulation.SendFromClient(node, leader, new Propose(++_numbers, [client.Bytes]));
+        }
+
+        if (_random.Below(8) == 0)
+        {
+            _simulation.SendFromClient(node, leader, new Propose(++_numbers, []));
+        }
     }
 
     private void ClaimDone(Client client) => _judge.ClaimedDone(client.Index, client.Request);
@@ -160,7 +213,15 @@ internal sealed class Clients : IWorkload
         foreach (var client in _clients)
         {
             var asked = client.Number == number || _defects.AnyBarrierWillDo;
-            if (asked && client.Home == node.Index && client.HomeIncarnation == node.Incarnation && client.Doing != Doing.Nothing) return client;
+            if (
+                asked
+                && client.Home == node.Index
+                && client.HomeIncarnation == node.Incarnation
+                && client.Doing != Doing.Nothing
+            )
+            {
+                return client;
+            }
         }
 
         return null;
@@ -168,7 +229,11 @@ internal sealed class Clients : IWorkload
 
     private void Refused(Client? client)
     {
-        if (client is null) return;
+        if (client is null)
+        {
+            return;
+        }
+
         _simulation.Counters.Refused++;
         Schedule(client, Plan.Heartbeat / 2);
     }
@@ -178,7 +243,10 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients)
         {
-            if (client.Home == node.Index && client.Doing != Doing.Nothing && node.Up && !node.Paused) Attempt(client);
+            if (client.Home == node.Index && client.Doing != Doing.Nothing && node.Up && !node.Paused)
+            {
+                Attempt(client);
+            }
         }
     }
 
@@ -187,9 +255,19 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients)
         {
-            if (client.Home != node.Index || client.HomeIncarnation != node.Incarnation) continue;
-            if (client.Doing == Doing.Read && client.Barrier >= 0) FinishRead(client, node);
-            else if (client.Doing == Doing.Write && !chosen.Value.IsNoOp) FinishWrite(client, node, chosen);
+            if (client.Home != node.Index || client.HomeIncarnation != node.Incarnation)
+            {
+                continue;
+            }
+
+            if (client.Doing == Doing.Read && client.Barrier >= 0)
+            {
+                FinishRead(client, node);
+            }
+            else if (client.Doing == Doing.Write && !chosen.Value.IsNoOp)
+            {
+                FinishWrite(client, node, chosen);
+            }
         }
     }
 
@@ -198,7 +276,15 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients)
         {
-            if (client.Home == node.Index && client.HomeIncarnation == node.Incarnation && client.Doing == Doing.Read && client.Barrier >= 0) FinishRead(client, node);
+            if (
+                client.Home == node.Index
+                && client.HomeIncarnation == node.Incarnation
+                && client.Doing == Doing.Read
+                && client.Barrier >= 0
+            )
+            {
+                FinishRead(client, node);
+            }
         }
     }
 
@@ -229,7 +315,11 @@ internal sealed class Clients : IWorkload
 
     private void FinishRead(Client client, SimNode node)
     {
-        if (node.State.Applied < client.Barrier && !_defects.ReadBeforeApplied) return;
+        if (node.State.Applied < client.Barrier && !_defects.ReadBeforeApplied)
+        {
+            return;
+        }
+
         _simulation.Counters.Reads++;
         _judge.Answered(client.Index, read: true, client.Floor, node.State.Applied);
         Rest(client);
@@ -240,9 +330,18 @@ internal sealed class Clients : IWorkload
         foreach (var bytes in chosen.Value.Commands)
         {
             var command = Command.Decode(bytes.Span);
-            if (command.Client != client.Index || command.Request != client.Request) continue;
+            if (command.Client != client.Index || command.Request != client.Request)
+            {
+                continue;
+            }
+
             _simulation.Counters.Writes++;
-            _judge.Answered(client.Index, read: false, client.Floor, ((StateMachine)node.State).Session(client.Index).Slot);
+            _judge.Answered(
+                client.Index,
+                read: false,
+                client.Floor,
+                ((StateMachine)node.State).Session(client.Index).Slot
+            );
             Rest(client);
             return;
         }
@@ -250,11 +349,19 @@ internal sealed class Clients : IWorkload
 
     private void Rest(Client client)
     {
-        (client.Doing, client.Barrier) = (Doing.Nothing, -1);
+        client.Doing = Doing.Nothing;
+        client.Barrier = -1;
         if (client == Probe)
         {
-            if (_probeWrote) ProbeDone = true;
-            else StartRead(client);
+            if (_probeWrote)
+            {
+                ProbeDone = true;
+            }
+            else
+            {
+                StartRead(client);
+            }
+
             _probeWrote = true;
             return;
         }

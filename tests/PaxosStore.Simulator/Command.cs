@@ -2,15 +2,20 @@ using System.Buffers.Binary;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>A client's write in the core's world. The word follows from client and request, so that the judge recognises invented commands.</summary>
+/// <summary>
+/// A client's write in the core's world. The word follows from client and request, so that the judge recognises
+/// invented commands.
+/// </summary>
 internal readonly record struct Command(int Client, int Request, ulong Word)
 {
     public static ulong WordOf(int client, int request) => Plan.Mix((ulong)request, (ulong)client + 100);
 
-    public static Command Decode(ReadOnlySpan<byte> bytes) => new(
-        BinaryPrimitives.ReadInt32LittleEndian(bytes),
-        BinaryPrimitives.ReadInt32LittleEndian(bytes[4..]),
-        BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]));
+    public static Command Decode(ReadOnlySpan<byte> bytes) =>
+        new(
+            BinaryPrimitives.ReadInt32LittleEndian(bytes),
+            BinaryPrimitives.ReadInt32LittleEndian(bytes[4..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..])
+        );
 
     public static byte[] Encode(int client, int request, int size)
     {

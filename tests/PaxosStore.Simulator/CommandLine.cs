@@ -6,8 +6,7 @@ namespace PaxosStore.Simulator;
 /// <summary>The command line of the simulator.</summary>
 internal static class CommandLine
 {
-    private const string Help =
-        """
+    private const string Help = """
         Runs the protocol core (src/PaxosStore.Consensus), or with --whole the whole store below its APIs, through seeded faults in virtual time, and checks it
         after every event.
 
@@ -40,14 +39,37 @@ internal static class CommandLine
     {
         try
         {
-            if (args is ["--explore", .. var bounds]) return Exploring.ExploreCommand.Run(bounds);
+            if (args is ["--explore", .. var bounds])
+            {
+                return Exploring.ExploreCommand.Run(bounds);
+            }
+
             var options = Options.Parse(args);
-            if (options.Help) Console.WriteLine(Help);
-            else if (options.Hashes is { } seeds) PrintHashes(seeds, options.Whole);
-            else if (options.Plan is { } file) return One(PlanFile.Read(file), options);
-            else if (options.Mutants) return Mutants(options);
-            else if (options.Seed is { } seed) return One(seed, options);
-            else return Many(options);
+            if (options.Help)
+            {
+                Console.WriteLine(Help);
+            }
+            else if (options.Hashes is { } seeds)
+            {
+                PrintHashes(seeds, options.Whole);
+            }
+            else if (options.Plan is { } file)
+            {
+                return One(PlanFile.Read(file), options);
+            }
+            else if (options.Mutants)
+            {
+                return Mutants(options);
+            }
+            else if (options.Seed is { } seed)
+            {
+                return One(seed, options);
+            }
+            else
+            {
+                return Many(options);
+            }
+
             return 0;
         }
         catch (FormatException x)
@@ -60,14 +82,19 @@ internal static class CommandLine
 
     private static void PrintHashes(IReadOnlyList<ulong> seeds, bool whole)
     {
-        foreach (var seed in seeds) Console.WriteLine($"{seed} {Runner.Run(seed, whole: whole).Hash:x16}");
+        foreach (var seed in seeds)
+        {
+            Console.WriteLine($"{seed} {Runner.Run(seed, whole: whole).Hash:x16}");
+        }
     }
 
     private static int One(ulong seed, Options options)
     {
         var whole = options.Whole || (options.Name is { } named && Find(named).IsWhole);
         var plan = whole ? Plan.WholeFromSeed(seed) : Plan.FromSeed(seed);
-        return options.Shrink is { } file ? Shrink(plan, file, options.Name) : One(new PlanFile(plan, options.Name, null), options);
+        return options.Shrink is { } file
+            ? Shrink(plan, file, options.Name)
+            : One(new PlanFile(plan, options.Name, null), options);
     }
 
     private static int One(PlanFile file, Options options)
@@ -83,14 +110,19 @@ internal static class CommandLine
     private static int Shrink(Plan plan, string file, string? mutant)
     {
         var defects = DefectsOf(mutant);
-        if (Runner.Run(plan, defects) is { Failed: false }) throw new FormatException($"seed {plan.Seed} does not fail: there is nothing to shrink");
+        if (Runner.Run(plan, defects) is { Failed: false })
+        {
+            throw new FormatException($"seed {plan.Seed} does not fail: there is nothing to shrink");
+        }
+
         var shrinker = new Shrinker(plan, p => Runner.Run(p, defects).Invariant);
         var shortest = shrinker.Shrink();
         var outcome = Runner.Run(shortest, defects);
         new PlanFile(shortest, mutant, outcome.Invariant).Write(file);
         Console.WriteLine(shortest);
         Console.WriteLine($"FAILED {outcome.Detail}");
-        var (faults, steps) = ($"{shortest.Faults.Count} of {plan.Faults.Count} faults", $"{shortest.Steps?.Count ?? 0} of {plan.Steps?.Count ?? 0} steps");
+        var faults = $"{shortest.Faults.Count} of {plan.Faults.Count} faults";
+        var steps = $"{shortest.Steps?.Count ?? 0} of {plan.Steps?.Count ?? 0} steps";
         Console.WriteLine($"{faults} and {steps} are left after {shrinker.Runs} runs; replay: --plan {file}");
         return 1;
     }
@@ -99,7 +131,9 @@ internal static class CommandLine
 
     internal static Mutant Find(string name) =>
         Mutant.All.FirstOrDefault(m => m.Name == name)
-        ?? throw new FormatException($"no mutant '{name}'; there are: {string.Join(", ", Mutant.All.Select(m => m.Name))}");
+        ?? throw new FormatException(
+            $"no mutant '{name}'; there are: {string.Join(", ", Mutant.All.Select(m => m.Name))}"
+        );
 
     private static int Mutants(Options options)
     {
@@ -107,18 +141,36 @@ internal static class CommandLine
         var seeds = new List<string>();
         Console.WriteLine("| mutant | row, seen in | mistake | caught by | seed |");
         Console.WriteLine("|---|---|---|---|---|");
-        foreach (var mutant in options.Name is { } name ? [Find(name)] : Mutant.All.Where(m => m.IsWhole || !options.Whole))
+        foreach (
+            var mutant in options.Name is { } name ? [Find(name)] : Mutant.All.Where(m => m.IsWhole || !options.Whole)
+        )
         {
             var caught = options.Search
                 ? Runner.FirstFailure(mutant.Defects, options.From, options.Budget, mutant.IsWhole)
-                : Runner.FirstFailure(mutant.Defects, Mutant.KnownSeeds.GetValueOrDefault(mutant.Name), 200, mutant.IsWhole);
-            if (caught is null) survivors++;
-            else seeds.Add($"{mutant.Name} {caught.Seed}");
+                : Runner.FirstFailure(
+                    mutant.Defects,
+                    Mutant.KnownSeeds.GetValueOrDefault(mutant.Name),
+                    200,
+                    mutant.IsWhole
+                );
+            if (caught is null)
+            {
+                survivors++;
+            }
+            else
+            {
+                seeds.Add($"{mutant.Name} {caught.Seed}");
+            }
+
             var found = caught is null ? "**survived** | " : $"{caught.Invariant} | {caught.Seed}";
             Console.WriteLine($"| {mutant.Name} | {mutant.Row}, {mutant.Seen} | {mutant.What} | {found} |");
         }
 
-        if (options.Record is { } file) File.WriteAllLines(file, seeds);
+        if (options.Record is { } file)
+        {
+            File.WriteAllLines(file, seeds);
+        }
+
         Console.WriteLine();
         Console.WriteLine(survivors == 0 ? "every mutant was caught" : $"{survivors} mutants survived");
         return survivors == 0 ? 0 : 1;
@@ -128,13 +180,35 @@ internal static class CommandLine
     {
         var clock = Stopwatch.StartNew();
         var batch = new Batch(options.From, options.Seeds, options.Jobs, options.Survey, options.Whole);
-        using (new Timer(_ => Console.WriteLine(Progress(batch, clock)), null, 10_000, 10_000)) batch.Run();
+        using (new Timer(_ => Console.WriteLine(Progress(batch, clock)), null, 10_000, 10_000))
+        {
+            batch.Run();
+        }
+
         Console.WriteLine(batch.Totals());
         Console.WriteLine(Progress(batch, clock));
-        if (options.Survey) List(batch.Failures);
-        else foreach (var failure in batch.Failures) Console.WriteLine(Runner.Report(failure, options.Whole));
-        if (batch.Failures.Count > 0) return 1;
-        if (options.Verify && !Verification.Check(batch.Hashes, options.Whole)) return 1;
+        if (options.Survey)
+        {
+            List(batch.Failures);
+        }
+        else
+        {
+            foreach (var failure in batch.Failures)
+            {
+                Console.WriteLine(Runner.Report(failure, options.Whole));
+            }
+        }
+
+        if (batch.Failures.Count > 0)
+        {
+            return 1;
+        }
+
+        if (options.Verify && !Verification.Check(batch.Hashes, options.Whole))
+        {
+            return 1;
+        }
+
         Console.WriteLine("no violation");
         return 0;
     }
@@ -144,14 +218,19 @@ internal static class CommandLine
         foreach (var kind in failures.GroupBy(f => f.Invariant).OrderByDescending(k => k.Count()))
         {
             Console.WriteLine($"{kind.Count()} x {kind.Key}");
-            foreach (var failure in kind.OrderBy(f => f.Seed).Take(5)) Console.WriteLine($"    seed {failure.Seed}: {failure.Detail}");
+            foreach (var failure in kind.OrderBy(f => f.Seed).Take(5))
+            {
+                Console.WriteLine($"    seed {failure.Seed}: {failure.Detail}");
+            }
         }
     }
 
     private static string Progress(Batch batch, Stopwatch clock)
     {
-        var (done, seconds) = (batch.Done, clock.Elapsed.TotalSeconds);
-        return $"{done:N0} of {batch.Count:N0} seeds, {done / seconds:N0} seeds/s on {batch.Jobs} thread(s), {seconds:N0} s";
+        var done = batch.Done;
+        var seconds = clock.Elapsed.TotalSeconds;
+        return $"{done:N0} of {batch.Count:N0} seeds, {done / seconds:N0} seeds/s on {batch.Jobs} thread(s), "
+            + $"{seconds:N0} s";
     }
 
     private sealed class Options
@@ -182,43 +261,96 @@ internal static class CommandLine
             {
                 switch (arg)
                 {
-                    case "--help" or "-h": o.Help = true; break;
-                    case "--trace": o.Trace = true; break;
-                    case "--verify": o.Verify = true; break;
-                    case "--survey": o.Survey = true; break;
-                    case "--mutants": o.Mutants = true; break;
-                    case "--search": o.Search = true; break;
-                    case "--whole": o.Whole = true; break;
-                    case "--record": o.Record = Text(arg, rest, "a file"); break;
-                    case "--shrink": o.Shrink = Text(arg, rest, "a file"); break;
-                    case "--plan": o.Plan = Text(arg, rest, "a file"); break;
-                    case "--mutant": o.Name = Text(arg, rest, "a name"); break;
-                    case "--seed": o.Seed = Number(arg, rest); break;
-                    case "--seeds": o.Seeds = Number(arg, rest); break;
-                    case "--from": o.From = Number(arg, rest); break;
-                    case "--budget": o.Budget = Number(arg, rest); break;
-                    case "--jobs": o.Jobs = (int)Math.Clamp(Number(arg, rest), 1, 256); break;
-                    case "--hash": o.Hashes = []; break;
-                    default: o.Other(arg); break;
+                    case "--help" or "-h":
+                        o.Help = true;
+                        break;
+                    case "--trace":
+                        o.Trace = true;
+                        break;
+                    case "--verify":
+                        o.Verify = true;
+                        break;
+                    case "--survey":
+                        o.Survey = true;
+                        break;
+                    case "--mutants":
+                        o.Mutants = true;
+                        break;
+                    case "--search":
+                        o.Search = true;
+                        break;
+                    case "--whole":
+                        o.Whole = true;
+                        break;
+                    case "--record":
+                        o.Record = Text(arg, rest, "a file");
+                        break;
+                    case "--shrink":
+                        o.Shrink = Text(arg, rest, "a file");
+                        break;
+                    case "--plan":
+                        o.Plan = Text(arg, rest, "a file");
+                        break;
+                    case "--mutant":
+                        o.Name = Text(arg, rest, "a name");
+                        break;
+                    case "--seed":
+                        o.Seed = Number(arg, rest);
+                        break;
+                    case "--seeds":
+                        o.Seeds = Number(arg, rest);
+                        break;
+                    case "--from":
+                        o.From = Number(arg, rest);
+                        break;
+                    case "--budget":
+                        o.Budget = Number(arg, rest);
+                        break;
+                    case "--jobs":
+                        o.Jobs = (int)Math.Clamp(Number(arg, rest), 1, 256);
+                        break;
+                    case "--hash":
+                        o.Hashes = [];
+                        break;
+                    default:
+                        o.Other(arg);
+                        break;
                 }
             }
 
-            var something = o.Help || o.Mutants || o.Hashes is not null || o.Plan is not null || o.Seed is not null || o.Seeds > 0;
-            return something ? o : throw new FormatException("nothing to do: give --seeds, --seed, --plan or --mutants");
+            var something =
+                o.Help || o.Mutants || o.Hashes is not null || o.Plan is not null || o.Seed is not null || o.Seeds > 0;
+            return something
+                ? o
+                : throw new FormatException("nothing to do: give --seeds, --seed, --plan or --mutants");
         }
 
         private void Other(string arg)
         {
-            if (Hashes is not null && ulong.TryParse(arg, CultureInfo.InvariantCulture, out var seed)) Hashes.Add(seed);
-            else if (Mutants && !arg.StartsWith('-')) Name = arg;
-            else throw new FormatException($"unknown argument '{arg}'");
+            if (Hashes is not null && ulong.TryParse(arg, CultureInfo.InvariantCulture, out var seed))
+            {
+                Hashes.Add(seed);
+            }
+            else if (Mutants && !arg.StartsWith('-'))
+            {
+                Name = arg;
+            }
+            else
+            {
+                throw new FormatException($"unknown argument '{arg}'");
+            }
         }
 
         private static string Text(string option, Queue<string> rest, string what) =>
             rest.TryDequeue(out var text) ? text : throw new FormatException($"{option} needs {what}");
 
         private static ulong Number(string option, Queue<string> rest) =>
-            rest.TryDequeue(out var text) && ulong.TryParse(text.Replace("_", "", StringComparison.Ordinal), CultureInfo.InvariantCulture, out var number)
+            rest.TryDequeue(out var text)
+            && ulong.TryParse(
+                text.Replace("_", "", StringComparison.Ordinal),
+                CultureInfo.InvariantCulture,
+                out var number
+            )
                 ? number
                 : throw new FormatException($"{option} needs a number");
     }

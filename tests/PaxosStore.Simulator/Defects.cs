@@ -9,7 +9,9 @@ internal sealed record Defects
 
     public SafetyRules Rules { get; init; } = SafetyRules.Paxos;
 
-    /// <summary>Whether to skip the demand for progress, so that only a broken safety invariant can catch the mistake.</summary>
+    /// <summary>
+    /// Whether to skip the demand for progress, so that only a broken safety invariant can catch the mistake.
+    /// </summary>
     public bool SafetyOnly { get; init; }
 
     /// <summary>The state machine does not check whether it has already applied a request.</summary>
@@ -24,7 +26,9 @@ internal sealed record Defects
     /// <summary>A mistake of the journal.</summary>
     public JournalDefect Journal { get; init; }
 
-    /// <summary>A node answers a read as soon as it knows the barrier, before it has applied the log up to there.</summary>
+    /// <summary>
+    /// A node answers a read as soon as it knows the barrier, before it has applied the log up to there.
+    /// </summary>
     public bool ReadBeforeApplied { get; init; }
 
     /// <summary>A node accepts any read barrier, even one for an earlier process or an abandoned read.</summary>

@@ -28,7 +28,15 @@ internal enum EventKind : byte
 /// <param name="Incarnation">The process that the event is for; 0 = any.</param>
 /// <param name="Arg">Depends on the kind.</param>
 /// <param name="Message">The message, if any.</param>
-internal readonly record struct Event(EventKind Kind, int Node, int From, Role Role, int Incarnation, long Arg, Message? Message);
+internal readonly record struct Event(
+    EventKind Kind,
+    int Node,
+    int From,
+    Role Role,
+    int Incarnation,
+    long Arg,
+    Message? Message
+);
 
 /// <summary>Counts what happened in a run, for the summary.</summary>
 internal sealed class Counters
@@ -69,24 +77,50 @@ internal sealed class Counters
 
     public void Add(Counters o)
     {
-        (Seeds, Events, Messages, Dropped) = (Seeds + o.Seeds, Events + o.Events, Messages + o.Messages, Dropped + o.Dropped);
-        (Duplicated, Late, Cut, Crashes) = (Duplicated + o.Duplicated, Late + o.Late, Cut + o.Cut, Crashes + o.Crashes);
-        (RecordsLost, Pauses, Partitions) = (RecordsLost + o.RecordsLost, Pauses + o.Pauses, Partitions + o.Partitions);
-        (DiskFaults, ClockFaults, Leaderships) = (DiskFaults + o.DiskFaults, ClockFaults + o.ClockFaults, Leaderships + o.Leaderships);
-        (Chosen, Writes, Reads, Retries, Refused) = (Chosen + o.Chosen, Writes + o.Writes, Reads + o.Reads, Retries + o.Retries, Refused + o.Refused);
-        (Snapshots, Installed, Cuts, Damaged) = (Snapshots + o.Snapshots, Installed + o.Installed, Cuts + o.Cuts, Damaged + o.Damaged);
-        (Wiped, Changes, Void, Joined) = (Wiped + o.Wiped, Changes + o.Changes, Void + o.Void, Joined + o.Joined);
-        (Removed, JournalsLost, Readmitted, QuorumsLost) = (Removed + o.Removed, JournalsLost + o.JournalsLost, Readmitted + o.Readmitted, QuorumsLost + o.QuorumsLost);
-        (WatchEvents, TooMuch) = (WatchEvents + o.WatchEvents, TooMuch + o.TooMuch);
+        Seeds = Seeds + o.Seeds;
+        Events = Events + o.Events;
+        Messages = Messages + o.Messages;
+        Dropped = Dropped + o.Dropped;
+        Duplicated = Duplicated + o.Duplicated;
+        Late = Late + o.Late;
+        Cut = Cut + o.Cut;
+        Crashes = Crashes + o.Crashes;
+        RecordsLost = RecordsLost + o.RecordsLost;
+        Pauses = Pauses + o.Pauses;
+        Partitions = Partitions + o.Partitions;
+        DiskFaults = DiskFaults + o.DiskFaults;
+        ClockFaults = ClockFaults + o.ClockFaults;
+        Leaderships = Leaderships + o.Leaderships;
+        Chosen = Chosen + o.Chosen;
+        Writes = Writes + o.Writes;
+        Reads = Reads + o.Reads;
+        Retries = Retries + o.Retries;
+        Refused = Refused + o.Refused;
+        Snapshots = Snapshots + o.Snapshots;
+        Installed = Installed + o.Installed;
+        Cuts = Cuts + o.Cuts;
+        Damaged = Damaged + o.Damaged;
+        Wiped = Wiped + o.Wiped;
+        Changes = Changes + o.Changes;
+        Void = Void + o.Void;
+        Joined = Joined + o.Joined;
+        Removed = Removed + o.Removed;
+        JournalsLost = JournalsLost + o.JournalsLost;
+        Readmitted = Readmitted + o.Readmitted;
+        QuorumsLost = QuorumsLost + o.QuorumsLost;
+        WatchEvents = WatchEvents + o.WatchEvents;
+        TooMuch = TooMuch + o.TooMuch;
     }
 
     public override string ToString() =>
         $"""
-        seeds {Seeds:N0}, events {Events:N0}, slots chosen {Chosen:N0}, leaderships {Leaderships:N0}
-        clients: writes done {Writes:N0}, reads done {Reads:N0}, retries {Retries:N0}, refusals {Refused:N0}{(WatchEvents > 0 ? $", events watched {WatchEvents:N0}" : "")}
-        faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
-        snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}; storage: damaged {Damaged:N0} (readmitted {Readmitted:N0}), wiped {Wiped:N0} (stopped {JournalsLost:N0}), quorums lost {QuorumsLost:N0}
-        members: changes {Changes:N0}, void {Void:N0}, joined {Joined:N0}, removed {Removed:N0}
-        messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {TooMuch:N0}
-        """;
+            seeds {Seeds:N0}, events {Events:N0}, slots chosen {Chosen:N0}, leaderships {Leaderships:N0}
+            clients: writes done {Writes:N0}, reads done {Reads:N0}, retries {Retries:N0}, refusals {Refused:N0}{(
+                WatchEvents > 0 ? $", events watched {WatchEvents:N0}" : ""
+            )}
+            faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
+            snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}; storage: damaged {Damaged:N0} (readmitted {Readmitted:N0}), wiped {Wiped:N0} (stopped {JournalsLost:N0}), quorums lost {QuorumsLost:N0}
+            members: changes {Changes:N0}, void {Void:N0}, joined {Joined:N0}, removed {Removed:N0}
+            messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {TooMuch:N0}
+            """;
 }

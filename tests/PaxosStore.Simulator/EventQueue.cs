@@ -1,14 +1,15 @@
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Events in the order of their time, and at the same time in the order in which they were added. The queue sorts only small numbers; the events themselves do
-/// not move.
+/// Events in the order of their time, and at the same time in the order in which they were added. The queue sorts only
+/// small numbers; the events themselves do not move.
 /// </summary>
 internal sealed class EventQueue
 {
     private const int PlannedBits = 24;
 
-    // Latest first, so that the queue takes the next event from the end, near which it also inserts most. With so few events a heap would be slower.
+    // Latest first, so that the queue takes the next event from the end, near which it also inserts most. With so few
+    // events a heap would be slower.
     private (ulong Due, int Place)[] _order = new (ulong, int)[256];
     private int _count;
 
@@ -17,13 +18,24 @@ internal sealed class EventQueue
     private int _used;
     private ulong _planned;
 
-    /// <summary>Adds an event. Throws <see cref="OverflowException"/> beyond 2^40 µs or 2^24 events in one run, where the order would be lost.</summary>
+    /// <summary>
+    /// Adds an event. Throws <see cref="OverflowException"/> beyond 2^40 µs or 2^24 events in one run, where the order
+    /// would be lost.
+    /// </summary>
     public void Add(long time, in Event e)
     {
-        if ((ulong)time >> (64 - PlannedBits) != 0 || _planned >> PlannedBits != 0) throw new OverflowException("The run is too long for its event queue.");
+        if ((ulong)time >> (64 - PlannedBits) != 0 || _planned >> PlannedBits != 0)
+        {
+            throw new OverflowException("The run is too long for its event queue.");
+        }
+
         if (!_free.TryPop(out var place))
         {
-            if (_used == _events.Length) Array.Resize(ref _events, _used * 2);
+            if (_used == _events.Length)
+            {
+                Array.Resize(ref _events, _used * 2);
+            }
+
             place = _used++;
         }
 
@@ -36,7 +48,8 @@ internal sealed class EventQueue
     {
         if (_count == 0 || (time = (long)(_order[_count - 1].Due >> PlannedBits)) > end)
         {
-            (time, e) = (end, default);
+            time = end;
+            e = default;
             return false;
         }
 
@@ -48,10 +61,18 @@ internal sealed class EventQueue
 
     private void Insert(ulong due, int place)
     {
-        if (_count == _order.Length) Array.Resize(ref _order, _count * 2);
+        if (_count == _order.Length)
+        {
+            Array.Resize(ref _order, _count * 2);
+        }
+
         var order = _order;
         var i = _count++;
-        for (; i > 0 && order[i - 1].Due < due; i--) order[i] = order[i - 1];
+        for (; i > 0 && order[i - 1].Due < due; i--)
+        {
+            order[i] = order[i - 1];
+        }
+
         order[i] = (due, place);
     }
 }

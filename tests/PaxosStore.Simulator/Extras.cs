@@ -22,8 +22,9 @@ internal enum Churn
 }
 
 /// <summary>
-/// The part of a plan that goes beyond fixed members on sound disks: snapshots, changes of members, bad storage, and nodes of different speeds. A random stream
-/// of its own draws it, so that the rest of a seed's plan does not depend on it.
+/// The part of a plan that goes beyond fixed members on sound disks: snapshots, changes of members, bad storage, and
+/// nodes of different speeds. A random stream of its own draws it, so that the rest of a seed's plan does not depend on
+/// it.
 /// </summary>
 internal sealed record Extras
 {
@@ -44,8 +45,8 @@ internal sealed record Extras
     public required long Pace { get; init; }
 
     /// <summary>
-    /// Operators do not know of each other: while a muted leader makes one change, another operator requests a second one from its successor, which may die over
-    /// it.
+    /// Operators do not know of each other: while a muted leader makes one change, another operator requests a second
+    /// one from its successor, which may die over it.
     /// </summary>
     public required bool Rivals { get; init; }
 
@@ -59,10 +60,15 @@ internal sealed record Extras
     /// <summary>Whether storage faults happen.</summary>
     public required bool Storage { get; init; }
 
-    /// <summary>One journal is damaged again and again, while messages arrive so late that answers reach a node that has forgotten its question.</summary>
+    /// <summary>
+    /// One journal is damaged again and again, while messages arrive so late that answers reach a node that has
+    /// forgotten its question.
+    /// </summary>
     public required bool Relapses { get; init; }
 
-    /// <summary>Five voters, one with a fast clock. Leaders are cut off with a neighbour while votes arrive late.</summary>
+    /// <summary>
+    /// Five voters, one with a fast clock. Leaders are cut off with a neighbour while votes arrive late.
+    /// </summary>
     public required bool Corners { get; init; }
 
     /// <summary>The founders begin with empty journals and must be admitted first.</summary>
@@ -101,13 +107,27 @@ internal sealed record Extras
             Corners = corners,
             Fresh = r.Below(8) == 0,
             DiskFactors = [.. Enumerable.Range(0, nodes + spares).Select(_ => mixed ? Plan.Pick(r, 0.3, 1, 1, 3) : 1)],
-            Delays = [.. Enumerable.Range(0, nodes + spares).Select(_ => mixed ? Plan.Pick(r, 0, 0, 2_000, 5_000) : 0L)],
-            Rates = [.. Enumerable.Range(0, nodes + spares).Select(i => corners ? (i == 0 ? 1.1 : 0.9) : mixed ? 0.9 + (r.Below(21) / 100.0) : 1)],
+            Delays =
+            [
+                .. Enumerable.Range(0, nodes + spares).Select(_ => mixed ? Plan.Pick(r, 0, 0, 2_000, 5_000) : 0L),
+            ],
+            Rates =
+            [
+                .. Enumerable
+                    .Range(0, nodes + spares)
+                    .Select(i =>
+                        corners ? (i == 0 ? 1.1 : 0.9)
+                        : mixed ? 0.9 + (r.Below(21) / 100.0)
+                        : 1
+                    ),
+            ],
         };
     }
 
     public override string ToString() =>
-        $"members: {Churn} every {Pace} us, alpha {Alpha}, {Spares} spares{(Rivals ? ", rivals" : "")}{(Fresh ? ", all new" : "")}; "
-        + $"snapshots: every {SnapshotEvery} slots, pieces of {PieceBytes} B, pause {SnapshotPause.TotalMicroseconds} us; "
-        + $"speeds: disks {string.Join(' ', DiskFactors)}, networks {string.Join(' ', Delays)}, clocks {string.Join(' ', Rates)}";
+        $"members: {Churn} every {Pace} us, alpha {Alpha}, {Spares} "
+        + $"spares{(Rivals ? ", rivals" : "")}{(Fresh ? ", all new" : "")}; snapshots: every {SnapshotEvery} "
+        + $"slots, pieces of {PieceBytes} B, pause {SnapshotPause.TotalMicroseconds} us; speeds: disks "
+        + $"{string.Join(' ', DiskFactors)}, networks {string.Join(' ', Delays)}, clocks "
+        + $"{string.Join(' ', Rates)}";
 }

@@ -17,7 +17,10 @@ internal sealed class Proposal(Ballot ballot, Value value, long proposedAt)
     /// <summary>Nodes with this vote on disk.</summary>
     public ulong Voters { get; set; }
 
-    /// <summary>Nodes that had this vote on disk and lost it. The ballot's leader may still count them, and learners still count the leader's own vote.</summary>
+    /// <summary>
+    /// Nodes that had this vote on disk and lost it. The ballot's leader may still count them, and learners still count
+    /// the leader's own vote.
+    /// </summary>
     public ulong Lost { get; set; }
 }
 
@@ -45,26 +48,35 @@ internal sealed class SlotFacts
     {
         foreach (var proposal in _proposals)
         {
-            if (proposal.Ballot == ballot) return proposal;
+            if (proposal.Ballot == ballot)
+            {
+                return proposal;
+            }
         }
 
         return null;
     }
 
-    public void Propose(Ballot ballot, Value value, long now) => _proposals.Add(new Proposal(ballot, value, Math.Min(now, FirstProposedAt(value))));
+    public void Propose(Ballot ballot, Value value, long now) =>
+        _proposals.Add(new Proposal(ballot, value, Math.Min(now, FirstProposedAt(value))));
 
     public long FirstProposedAt(Value value)
     {
         foreach (var proposal in _proposals)
         {
-            if (proposal.Value.Equals(value)) return proposal.ProposedAt;
+            if (proposal.Value.Equals(value))
+            {
+                return proposal.ProposedAt;
+            }
         }
 
         return long.MaxValue;
     }
 }
 
-/// <summary>What the judge knows of one node: its disk, and the highest ballots that it has promised or accepted in messages.</summary>
+/// <summary>
+/// What the judge knows of one node: its disk, and the highest ballots that it has promised or accepted in messages.
+/// </summary>
 internal sealed class NodeFacts
 {
     private readonly List<(Ballot Ballot, Value? Value)> _votes = [];
@@ -87,7 +99,10 @@ internal sealed class NodeFacts
             var highest = SaidOwn;
             foreach (var ballot in SaidOthers.Values)
             {
-                if (ballot > highest) highest = ballot;
+                if (ballot > highest)
+                {
+                    highest = ballot;
+                }
             }
 
             return highest;
@@ -104,7 +119,8 @@ internal sealed class NodeFacts
     public bool Forgetful { get; set; }
 
     /// <summary>
-    /// For each other node, the highest slot in which both had voted when this node lost its journal. It must have learned that slot before it votes again.
+    /// For each other node, the highest slot in which both had voted when this node lost its journal. It must have
+    /// learned that slot before it votes again.
     /// </summary>
     public Dictionary<NodeId, Slot> Shared { get; } = [];
 
@@ -129,35 +145,51 @@ internal sealed class NodeFacts
     public void Hold(Slot slot, Ballot ballot, Value value)
     {
         var index = (int)slot.Number - 1;
-        while (_votes.Count <= index) _votes.Add(default);
+        while (_votes.Count <= index)
+        {
+            _votes.Add(default);
+        }
+
         _votes[index] = (ballot, value);
     }
 
     public void LetGo(Slot slot)
     {
-        if (slot.Number <= _votes.Count) _votes[(int)slot.Number - 1] = default;
+        if (slot.Number <= _votes.Count)
+        {
+            _votes[(int)slot.Number - 1] = default;
+        }
     }
 
     public (Ballot Ballot, Value Value)? Held(Slot slot) =>
-        slot.Number <= _votes.Count && _votes[(int)slot.Number - 1] is { Value: { } value } vote ? (vote.Ballot, value) : null;
+        slot.Number <= _votes.Count && _votes[(int)slot.Number - 1] is { Value: { } value } vote
+            ? (vote.Ballot, value)
+            : null;
 
     /// <summary>Whether a restart would find the chosen value of a slot, as a vote or in a snapshot.</summary>
-    public bool Holds(Slot slot, SlotFacts facts) => slot <= Base ? slot <= Snapshot
-        : Held(slot) is { } held && held.Ballot >= facts.ChosenUnder && held.Value.Equals(facts.Chosen);
+    public bool Holds(Slot slot, SlotFacts facts) =>
+        slot <= Base
+            ? slot <= Snapshot
+            : Held(slot) is { } held && held.Ballot >= facts.ChosenUnder && held.Value.Equals(facts.Chosen);
 
     /// <summary>Notes that the node's journal is lost or was set aside.</summary>
     public void Forget()
     {
         _votes.Clear();
-        (DurablePromise, SaidOwn, Admitted, Base, DurableChosen) = (Ballot.None, Ballot.None, false, Slot.Zero, Slot.Zero);
+        DurablePromise = Ballot.None;
+        SaidOwn = Ballot.None;
+        Admitted = false;
+        Base = Slot.Zero;
+        DurableChosen = Slot.Zero;
     }
 }
 
 /// <summary>
-/// Compares log time, as the state machine sees it, with true time. Between two slots log time must not pass faster than the fastest clock, counted from the
-/// first slot's proposal to the second one's choice. Otherwise a key lease renewed in the first slot could expire early at the second. Two deviations are
-/// tolerated: a replaced leader's clock may run on unheard for one election time-out; and where acceptors may have forgotten a log time in a crash, log time may
-/// be off by the longest stretch without a chosen value, because no disk records the time in it.
+/// Compares log time, as the state machine sees it, with true time. Between two slots log time must not pass faster
+/// than the fastest clock, counted from the first slot's proposal to the second one's choice. Otherwise a key lease
+/// renewed in the first slot could expire early at the second. Two deviations are tolerated: a replaced leader's clock
+/// may run on unheard for one election time-out; and where acceptors may have forgotten a log time in a crash, log time
+/// may be off by the longest stretch without a chosen value, because no disk records the time in it.
 /// </summary>
 internal sealed class ClockCheck(bool crashes)
 {
@@ -179,7 +211,11 @@ internal sealed class ClockCheck(bool crashes)
 
     public void Applied(ChosenValue delivered, long proposedAt, long now)
     {
-        if (delivered.Value.LogTime > _logTime) _logTime = delivered.Value.LogTime;
+        if (delivered.Value.LogTime > _logTime)
+        {
+            _logTime = delivered.Value.LogTime;
+        }
+
         var micros = _logTime.Ticks / 10.0;
         if (micros > (FastestClock * now) + 1)
         {
@@ -189,7 +225,10 @@ internal sealed class ClockCheck(bool crashes)
         if (micros - (FastestClock * now) > _bound + Tolerance)
         {
             var early = micros - (FastestClock * now) - _bound;
-            throw new ViolationException("log time jumps", $"{_logTime} at {delivered.Slot}: a lease renewed before would expire {early:F0} us early");
+            throw new ViolationException(
+                "log time jumps",
+                $"{_logTime} at {delivered.Slot}: a lease renewed before would expire {early:F0} us early"
+            );
         }
 
         _bound = Math.Min(_bound, micros - (FastestClock * proposedAt));

@@ -5,7 +5,10 @@ namespace PaxosStore.Simulator;
 /// <summary>Kinds of faults.</summary>
 internal enum FaultKind
 {
-    /// <summary>The process dies after <see cref="Fault.Arg"/> more effects. Records that were not durable are lost from some point on.</summary>
+    /// <summary>
+    /// The process dies after <see cref="Fault.Arg"/> more effects. Records that were not durable are lost from some
+    /// point on.
+    /// </summary>
     Crash,
 
     /// <summary>All nodes die at once.</summary>
@@ -47,7 +50,10 @@ internal enum FaultKind
     /// <summary>The process dies and finds its journal damaged when it starts again.</summary>
     JournalDamage,
 
-    /// <summary>The process dies and finds its newest snapshot damaged, or all snapshots (<see cref="Fault.Arg"/> divisible by 3).</summary>
+    /// <summary>
+    /// The process dies and finds its newest snapshot damaged, or all snapshots (<see cref="Fault.Arg"/> divisible by
+    /// 3).
+    /// </summary>
     SnapshotDamage,
 
     /// <summary>The node loses its disks and starts again under its id with empty ones.</summary>
@@ -67,7 +73,9 @@ internal enum FaultKind
 internal readonly record struct Fault(long At, FaultKind Kind, int Node, int Other, long For, int Arg)
 {
     public override string ToString() =>
-        $"{At,9} us  {Kind,-9} {(Node < 0 ? "leader" : $"n{Node + 1}")}{(Other >= 0 ? $" n{Other + 1}" : "")} for {For} us arg {Arg}";
+        $"{At, 9} us  {Kind, -9} "
+        + $"{(Node < 0 ? "leader" : $"n{Node + 1}")}{(Other >= 0 ? $" n{Other + 1}" : "")} for {For} us arg "
+        + $"{Arg}";
 }
 
 /// <summary>State of the nodes outside the core while the core must make progress at the end.</summary>
@@ -98,14 +106,26 @@ internal static class Faults
         var faults = new List<Fault>();
         switch (schedule)
         {
-            case Schedule.Swizzle: Swizzle(r, nodes, end, faults); break;
-            case Schedule.HuntLeader: HuntLeader(r, end, faults); break;
-            case Schedule.Comeback: Comeback(r, nodes, end, faults); break;
-            case Schedule.Stutter: Stutter(r, nodes, end, faults); break;
+            case Schedule.Swizzle:
+                Swizzle(r, nodes, end, faults);
+                break;
+            case Schedule.HuntLeader:
+                HuntLeader(r, end, faults);
+                break;
+            case Schedule.Comeback:
+                Comeback(r, nodes, end, faults);
+                break;
+            case Schedule.Stutter:
+                Stutter(r, nodes, end, faults);
+                break;
         }
 
         var count = r.Below(schedule == Schedule.Stutter ? 2 : 9);
-        for (var i = 0; i < count; i++) faults.Add(DrawFault(r, nodes, r.Below((int)end)));
+        for (var i = 0; i < count; i++)
+        {
+            faults.Add(DrawFault(r, nodes, r.Below((int)end)));
+        }
+
         faults.Sort((a, b) => a.At.CompareTo(b.At));
         return faults;
     }
@@ -114,8 +134,22 @@ internal static class Faults
     {
         FaultKind[] kinds =
         [
-            FaultKind.Crash, FaultKind.Crash, FaultKind.Crash, FaultKind.PowerLoss, FaultKind.Pause, FaultKind.Pause, FaultKind.Isolate, FaultKind.Isolate,
-            FaultKind.Mute, FaultKind.Deafen, FaultKind.CutLink, FaultKind.Split, FaultKind.DiskStall, FaultKind.DiskError, FaultKind.Drift, FaultKind.WallJump,
+            FaultKind.Crash,
+            FaultKind.Crash,
+            FaultKind.Crash,
+            FaultKind.PowerLoss,
+            FaultKind.Pause,
+            FaultKind.Pause,
+            FaultKind.Isolate,
+            FaultKind.Isolate,
+            FaultKind.Mute,
+            FaultKind.Deafen,
+            FaultKind.CutLink,
+            FaultKind.Split,
+            FaultKind.DiskStall,
+            FaultKind.DiskError,
+            FaultKind.Drift,
+            FaultKind.WallJump,
         ];
         var kind = kinds[r.Below(kinds.Length)];
         var node = r.Below(3) == 0 ? -1 : r.Below(nodes);
@@ -138,9 +172,21 @@ internal static class Faults
         var begin = r.Below((int)end / 2);
         for (var i = 0; i < nodes; i++)
         {
-            if (r.Below(4) == 0) continue;
+            if (r.Below(4) == 0)
+            {
+                continue;
+            }
+
             var at = begin + r.Below((int)ElectionTimeout * 2);
-            FaultKind[] kinds = [FaultKind.Isolate, FaultKind.Isolate, FaultKind.Mute, FaultKind.Deafen, FaultKind.Pause, FaultKind.Crash];
+            FaultKind[] kinds =
+            [
+                FaultKind.Isolate,
+                FaultKind.Isolate,
+                FaultKind.Mute,
+                FaultKind.Deafen,
+                FaultKind.Pause,
+                FaultKind.Crash,
+            ];
             faults.Add(new Fault(at, kinds[r.Below(kinds.Length)], i, -1, r.Below((int)ElectionTimeout * 4), 0));
         }
     }
@@ -148,17 +194,34 @@ internal static class Faults
     /// <summary>Faults hit the current leader again and again.</summary>
     private static void HuntLeader(SplitMix r, long end, List<Fault> faults)
     {
-        FaultKind[] kinds = [FaultKind.Crash, FaultKind.Pause, FaultKind.Isolate, FaultKind.Mute, FaultKind.Deafen, FaultKind.DiskStall];
+        FaultKind[] kinds =
+        [
+            FaultKind.Crash,
+            FaultKind.Pause,
+            FaultKind.Isolate,
+            FaultKind.Mute,
+            FaultKind.Deafen,
+            FaultKind.DiskStall,
+        ];
         var only = r.Below(2) == 0 ? kinds[r.Below(kinds.Length)] : (FaultKind?)null;
         for (long at = ElectionTimeout; at < end; at += ElectionTimeout + r.Below(2 * (int)ElectionTimeout))
         {
-            faults.Add(new Fault(at, only ?? kinds[r.Below(kinds.Length)], -1, -1, r.Below(3 * (int)ElectionTimeout), r.Below(12)));
+            faults.Add(
+                new Fault(
+                    at,
+                    only ?? kinds[r.Below(kinds.Length)],
+                    -1,
+                    -1,
+                    r.Below(3 * (int)ElectionTimeout),
+                    r.Below(12)
+                )
+            );
         }
     }
 
     /// <summary>
-    /// The leader freezes and is cut off. The others, sometimes kept apart for a while too, elect another one. Then the old leader wakes up and believes that it
-    /// leads.
+    /// The leader freezes and is cut off. The others, sometimes kept apart for a while too, elect another one. Then the
+    /// old leader wakes up and believes that it leads.
     /// </summary>
     private static void Comeback(SplitMix r, int nodes, long end, List<Fault> faults)
     {
@@ -167,22 +230,37 @@ internal static class Faults
             var away = ElectionTimeout + r.Below(3 * (int)ElectionTimeout);
             var apart = r.Below(2) == 0 ? r.Below(6 * (int)ElectionTimeout) : 0;
             faults.Add(new Fault(at, FaultKind.Pause, -1, -1, away + apart, 0));
-            if (r.Below(3) > 0) faults.Add(new Fault(at, FaultKind.Isolate, -1, -1, away + apart + r.Below(30_000) - 20_000, 0));
-            if (apart == 0) continue;
-            for (var i = 0; i < nodes; i++) faults.Add(new Fault(at + 1, FaultKind.Isolate, i, -1, apart, 0));
+            if (r.Below(3) > 0)
+            {
+                faults.Add(new Fault(at, FaultKind.Isolate, -1, -1, away + apart + r.Below(30_000) - 20_000, 0));
+            }
+
+            if (apart == 0)
+            {
+                continue;
+            }
+
+            for (var i = 0; i < nodes; i++)
+            {
+                faults.Add(new Fault(at + 1, FaultKind.Isolate, i, -1, apart, 0));
+            }
         }
     }
 
     /// <summary>
-    /// All links fail for a moment, so that the leader gives up. Perhaps the same node leads again while messages of its last leadership are still under way.
-    /// Then this leader freezes and is cut off too.
+    /// All links fail for a moment, so that the leader gives up. Perhaps the same node leads again while messages of
+    /// its last leadership are still under way. Then this leader freezes and is cut off too.
     /// </summary>
     private static void Stutter(SplitMix r, int nodes, long end, List<Fault> faults)
     {
         for (long at = 2 * ElectionTimeout; at < end; at += 7 * ElectionTimeout)
         {
             var silence = (ElectionTimeout * 5 / 4) + r.Below((int)ElectionTimeout / 2);
-            for (var i = 0; i < nodes; i++) faults.Add(new Fault(at, FaultKind.Isolate, i, -1, silence, 0));
+            for (var i = 0; i < nodes; i++)
+            {
+                faults.Add(new Fault(at, FaultKind.Isolate, i, -1, silence, 0));
+            }
+
             var again = at + silence + ElectionTimeout + r.Below((int)ElectionTimeout);
             var away = ElectionTimeout + r.Below(2 * (int)ElectionTimeout);
             faults.Add(new Fault(again, FaultKind.Pause, -1, -1, away, 0));
@@ -191,14 +269,21 @@ internal static class Faults
     }
 
     /// <summary>
-    /// The leader and a neighbour are cut off for about as long as a leader takes to give up. So its proposals are on too few disks when the next leadership
-    /// begins, and the neighbour's votes are still under way.
+    /// The leader and a neighbour are cut off for about as long as a leader takes to give up. So its proposals are on
+    /// too few disks when the next leadership begins, and the neighbour's votes are still under way.
     /// </summary>
     public static IEnumerable<Fault> OfCorners(SplitMix r, long end)
     {
         for (var at = ElectionTimeout * 3 / 2; at < end; at += ElectionTimeout * 3)
         {
-            yield return new Fault(at, FaultKind.Corner, -1, -1, ElectionTimeout + r.Below((int)ElectionTimeout / 2), 0);
+            yield return new Fault(
+                at,
+                FaultKind.Corner,
+                -1,
+                -1,
+                ElectionTimeout + r.Below((int)ElectionTimeout / 2),
+                0
+            );
         }
     }
 
@@ -206,7 +291,10 @@ internal static class Faults
     public static IEnumerable<Fault> More(SplitMix r, int nodes, long from, long end)
     {
         var count = r.Below(8);
-        for (var i = 0; i < count; i++) yield return DrawFault(r, nodes, from + r.Below((int)(end - from)));
+        for (var i = 0; i < count; i++)
+        {
+            yield return DrawFault(r, nodes, from + r.Below((int)(end - from)));
+        }
     }
 
     /// <summary>Damages one node's journal again and again.</summary>
@@ -227,7 +315,14 @@ internal static class Faults
         {
             var kind = (FaultKind)((int)FaultKind.JournalDamage + r.Below(wipes ? 3 : 2));
             var node = r.Below(4) == 0 ? -1 : r.Below(nodes);
-            yield return new Fault(r.Below((int)end), kind, node, -1, r.Below(2 * (int)ElectionTimeout), r.Below(1_000));
+            yield return new Fault(
+                r.Below((int)end),
+                kind,
+                node,
+                -1,
+                r.Below(2 * (int)ElectionTimeout),
+                r.Below(1_000)
+            );
         }
     }
 }

@@ -2,13 +2,16 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Checks the chosen log: the voters it names, what nodes apply of it, and the snapshots that replace it.</summary>
+/// <summary>
+/// Checks the chosen log: the voters it names, what nodes apply of it, and the snapshots that replace it.
+/// </summary>
 internal sealed partial class Judge
 {
     private readonly ClockCheck _clock;
     private readonly Dictionary<(int Client, int Request), long> _effects = [];
 
-    // Every configuration that the log has named, in ascending order. All slots ≤ _watermark are chosen, so the voters are known up to α slots further.
+    // Every configuration that the log has named, in ascending order. All slots ≤ _watermark are chosen, so the voters
+    // are known up to α slots further.
     private readonly List<Governing> _governing = [];
     private readonly Dictionary<long, Configuration> _changes = [];
     private Slot _watermark;
@@ -28,7 +31,11 @@ internal sealed partial class Judge
     public Configuration At(Slot slot)
     {
         var i = _governing.Count - 1;
-        while (i > 0 && _governing[i].From > slot) i--;
+        while (i > 0 && _governing[i].From > slot)
+        {
+            i--;
+        }
+
         return _governing[i].Configuration;
     }
 
@@ -36,7 +43,11 @@ internal sealed partial class Judge
     public IEnumerable<Governing> From(Slot slot)
     {
         var i = _governing.Count - 1;
-        while (i > 0 && _governing[i].From > slot) i--;
+        while (i > 0 && _governing[i].From > slot)
+        {
+            i--;
+        }
+
         return _governing.Skip(i);
     }
 
@@ -44,7 +55,11 @@ internal sealed partial class Judge
     public static ulong Mask(Configuration configuration)
     {
         ulong mask = 0;
-        foreach (var voter in configuration.Voters) mask |= 1UL << ((int)voter.Value - 1);
+        foreach (var voter in configuration.Voters)
+        {
+            mask |= 1UL << ((int)voter.Value - 1);
+        }
+
         return mask;
     }
 
@@ -55,7 +70,11 @@ internal sealed partial class Judge
             var before = _watermark == Slot.Zero ? TimeSpan.Zero : Facts(_watermark).LogTime;
             facts.LogTime = value.LogTime > before ? value.LogTime : before;
             _watermark = _watermark.Next;
-            if (value.Next is not { } next || next.Version != Newest.Version + 1) continue;
+            if (value.Next is not { } next || next.Version != Newest.Version + 1)
+            {
+                continue;
+            }
+
             _changes[_watermark.Number] = next;
             _governing.Add(new Governing(_watermark + next.Alpha, next));
         }
@@ -73,20 +92,34 @@ internal sealed partial class Judge
     {
         var facts = Facts(delivered.Slot);
         Check(facts.Chosen is not null, "applied what is not chosen", $"n{node + 1} at {delivered.Slot}");
-        Check(facts.Chosen!.Equals(delivered.Value), "applied another value than the chosen", $"n{node + 1} at {delivered.Slot}");
+        Check(
+            facts.Chosen!.Equals(delivered.Value),
+            "applied another value than the chosen",
+            $"n{node + 1} at {delivered.Slot}"
+        );
         if (delivered.Value.Next is { } next)
         {
-            var takesEffect = _changes.ContainsKey(delivered.Slot.Number) && (next.Version > told || delivered.Next is not null);
-            Check(takesEffect == delivered.Next is not null, "void change", $"n{node + 1} takes {next} at {delivered.Slot} for {(takesEffect ? "void" : "good")}");
+            var takesEffect =
+                _changes.ContainsKey(delivered.Slot.Number) && (next.Version > told || delivered.Next is not null);
+            Check(
+                takesEffect == delivered.Next is not null,
+                "void change",
+                $"n{node + 1} takes {next} at {delivered.Slot} for {(takesEffect ? "void" : "good")}"
+            );
         }
 
         if (facts.Chain is { } other)
         {
-            Check(other == state.Chain && facts.State == state.Digest, "applied logs differ", $"n{node + 1} at {delivered.Slot}");
+            Check(
+                other == state.Chain && facts.State == state.Digest,
+                "applied logs differ",
+                $"n{node + 1} at {delivered.Slot}"
+            );
             return;
         }
 
-        (facts.Chain, facts.State) = (state.Chain, state.Digest);
+        facts.Chain = state.Chain;
+        facts.State = state.Digest;
         AppliedAnywhere = Math.Max(AppliedAnywhere, delivered.Slot.Number);
         _clock.Applied(delivered, facts.FirstProposedAt(delivered.Value), now);
     }
@@ -94,14 +127,28 @@ internal sealed partial class Judge
     /// <summary>Checks a request that took effect in a node's state machine.</summary>
     public void Effect(int client, int request, long slot)
     {
-        if (_effects.TryAdd((client, request), slot)) return;
-        Check(_effects[(client, request)] == slot, "applied twice", $"request {client}/{request} at #{_effects[(client, request)]} and #{slot}");
+        if (_effects.TryAdd((client, request), slot))
+        {
+            return;
+        }
+
+        Check(
+            _effects[(client, request)] == slot,
+            "applied twice",
+            $"request {client}/{request} at #{_effects[(client, request)]} and #{slot}"
+        );
     }
 
-    /// <summary>Checks an answer to a client: a write that took effect in <paramref name="slot"/>, or a read of the state there.</summary>
+    /// <summary>
+    /// Checks an answer to a client: a write that took effect in <paramref name="slot"/>, or a read of the state there.
+    /// </summary>
     public void Answered(int client, bool read, long floor, long slot)
     {
-        Check(slot >= floor, read ? "stale read" : "write before its past", $"client {client} saw #{slot}, but #{floor} was known before it asked");
+        Check(
+            slot >= floor,
+            read ? "stale read" : "write before its past",
+            $"client {client} saw #{slot}, but #{floor} was known before it asked"
+        );
         Witnessed = Math.Max(Witnessed, slot);
     }
 
@@ -111,31 +158,58 @@ internal sealed partial class Judge
 
     // Snapshots.
 
-    /// <summary>Checks a snapshot that is durable or replaces a node's state: it must equal the replayed log up to its slot.</summary>
+    /// <summary>
+    /// Checks a snapshot that is durable or replaces a node's state: it must equal the replayed log up to its slot.
+    /// </summary>
     public void Snapshot(int node, Snapshot snapshot, INodeState state)
     {
         var facts = snapshot.Slot == Slot.Zero ? new SlotFacts() : Facts(snapshot.Slot);
-        Check(facts.State == state.Digest && state.Applied == snapshot.Slot.Number, "snapshot differs from the log", $"n{node + 1} at {snapshot.Slot}");
+        Check(
+            facts.State == state.Digest && state.Applied == snapshot.Slot.Number,
+            "snapshot differs from the log",
+            $"n{node + 1} at {snapshot.Slot}"
+        );
         CheckBase(node, snapshot.Base);
     }
 
-    /// <summary>Checks that a base says what the log up to there says. The base of a node that joined begins with the configuration it was told.</summary>
+    /// <summary>
+    /// Checks that a base says what the log up to there says. The base of a node that joined begins with the
+    /// configuration it was told.
+    /// </summary>
     private void CheckBase(int node, LogBase found)
     {
-        Check(found.Through <= _watermark, "base beyond what is chosen", $"n{node + 1} begins after {found.Through}, chosen is {_watermark}");
+        Check(
+            found.Through <= _watermark,
+            "base beyond what is chosen",
+            $"n{node + 1} begins after {found.Through}, chosen is {_watermark}"
+        );
         var logTime = found.Through == Slot.Zero ? TimeSpan.Zero : Facts(found.Through).LogTime;
-        Check(found.LogTime == logTime, "base with another log time", $"n{node + 1} says {found.LogTime} at {found.Through}, it is {logTime}");
+        Check(
+            found.LogTime == logTime,
+            "base with another log time",
+            $"n{node + 1} says {found.LogTime} at {found.Through}, it is {logTime}"
+        );
         var first = found.Configurations[0].From;
-        var all = found.Configurations.All(_governing.Contains)
-            && _governing.Where(g => g.From >= first && g.From + -g.Configuration.Alpha <= found.Through).All(found.Configurations.Contains)
+        var all =
+            found.Configurations.All(_governing.Contains)
+            && _governing
+                .Where(g => g.From >= first && g.From + -g.Configuration.Alpha <= found.Through)
+                .All(found.Configurations.Contains)
             && (first <= found.Through.Next || _governing[0].From != first);
-        Check(all, "base with wrong configurations", $"n{node + 1} says at {found.Through}: {string.Join(", ", found.Configurations)}");
+        Check(
+            all,
+            "base with wrong configurations",
+            $"n{node + 1} says at {found.Through}: {string.Join(", ", found.Configurations)}"
+        );
     }
 
     private void CheckContiguous(int node)
     {
         var facts = _nodes[node];
-        Check(facts.Base <= facts.Snapshot || facts.Hollow, "hole between snapshot and log",
-            $"n{node + 1} has a snapshot of {facts.Snapshot}, its log begins after {facts.Base}");
+        Check(
+            facts.Base <= facts.Snapshot || facts.Hollow,
+            "hole between snapshot and log",
+            $"n{node + 1} has a snapshot of {facts.Snapshot}, its log begins after {facts.Base}"
+        );
     }
 }

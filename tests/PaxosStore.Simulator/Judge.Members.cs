@@ -9,14 +9,29 @@ internal sealed partial class Judge
     private readonly Dictionary<ulong, Configuration> _requested = [];
     private readonly Dictionary<Ballot, Slot> _ownFirst = [];
 
-    /// <summary>Configurations that may still become the newest: requested or proposed, with a higher version.</summary>
+    /// <summary>
+    /// Configurations that may still become the newest: requested or proposed, with a higher version.
+    /// </summary>
     public IEnumerable<Configuration> Pending =>
-        _slots.Skip((int)_watermark.Number).SelectMany(s => s.Proposals).Select(p => p.Value.Next).OfType<Configuration>()
-            .Concat(_requested.Values).Where(c => c.Version > Newest.Version);
+        _slots
+            .Skip((int)_watermark.Number)
+            .SelectMany(s => s.Proposals)
+            .Select(p => p.Value.Next)
+            .OfType<Configuration>()
+            .Concat(_requested.Values)
+            .Where(c => c.Version > Newest.Version);
 
-    /// <summary>Changes that some of these nodes voted for and that are not known to be chosen: the next leader must propose them again.</summary>
+    /// <summary>
+    /// Changes that some of these nodes voted for and that are not known to be chosen: the next leader must propose
+    /// them again.
+    /// </summary>
     public IEnumerable<Configuration> UndecidedAmong(ulong nodes) =>
-        _slots.Skip((int)_watermark.Number).SelectMany(s => s.Proposals).Where(p => (p.Voters & nodes) != 0).Select(p => p.Value.Next).OfType<Configuration>();
+        _slots
+            .Skip((int)_watermark.Number)
+            .SelectMany(s => s.Proposals)
+            .Where(p => (p.Voters & nodes) != 0)
+            .Select(p => p.Value.Next)
+            .OfType<Configuration>();
 
     /// <summary>Changes in the log: those that took effect, and void ones that came too late.</summary>
     public (long Effective, long Void) Changes =>
@@ -29,53 +44,95 @@ internal sealed partial class Judge
     public bool HadVote(NodeId node) => _governing.Any(g => g.Configuration.IsVoter(node));
 
     /// <summary>Whether a node was a member in any configuration up to a version.</summary>
-    public bool WasMember(NodeId node, long version) => _governing.Any(g => g.Configuration.Version <= version && g.Configuration.Find(node) is not null);
+    public bool WasMember(NodeId node, long version) =>
+        _governing.Any(g => g.Configuration.Version <= version && g.Configuration.Find(node) is not null);
 
     private void ValidChange(Slot slot, Value value, Configuration next, Accept m)
     {
         var before = _governing.Find(g => g.Configuration.Version == next.Version - 1);
-        var asked = next.Change != 0
-            ? _requested.TryGetValue(next.Change, out var wanted) && wanted.Equals(next)
-            : before.Configuration is { } b && b.Members.Any(m => m.Kind == MemberKind.Candidate && next.Equals(b.With(m.Id, MemberKind.Voter)));
+        var asked =
+            next.Change != 0
+                ? _requested.TryGetValue(next.Change, out var wanted) && wanted.Equals(next)
+                : before.Configuration is { } b
+                    && b.Members.Any(m =>
+                        m.Kind == MemberKind.Candidate && next.Equals(b.With(m.Id, MemberKind.Voter))
+                    );
         Check(asked, "validity", $"nobody asked for {next}");
-        if (value.Round != m.Ballot.Round || Facts(slot).Proposals.Count > 0) return;
+        if (value.Round != m.Ballot.Round || Facts(slot).Proposals.Count > 0)
+        {
+            return;
+        }
 
         // The first proposal of a change must follow the rules for making one.
-        Check(before.Configuration is not null && before.From <= _watermark.Next, "two changes at once", $"{next} at {slot}, but its predecessor does not govern yet");
-        Check(_ownFirst.TryGetValue(m.Ballot, out var own) && own <= _watermark, "change before an own entry is chosen", $"{next} at {slot} under {m.Ballot}");
+        Check(
+            before.Configuration is not null && before.From <= _watermark.Next,
+            "two changes at once",
+            $"{next} at {slot}, but its predecessor does not govern yet"
+        );
+        Check(
+            _ownFirst.TryGetValue(m.Ballot, out var own) && own <= _watermark,
+            "change before an own entry is chosen",
+            $"{next} at {slot} under {m.Ballot}"
+        );
         foreach (var voter in next.Voters.Where(v => !before.Configuration!.IsVoter(v)))
         {
             var hasAnswered = _nodes[(int)voter.Value - 1].Lacked.TryGetValue(m.Ballot, out var behind);
-            Check(hasAnswered && behind <= Configuration.UsualAlpha, "laggard promoted", $"{voter} has {(hasAnswered ? $"lacked {behind} slots or more" : "not answered")} when {next} gives it a vote");
+            Check(
+                hasAnswered && behind <= Configuration.UsualAlpha,
+                "laggard promoted",
+                $"{voter} has {(hasAnswered ? $"lacked {behind} slots or more" : "not answered")} when {next} "
+                    + "gives it a vote"
+            );
         }
     }
 
-    /// <summary>Checks the admission of a node: enough of the nodes that must vouch for it know its incarnation.</summary>
+    /// <summary>
+    /// Checks the admission of a node: enough of the nodes that must vouch for it know its incarnation.
+    /// </summary>
     public void Admitted(int node, ulong incarnation, bool forgetful, ImmutableArray<Governing> governing, Slot chosen)
     {
         var self = new NodeId((ulong)node + 1);
-        var others = (forgetful ? governing.Voters() : governing[^1].Configuration.Voters).Where(v => v != self).ToArray();
+        var others = (forgetful ? governing.Voters() : governing[^1].Configuration.Voters)
+            .Where(v => v != self)
+            .ToArray();
         var know = KnowIt(others);
-        var enough = others.Length == 0 || know >= (forgetful ? others.Length : (others.Length / 2) + 1) || (!forgetful && FoundersKnowIt());
+        var enough =
+            others.Length == 0
+            || know >= (forgetful ? others.Length : (others.Length / 2) + 1)
+            || (!forgetful && FoundersKnowIt());
         Check(enough, "admitted too early", $"n{node + 1} is known to {know} of {others.Length}");
-        if (!forgetful) return;
+        if (!forgetful)
+        {
+            return;
+        }
+
         foreach (var other in others)
         {
             var shared = _nodes[node].Shared.GetValueOrDefault(other);
-            Check(shared <= chosen, "admitted before it has learned", $"n{node + 1} has learned up to {chosen}, but {other} knows that it may have voted in {shared}");
+            Check(
+                shared <= chosen,
+                "admitted before it has learned",
+                $"n{node + 1} has learned up to {chosen}, but {other} knows that it may have voted in {shared}"
+            );
         }
 
         // A proposer without a vote in these configurations can't lead there, so promises to it no longer matter.
-        foreach (var proposer in _nodes[node].SaidOthers.Keys.Except(others).ToArray()) _nodes[node].SaidOthers.Remove(proposer);
+        foreach (var proposer in _nodes[node].SaidOthers.Keys.Except(others).ToArray())
+        {
+            _nodes[node].SaidOthers.Remove(proposer);
+        }
 
-        int KnowIt(IEnumerable<NodeId> nodes) => nodes.Count(v => v != self && _nodes[(int)v.Value - 1].Met.Contains((self, incarnation)));
+        int KnowIt(IEnumerable<NodeId> nodes) =>
+            nodes.Count(v => v != self && _nodes[(int)v.Value - 1].Met.Contains((self, incarnation)));
 
-        // A late founder may meet a changed cluster. Its fellow founders still know whether it ever voted, if any two groups of this size share a founder that
-        // kept its journal. As many founders as a quorum can do without may have lost theirs; this founder is one of them.
+        // A late founder may meet a changed cluster. Its fellow founders still know whether it ever voted, if any two
+        // groups of this size share a founder that kept its journal. As many founders as a quorum can do without may
+        // have lost theirs; this founder is one of them.
         bool FoundersKnowIt()
         {
             var founders = _governing[0].Configuration.Voters;
-            return founders.Contains(self) && (2 * KnowIt(founders)) - (founders.Length - 1) > ((founders.Length - 1) / 2) - 1;
+            return founders.Contains(self)
+                && (2 * KnowIt(founders)) - (founders.Length - 1) > ((founders.Length - 1) / 2) - 1;
         }
     }
 
@@ -87,9 +144,10 @@ internal sealed partial class Judge
     public void Stopped(int node, StopReason reason, long since, bool renewed)
     {
         var self = new NodeId((ulong)node + 1);
-        var should = reason == StopReason.Removed
-            ? _governing.Any(g => g.Configuration.Version >= since && g.Configuration.Find(self) is null)
-            : renewed;
+        var should =
+            reason == StopReason.Removed
+                ? _governing.Any(g => g.Configuration.Version >= since && g.Configuration.Find(self) is null)
+                : renewed;
         Check(should, "stopped without need", $"n{node + 1}: {reason}");
     }
 }

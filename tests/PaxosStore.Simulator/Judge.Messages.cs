@@ -25,8 +25,19 @@ internal sealed partial class Judge
         switch (message)
         {
             case Prepare m when abroad:
-                if (!_preparedBy.TryGetValue(m.Ballot, out var before)) _preparedBy[m.Ballot] = incarnation;
-                else Check(before == incarnation, "ballot used twice", $"n{node + 1} prepares {m.Ballot} again after a restart");
+                if (!_preparedBy.TryGetValue(m.Ballot, out var before))
+                {
+                    _preparedBy[m.Ballot] = incarnation;
+                }
+                else
+                {
+                    Check(
+                        before == incarnation,
+                        "ballot used twice",
+                        $"n{node + 1} prepares {m.Ballot} again after a restart"
+                    );
+                }
+
                 break;
             case Promise m:
                 Says(node, m.Ballot);
@@ -42,7 +53,10 @@ internal sealed partial class Judge
                 break;
             case Confirmed m:
                 var lacked = _nodes[node].Lacked;
-                lacked[m.Ballot] = Math.Min(lacked.GetValueOrDefault(m.Ballot, long.MaxValue), _asked[(m.Ballot, m.Number)] - m.Chosen);
+                lacked[m.Ballot] = Math.Min(
+                    lacked.GetValueOrDefault(m.Ballot, long.MaxValue),
+                    _asked[(m.Ballot, m.Number)] - m.Chosen
+                );
                 break;
             case ChosenUpTo m:
                 Announced(node, m.Chosen);
@@ -59,7 +73,11 @@ internal sealed partial class Judge
         for (; _announced < chosen; _announced = _announced.Next)
         {
             var isChosen = Facts(_announced.Next).Chosen is not null;
-            Check(isChosen, "announced what is not chosen", $"n{node + 1} says all up to {chosen}, but {_announced.Next} is not");
+            Check(
+                isChosen,
+                "announced what is not chosen",
+                $"n{node + 1} says all up to {chosen}, but {_announced.Next} is not"
+            );
         }
     }
 
@@ -70,8 +88,14 @@ internal sealed partial class Judge
         Check(!facts.Wiped, "wiped node votes", $"n{node + 1} speaks for {ballot} although its journal was lost");
         Check(facts.Admitted, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
         Check(ballot >= facts.Said, "promise taken back", $"n{node + 1} says {ballot} after {facts.Said}");
-        if (ballot.Node.Value == (ulong)node + 1) facts.SaidOwn = ballot;
-        else facts.SaidOthers[ballot.Node] = ballot;
+        if (ballot.Node.Value == (ulong)node + 1)
+        {
+            facts.SaidOwn = ballot;
+        }
+        else
+        {
+            facts.SaidOthers[ballot.Node] = ballot;
+        }
     }
 
     private void Proposed(int node, long tenure, Accept m, long now)
@@ -84,13 +108,25 @@ internal sealed partial class Judge
             {
                 // The leader of an older ballot need not know a change that was chosen under a newer one.
                 var isKnown = configuration.Version == 0 || Facts(from + -_alpha).ChosenUnder < m.Ballot;
-                Check(!isKnown || configuration.IsVoter(m.Ballot.Node), "leads where it does not vote", $"n{node + 1} under {m.Ballot} in {configuration}, which governs from {from}");
+                Check(
+                    !isKnown || configuration.IsVoter(m.Ballot.Node),
+                    "leads where it does not vote",
+                    $"n{node + 1} under {m.Ballot} in {configuration}, which governs from {from}"
+                );
                 var promised = BitOperations.PopCount(Nodes(n => n.Promised >= m.Ballot) & Mask(configuration));
-                Check(promised >= configuration.QuorumSize, "leads without a quorum",
-                    $"n{node + 1} under {m.Ballot}, promised on {promised} disks of {configuration}, which governs from {from}");
+                Check(
+                    promised >= configuration.QuorumSize,
+                    "leads without a quorum",
+                    $"n{node + 1} under {m.Ballot}, promised on {promised} disks of {configuration}, which "
+                        + $"governs from {from}"
+                );
             }
         }
-        else Check(first == tenure, "led twice under one ballot", $"n{node + 1} under {m.Ballot}");
+        else
+        {
+            Check(first == tenure, "led twice under one ballot", $"n{node + 1} under {m.Ballot}");
+        }
+
         var slot = m.First;
         foreach (var value in m.Values)
         {
@@ -101,9 +137,17 @@ internal sealed partial class Judge
             }
             else
             {
-                Check(slot - _watermark <= _alpha, "voters not known", $"{slot} is proposed while all up to {_watermark} is chosen");
+                Check(
+                    slot - _watermark <= _alpha,
+                    "voters not known",
+                    $"{slot} is proposed while all up to {_watermark} is chosen"
+                );
                 Valid(slot, value, m);
-                if (value.Round == m.Ballot.Round) _ownFirst.TryAdd(m.Ballot, slot);
+                if (value.Round == m.Ballot.Round)
+                {
+                    _ownFirst.TryAdd(m.Ballot, slot);
+                }
+
                 facts.Propose(m.Ballot, value, now);
             }
 
@@ -119,7 +163,10 @@ internal sealed partial class Judge
             Check(Asked(command), "validity", "a command nobody asked for");
         }
 
-        if (value.Next is { } next) ValidChange(slot, value, next, m);
+        if (value.Next is { } next)
+        {
+            ValidChange(slot, value, next, m);
+        }
     }
 
     private void Voted(int node, Accepted m)
@@ -127,10 +174,20 @@ internal sealed partial class Judge
         var facts = _nodes[node];
         for (var slot = m.First; slot < m.First + m.Count; slot = slot.Next)
         {
-            if (slot <= facts.Base) continue;
+            if (slot <= facts.Base)
+            {
+                continue;
+            }
+
             var voted = Facts(slot).Find(m.Ballot) is { } proposal && (proposal.Voters & (1UL << node)) != 0;
-            var kept = voted || (Facts(slot).Chosen is { } chosen && facts.Held(slot) is { } held && chosen.Equals(held.Value));
-            Check(kept, "said before durable", $"n{node + 1} accepted {slot} under {m.Ballot}, which is not on its disk");
+            var kept =
+                voted
+                || (Facts(slot).Chosen is { } chosen && facts.Held(slot) is { } held && chosen.Equals(held.Value));
+            Check(
+                kept,
+                "said before durable",
+                $"n{node + 1} accepted {slot} under {m.Ballot}, which is not on its disk"
+            );
         }
     }
 }

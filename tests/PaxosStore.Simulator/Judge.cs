@@ -12,8 +12,9 @@ internal sealed class ViolationException(string invariant, string detail) : Exce
 }
 
 /// <summary>
-/// Sees all nodes and their disks, and derives from the disks alone what is chosen: a value is when a quorum of the slot's voters hold votes for it under one
-/// ballot. Checks against that everything that nodes send, write and apply. The checks are incremental, so they run at every event.
+/// Sees all nodes and their disks, and derives from the disks alone what is chosen: a value is when a quorum of the
+/// slot's voters hold votes for it under one ballot. Checks against that everything that nodes send, write and apply.
+/// The checks are incremental, so they run at every event.
 /// </summary>
 internal sealed partial class Judge
 {
@@ -52,27 +53,50 @@ internal sealed partial class Judge
         switch (record)
         {
             case PromiseRecord r:
-                Check(r.Ballot >= facts.DurablePromise, "promise goes back on disk", $"n{node + 1} {r.Ballot} after {facts.DurablePromise}");
+                Check(
+                    r.Ballot >= facts.DurablePromise,
+                    "promise goes back on disk",
+                    $"n{node + 1} {r.Ballot} after {facts.DurablePromise}"
+                );
                 Promised(facts, r.Ballot);
                 break;
             case AcceptRecord r:
-                Check(r.Ballot >= facts.DurablePromise, "vote below the promise on disk", $"n{node + 1} {r.Ballot} at {r.Slot} under {facts.DurablePromise}");
+                Check(
+                    r.Ballot >= facts.DurablePromise,
+                    "vote below the promise on disk",
+                    $"n{node + 1} {r.Ballot} at {r.Slot} under {facts.DurablePromise}"
+                );
                 Promised(facts, r.Ballot);
                 facts.Hold(r.Slot, r.Ballot, r.Value);
                 CountVote(node, r, now);
                 break;
             case LearnRecord r:
-                Check(Facts(r.Slot).Chosen is { } chosen && chosen.Equals(r.Value), "learned what is not chosen", $"n{node + 1} at {r.Slot}");
+                Check(
+                    Facts(r.Slot).Chosen is { } chosen && chosen.Equals(r.Value),
+                    "learned what is not chosen",
+                    $"n{node + 1} at {r.Slot}"
+                );
                 facts.Hold(r.Slot, new Ballot(long.MaxValue, default), r.Value);
                 break;
             case ChosenRecord r:
                 facts.DurableChosen = Slot.Max(facts.DurableChosen, r.Chosen);
                 break;
             case BaseRecord r:
-                Check(r.Promised >= facts.DurablePromise, "promise goes back on disk", $"n{node + 1} {r.Promised} after {facts.DurablePromise}");
+                Check(
+                    r.Promised >= facts.DurablePromise,
+                    "promise goes back on disk",
+                    $"n{node + 1} {r.Promised} after {facts.DurablePromise}"
+                );
                 Promised(facts, r.Promised);
-                foreach (var met in r.Met) facts.Met.Add((met.Node, met.Incarnation));
-                (facts.Base, facts.DurableChosen) = (Slot.Max(facts.Base, r.Base.Through), Slot.Max(facts.DurableChosen, r.Chosen));
+                foreach (var met in r.Met)
+                {
+                    facts.Met.Add((met.Node, met.Incarnation));
+                }
+
+                (facts.Base, facts.DurableChosen) = (
+                    Slot.Max(facts.Base, r.Base.Through),
+                    Slot.Max(facts.DurableChosen, r.Chosen)
+                );
                 CheckBase(node, r.Base);
                 CheckContiguous(node);
                 break;
@@ -81,8 +105,13 @@ internal sealed partial class Judge
                 break;
             case AdmittedRecord:
                 var returns = !facts.Admitted && facts.Forgetful;
-                (facts.Admitted, facts.Forgetful) = (true, false);
-                if (returns) CheckDisks();
+                facts.Admitted = true;
+                facts.Forgetful = false;
+                if (returns)
+                {
+                    CheckDisks();
+                }
+
                 break;
         }
     }
@@ -90,20 +119,31 @@ internal sealed partial class Judge
     private static void Promised(NodeFacts facts, Ballot ballot)
     {
         facts.DurablePromise = ballot;
-        if (ballot > facts.Promised) facts.Promised = ballot;
+        if (ballot > facts.Promised)
+        {
+            facts.Promised = ballot;
+        }
     }
 
     private void CountVote(int node, AcceptRecord r, long now)
     {
         var slot = Facts(r.Slot);
         var proposal = slot.Find(r.Ballot);
-        Check(proposal is not null && proposal.Value.Equals(r.Value), "vote for what was not proposed", $"n{node + 1} at {r.Slot} under {r.Ballot}");
+        Check(
+            proposal is not null && proposal.Value.Equals(r.Value),
+            "vote for what was not proposed",
+            $"n{node + 1} at {r.Slot} under {r.Ballot}"
+        );
         proposal!.Voters |= 1UL << node;
         proposal.Lost &= ~(1UL << node);
         var counted = _leads(r.Ballot) ? proposal.Lost : proposal.Lost & (1UL << ((int)r.Ballot.Node.Value - 1));
         var votes = proposal.Voters | counted;
         var configuration = At(r.Slot);
-        if (BitOperations.PopCount(votes & Mask(configuration)) < configuration.QuorumSize) return;
+        if (BitOperations.PopCount(votes & Mask(configuration)) < configuration.QuorumSize)
+        {
+            return;
+        }
+
         if (slot.Chosen is null)
         {
             slot.Chosen = proposal.Value;
@@ -113,53 +153,105 @@ internal sealed partial class Judge
             MoveWatermark();
         }
 
-        Check(slot.Chosen.Equals(proposal.Value), "agreement", $"{r.Slot} chosen under {slot.ChosenUnder} and differently under {r.Ballot}");
+        Check(
+            slot.Chosen.Equals(proposal.Value),
+            "agreement",
+            $"{r.Slot} chosen under {slot.ChosenUnder} and differently under {r.Ballot}"
+        );
     }
 
-    /// <summary>Checks a record that a node hands to its journal: it must not contradict what the node has promised to others.</summary>
+    /// <summary>
+    /// Checks a record that a node hands to its journal: it must not contradict what the node has promised to others.
+    /// </summary>
     public void Handed(int node, JournalRecord record)
     {
-        if (record is not AcceptRecord r) return;
-        Check(r.Ballot >= _nodes[node].Said, "vote below what was promised to others", $"n{node + 1} {r.Ballot} at {r.Slot} after {_nodes[node].Said}");
+        if (record is not AcceptRecord r)
+        {
+            return;
+        }
+
+        Check(
+            r.Ballot >= _nodes[node].Said,
+            "vote below what was promised to others",
+            $"n{node + 1} {r.Ballot} at {r.Slot} after {_nodes[node].Said}"
+        );
     }
 
     /// <summary>Notes that a node deleted a record, for which its base stands.</summary>
     public void Deleted(int node, JournalRecord record)
     {
         var facts = _nodes[node];
-        var slot = record switch { AcceptRecord r => r.Slot, LearnRecord r => r.Slot, _ => Slot.Zero };
-        if (slot > facts.Base) facts.LetGo(slot);
+        var slot = record switch
+        {
+            AcceptRecord r => r.Slot,
+            LearnRecord r => r.Slot,
+            _ => Slot.Zero,
+        };
+        if (slot > facts.Base)
+        {
+            facts.LetGo(slot);
+        }
     }
 
     /// <summary>
-    /// Checks after a crash that no quorum of admitted voters lacks a chosen value. This suffices, because the next leader asks a quorum of every configuration
-    /// that governs a slot it does not hold, and an acceptor that has truncated a slot refuses a proposer that lacks it.
+    /// Checks after a crash that no quorum of admitted voters lacks a chosen value. This suffices, because the next
+    /// leader asks a quorum of every configuration that governs a slot it does not hold, and an acceptor that has
+    /// truncated a slot refuses a proposer that lacks it.
     /// </summary>
     public void CheckDisks()
     {
         for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
         {
             var facts = Facts(slot);
-            if (facts.Chosen is null) continue;
+            if (facts.Chosen is null)
+            {
+                continue;
+            }
+
             var ignorant = Nodes(n => n.Admitted && slot > n.Base && !n.Holds(slot, facts));
-            var isSafe = From(slot).Any(g => BitOperations.PopCount(ignorant & Mask(g.Configuration)) < g.Configuration.QuorumSize);
-            Check(isSafe, "chosen value lost", $"{slot} is on the disks of {Names(Nodes(n => n.Holds(slot, facts)))} only");
+            var isSafe = From(slot)
+                .Any(g => BitOperations.PopCount(ignorant & Mask(g.Configuration)) < g.Configuration.QuorumSize);
+            Check(
+                isSafe,
+                "chosen value lost",
+                $"{slot} is on the disks of {Names(Nodes(n => n.Holds(slot, facts)))} only"
+            );
         }
 
-        for (var node = 0; node < _nodes.Length; node++) CheckContiguous(node);
+        for (var node = 0; node < _nodes.Length; node++)
+        {
+            CheckContiguous(node);
+        }
     }
 
-    /// <summary>Whether every chosen value stays safe, and on some disk, if a node loses its journal (or only its snapshots).</summary>
+    /// <summary>
+    /// Whether every chosen value stays safe, and on some disk, if a node loses its journal (or only its snapshots).
+    /// </summary>
     public bool CouldLose(int node, bool journal, ulong gone)
     {
         for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
         {
             var facts = Facts(slot);
-            if (facts.Chosen is null) continue;
+            if (facts.Chosen is null)
+            {
+                continue;
+            }
+
             var loses = 1UL << node;
-            if ((Nodes(n => n.Holds(slot, facts)) & ~gone & ~loses & Mask(Newest)) == 0) return false;
+            if ((Nodes(n => n.Holds(slot, facts)) & ~gone & ~loses & Mask(Newest)) == 0)
+            {
+                return false;
+            }
+
             var ignorant = Nodes(n => n.Admitted && slot > n.Base && !n.Holds(slot, facts)) & ~loses;
-            if (journal && !From(slot).Any(g => BitOperations.PopCount(ignorant & Mask(g.Configuration)) < g.Configuration.QuorumSize)) return false;
+            if (
+                journal
+                && !From(slot)
+                    .Any(g => BitOperations.PopCount(ignorant & Mask(g.Configuration)) < g.Configuration.QuorumSize)
+            )
+            {
+                return false;
+            }
         }
 
         return true;
@@ -171,13 +263,19 @@ internal sealed partial class Judge
         for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
         {
             var facts = Facts(slot);
-            if (facts.Chosen is not null && (Nodes(n => n.Holds(slot, facts)) & nodes) == 0) return false;
+            if (facts.Chosen is not null && (Nodes(n => n.Holds(slot, facts)) & nodes) == 0)
+            {
+                return false;
+            }
         }
 
         return true;
     }
 
-    /// <summary>Notes that a node's journal is lost or damaged. The caller reports the records that are left through <see cref="Durable"/>.</summary>
+    /// <summary>
+    /// Notes that a node's journal is lost or damaged. The caller reports the records that are left through
+    /// <see cref="Durable"/>.
+    /// </summary>
     public void Lost(int node, bool wiped)
     {
         var facts = _nodes[node];
@@ -189,21 +287,40 @@ internal sealed partial class Judge
             proposal.Lost |= bit;
         }
 
-        foreach (var ballot in _preparedBy.Keys.Where(b => b.Node.Value == (ulong)node + 1 && !_tenures.ContainsKey(b)).ToArray()) _preparedBy.Remove(ballot);
+        foreach (
+            var ballot in _preparedBy
+                .Keys.Where(b => b.Node.Value == (ulong)node + 1 && !_tenures.ContainsKey(b))
+                .ToArray()
+        )
+        {
+            _preparedBy.Remove(ballot);
+        }
+
         facts.Wiped |= wiped && facts.Admitted && HadVote(new NodeId((ulong)node + 1));
         facts.Forgetful = !wiped && (facts.Forgetful || facts.Admitted);
         facts.Forget();
-        if (wiped) (facts.Snapshot, facts.Hollow) = (Slot.Zero, false);
+        if (wiped)
+        {
+            facts.Snapshot = Slot.Zero;
+            facts.Hollow = false;
+        }
     }
 
     private void RememberShared(int node)
     {
         for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
         {
-            if (_nodes[node].Held(slot) is null) continue;
+            if (_nodes[node].Held(slot) is null)
+            {
+                continue;
+            }
+
             for (var other = 0; other < _nodes.Length; other++)
             {
-                if (other != node && _nodes[other].Held(slot) is not null) _nodes[node].Shared[new NodeId((ulong)other + 1)] = slot;
+                if (other != node && _nodes[other].Held(slot) is not null)
+                {
+                    _nodes[node].Shared[new NodeId((ulong)other + 1)] = slot;
+                }
             }
         }
     }
@@ -211,27 +328,46 @@ internal sealed partial class Judge
     private ulong Nodes(Func<NodeFacts, bool> condition)
     {
         ulong nodes = 0;
-        for (var i = 0; i < _nodes.Length; i++) nodes |= condition(_nodes[i]) ? 1UL << i : 0;
+        for (var i = 0; i < _nodes.Length; i++)
+        {
+            nodes |= condition(_nodes[i]) ? 1UL << i : 0;
+        }
+
         return nodes;
     }
 
-    private static string Names(ulong nodes) => string.Join(' ', Enumerable.Range(0, 64).Where(i => (nodes & (1UL << i)) != 0).Select(i => $"n{i + 1}"));
+    private static string Names(ulong nodes) =>
+        string.Join(' ', Enumerable.Range(0, 64).Where(i => (nodes & (1UL << i)) != 0).Select(i => $"n{i + 1}"));
 
     private SlotFacts Facts(Slot slot)
     {
         var index = (int)slot.Number - 1;
-        while (_slots.Count <= index) _slots.Add(new SlotFacts());
+        while (_slots.Count <= index)
+        {
+            _slots.Add(new SlotFacts());
+        }
+
         return _slots[index];
     }
 
     private static void Check(bool holds, string invariant, string detail)
     {
-        if (!holds) throw new ViolationException(invariant, detail);
+        if (!holds)
+        {
+            throw new ViolationException(invariant, detail);
+        }
     }
 
     // Builds the detail only if the check fails.
-    private static void Check(bool holds, string invariant, [InterpolatedStringHandlerArgument(nameof(holds))] Detail detail)
+    private static void Check(
+        bool holds,
+        string invariant,
+        [InterpolatedStringHandlerArgument(nameof(holds))] Detail detail
+    )
     {
-        if (!holds) throw new ViolationException(invariant, detail.ToString());
+        if (!holds)
+        {
+            throw new ViolationException(invariant, detail.ToString());
+        }
     }
 }

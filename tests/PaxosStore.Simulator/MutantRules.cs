@@ -23,7 +23,8 @@ internal sealed partial record Mutant
 
     private sealed class HalfIsAQuorum : SafetyRules
     {
-        public override bool IsQuorum(int voters, Configuration configuration) => voters * 2 >= configuration.Voters.Length;
+        public override bool IsQuorum(int voters, Configuration configuration) =>
+            voters * 2 >= configuration.Voters.Length;
     }
 
     private sealed class BallotReused : SafetyRules
@@ -163,7 +164,8 @@ internal sealed partial record Mutant
 
     private sealed class MajorityVouches : SafetyRules
     {
-        public override bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) => base.EnoughVouch(welcomes, others, false, founds);
+        public override bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) =>
+            base.EnoughVouch(welcomes, others, false, founds);
     }
 
     private sealed class GovernsAtOnce : SafetyRules
@@ -223,7 +225,8 @@ internal sealed partial record Mutant
 
     private sealed class OneVouches : SafetyRules
     {
-        public override bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) => welcomes > 0 || others == 0;
+        public override bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) =>
+            welcomes > 0 || others == 0;
     }
 
     private sealed class OtherIncarnation : SafetyRules

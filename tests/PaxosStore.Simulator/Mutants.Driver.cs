@@ -6,24 +6,66 @@ namespace PaxosStore.Simulator;
 internal sealed partial record Mutant
 {
     private static Mutant[] OfDriver =>
-    [
-        Rule("leaves-with-write-under-way", 15, "a message leaves when its write has begun, not when it is durable", new LeavesTooEarly()),
-        Rule("votes-recovered-without-promise", 1, "a start does not count votes as promises", new RecoversNoPromise()),
-        Rule("votes-recovered-as-chosen", 25, "a start applies all that was voted for", new RecoversTooMuch()),
-        Rule("snapshot-unknown-to-journal", 26, "a start does not tell the acceptor of a snapshot that its journal does not know", new SnapshotUnknown()),
-        Journals("journal-never-flushed", "a write counts as durable before it is flushed", JournalDefect.NeverFlushes),
-        Journals("journal-trusts-memory", "a start treats records as durable that are only in the system's memory", JournalDefect.TrustsMemory),
-        Journals("journal-forgets-names", "the names of new files are not flushed", JournalDefect.ForgetsNames),
-        Journals("journal-deletes-too-much", "the journal deletes files that it still needs", JournalDefect.DeletesTooMuch),
-        Journals("journal-ends-at-damage", "a start treats damage as the end of the journal", JournalDefect.EndsAtDamage),
-        Journals("journal-leaves-out-last", "a start leaves out the last write", JournalDefect.LeavesOutLast),
-        Rule("reads-miss-learners", 8, "a read misses slots that learners may have counted as chosen", new ReadsMissLearners()),
-        Rule("one-vote-is-chosen", 2, "a learner counts one vote as a quorum", new OneVoteIsChosen()),
-        Rule("counts-votes-of-two-ballots", 43, "a learner counts votes of two ballots", new CountsTwoBallots()),
-        Rule("lost-votes-count-on", 27, "a node that lost its votes is admitted while others still count them", new VoidsNothing()),
-    ];
+        [
+            Rule(
+                "leaves-with-write-under-way",
+                15,
+                "a message leaves when its write has begun, not when it is durable",
+                new LeavesTooEarly()
+            ),
+            Rule(
+                "votes-recovered-without-promise",
+                1,
+                "a start does not count votes as promises",
+                new RecoversNoPromise()
+            ),
+            Rule("votes-recovered-as-chosen", 25, "a start applies all that was voted for", new RecoversTooMuch()),
+            Rule(
+                "snapshot-unknown-to-journal",
+                26,
+                "a start does not tell the acceptor of a snapshot that its journal does not know",
+                new SnapshotUnknown()
+            ),
+            Journals(
+                "journal-never-flushed",
+                "a write counts as durable before it is flushed",
+                JournalDefect.NeverFlushes
+            ),
+            Journals(
+                "journal-trusts-memory",
+                "a start treats records as durable that are only in the system's memory",
+                JournalDefect.TrustsMemory
+            ),
+            Journals("journal-forgets-names", "the names of new files are not flushed", JournalDefect.ForgetsNames),
+            Journals(
+                "journal-deletes-too-much",
+                "the journal deletes files that it still needs",
+                JournalDefect.DeletesTooMuch
+            ),
+            Journals(
+                "journal-ends-at-damage",
+                "a start treats damage as the end of the journal",
+                JournalDefect.EndsAtDamage
+            ),
+            Journals("journal-leaves-out-last", "a start leaves out the last write", JournalDefect.LeavesOutLast),
+            Rule(
+                "reads-miss-learners",
+                8,
+                "a read misses slots that learners may have counted as chosen",
+                new ReadsMissLearners()
+            ),
+            Rule("one-vote-is-chosen", 2, "a learner counts one vote as a quorum", new OneVoteIsChosen()),
+            Rule("counts-votes-of-two-ballots", 43, "a learner counts votes of two ballots", new CountsTwoBallots()),
+            Rule(
+                "lost-votes-count-on",
+                27,
+                "a node that lost its votes is admitted while others still count them",
+                new VoidsNothing()
+            ),
+        ];
 
-    private static Mutant Journals(string name, string what, JournalDefect defect) => new(name, 48, what, new Defects { Journal = defect, SafetyOnly = true });
+    private static Mutant Journals(string name, string what, JournalDefect defect) =>
+        new(name, 48, what, new Defects { Journal = defect, SafetyOnly = true });
 
     private sealed class LeavesTooEarly : SafetyRules
     {
@@ -57,7 +99,8 @@ internal sealed partial record Mutant
 
     private sealed class CountsTwoBallots : SafetyRules
     {
-        public override bool AreQuorum((Ballot Ballot, Slot Slot) own, (Ballot Ballot, Slot Slot) leaders) => own.Slot == leaders.Slot;
+        public override bool AreQuorum((Ballot Ballot, Slot Slot) own, (Ballot Ballot, Slot Slot) leaders) =>
+            own.Slot == leaders.Slot;
     }
 
     private sealed class VoidsNothing : SafetyRules

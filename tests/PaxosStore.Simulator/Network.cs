@@ -18,17 +18,23 @@ internal sealed class Network(Plan plan, Counters counters)
         {
             for (var to = 0; to < plan.Nodes; to++)
             {
-                var cut = from != to && fault.Kind switch
+                var cut =
+                    from != to
+                    && fault.Kind switch
+                    {
+                        FaultKind.Isolate => from == node || to == node,
+                        FaultKind.Mute => from == node,
+                        FaultKind.Deafen => to == node,
+                        FaultKind.CutLink => (from == node && to == fault.Other) || (from == fault.Other && to == node),
+                        FaultKind.Corner => (from == node || from == (node + 1) % plan.Voters)
+                            != (to == node || to == (node + 1) % plan.Voters),
+                        FaultKind.Split => ((fault.Arg >> from) & 1) != ((fault.Arg >> to) & 1),
+                        _ => false,
+                    };
+                if (cut)
                 {
-                    FaultKind.Isolate => from == node || to == node,
-                    FaultKind.Mute => from == node,
-                    FaultKind.Deafen => to == node,
-                    FaultKind.CutLink => (from == node && to == fault.Other) || (from == fault.Other && to == node),
-                    FaultKind.Corner => (from == node || from == (node + 1) % plan.Voters) != (to == node || to == (node + 1) % plan.Voters),
-                    FaultKind.Split => ((fault.Arg >> from) & 1) != ((fault.Arg >> to) & 1),
-                    _ => false,
-                };
-                if (cut) mask |= 1UL << ((from * plan.Nodes) + to);
+                    mask |= 1UL << ((from * plan.Nodes) + to);
+                }
             }
         }
 
@@ -39,11 +45,16 @@ internal sealed class Network(Plan plan, Counters counters)
     {
         for (var bit = 0; bit < plan.Nodes * plan.Nodes; bit++)
         {
-            if ((links & (1UL << bit)) != 0) _cuts[bit / plan.Nodes, bit % plan.Nodes] += by;
+            if ((links & (1UL << bit)) != 0)
+            {
+                _cuts[bit / plan.Nodes, bit % plan.Nodes] += by;
+            }
         }
     }
 
-    /// <summary>Heals all links and ends random faults. Only links that are cut or slowed afterwards go wrong.</summary>
+    /// <summary>
+    /// Heals all links and ends random faults. Only links that are cut or slowed afterwards go wrong.
+    /// </summary>
     public void Calm()
     {
         _calm = true;
@@ -52,7 +63,9 @@ internal sealed class Network(Plan plan, Counters counters)
 
     public void Slow(int node, long by) => _slow[node] += by;
 
-    /// <summary>Writes the delays (us) after which a message arrives, and returns how often it arrives: 0 to 2 times.</summary>
+    /// <summary>
+    /// Writes the delays (us) after which a message arrives, and returns how often it arrives: 0 to 2 times.
+    /// </summary>
     public int Route(int from, int to, Span<long> delays)
     {
         counters.Messages++;
@@ -71,7 +84,11 @@ internal sealed class Network(Plan plan, Counters counters)
         }
 
         delays[0] = delay + _slow[from] + _slow[to];
-        if (_calm || fate < 1 - plan.Duplicate) return 1;
+        if (_calm || fate < 1 - plan.Duplicate)
+        {
+            return 1;
+        }
+
         counters.Duplicated++;
         delays[1] = delays[0] + Delay() + (_random.Below(2) * Exponential(plan.TailMean));
         return 2;
@@ -80,7 +97,11 @@ internal sealed class Network(Plan plan, Counters counters)
     private long Delay()
     {
         var delay = 50 + Exponential(plan.DelayMean);
-        if (_calm || plan.Tail == 0 || _random.NextUnit() >= plan.Tail) return delay;
+        if (_calm || plan.Tail == 0 || _random.NextUnit() >= plan.Tail)
+        {
+            return delay;
+        }
+
         counters.Late++;
         return delay + Exponential(plan.TailMean);
     }

@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Changes the members of a run. It learns the members from some node, which may be behind, and sends each change to the leader that this node knows. It repeats
-/// the change until the log holds it, or gives up.
+/// Changes the members of a run. It learns the members from some node, which may be behind, and sends each change to
+/// the leader that this node knows. It repeats the change until the log holds it, or gives up.
 /// </summary>
 internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes, Judge judge)
 {
@@ -16,7 +16,8 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private int _attempts;
     private bool _stopped;
 
-    // Two operators compete: the muted leader, and how often this class has looked for its successor; −1 before the first change.
+    // Two operators compete: the muted leader, and how often this class has looked for its successor; −1 before the
+    // first change.
     private SimNode? _muted;
     private int _looked;
 
@@ -26,37 +27,72 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     public void Turn(long turn)
     {
-        if (_stopped || turn != _turn) return;
+        if (_stopped || turn != _turn)
+        {
+            return;
+        }
+
         if (_muted is not null)
         {
             GoOnWithRivalry(_muted);
             return;
         }
 
-        if (_wanted is { } wanted && (judge.Newest.Version >= wanted.Version || _attempts > 8)) _wanted = null;
-        if (_wanted is null) Think();
-        else Ask();
+        if (_wanted is { } wanted && (judge.Newest.Version >= wanted.Version || _attempts > 8))
+        {
+            _wanted = null;
+        }
+
+        if (_wanted is null)
+        {
+            Think();
+        }
+        else
+        {
+            Ask();
+        }
     }
 
     /// <summary>Tries something else a little later after a refusal.</summary>
     public void OnMessage(Message message)
     {
-        if (message is not ReconfigureRejected m || m.Number != _number) return;
+        if (message is not ReconfigureRejected m || m.Number != _number)
+        {
+            return;
+        }
+
         simulation.Counters.Refused++;
-        if (m.Reason is not (Rejection.NotLeader or Rejection.Overloaded) && _random.Below(3) > 0) _wanted = null;
+        if (m.Reason is not (Rejection.NotLeader or Rejection.Overloaded) && _random.Below(3) > 0)
+        {
+            _wanted = null;
+        }
+
         Schedule(Plan.Heartbeat);
     }
 
     private void Schedule(long mean) =>
-        simulation.After((mean / 2) + _random.Below((int)mean), new Event(EventKind.OperatorTurn, 0, 0, Role.Client, 0, ++_turn, null));
+        simulation.After(
+            (mean / 2) + _random.Below((int)mean),
+            new Event(EventKind.OperatorTurn, 0, 0, Role.Client, 0, ++_turn, null)
+        );
 
     private void Think()
     {
         Schedule(plan.Extras.Pace);
-        if (AnyNode() is not { } node) return;
-        if (plan.Extras.Rivals && _wanted is null && _random.Below(2) == 0 && simulation.LeaderIndex() is var leading and >= 0)
+        if (AnyNode() is not { } node)
         {
-            (_muted, _looked) = (nodes[leading], -1);
+            return;
+        }
+
+        if (
+            plan.Extras.Rivals
+            && _wanted is null
+            && _random.Below(2) == 0
+            && simulation.LeaderIndex() is var leading and >= 0
+        )
+        {
+            _muted = nodes[leading];
+            _looked = -1;
             simulation.Mute(_muted, Plan.ElectionTimeout + _random.Below(2 * (int)Plan.ElectionTimeout));
             Schedule(Plan.Heartbeat);
             return;
@@ -68,17 +104,29 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             return;
         }
 
-        if (Idea(node) is not { } next) return;
-        if (_wanted is not null)
+        if (Idea(node) is not { } next)
         {
-            // Another operator, which does not know of the first, asks through another node.
-            if (AnyNode() is { Proposer.Leader: { } leader } other) simulation.SendFromClient(other, leader, new Reconfigure(-1, next));
             return;
         }
 
-        (_wanted, _attempts) = (next, 0);
+        if (_wanted is not null)
+        {
+            // Another operator, which does not know of the first, asks through another node.
+            if (AnyNode() is { Proposer.Leader: { } leader } other)
+            {
+                simulation.SendFromClient(other, leader, new Reconfigure(-1, next));
+            }
+
+            return;
+        }
+
+        _wanted = next;
+        _attempts = 0;
         Ask();
-        if (_random.Below(3) == 0) Think();
+        if (_random.Below(3) == 0)
+        {
+            Think();
+        }
     }
 
     private Configuration? Idea(SimNode node)
@@ -93,16 +141,29 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         };
         var voters = members?.Where(m => m.Kind == MemberKind.Voter).ToArray() ?? [];
 
-        // An operator must leave the cluster a quorum, and must not keep a node that lost its disk as a member without a vote.
-        var keepsWiped = members is not null && members.Any(m => nodes[(int)m.Id.Value - 1].Wiped && m.Kind != MemberKind.Voter && known.IsVoter(m.Id));
-        if (members is null || keepsWiped || voters.Length == 0 || voters.Count(v => IsLost(v.Id)) > (voters.Length - 1) / 2) return null;
+        // An operator must leave the cluster a quorum, and must not keep a node that lost its disk as a member without
+        // a vote.
+        var keepsWiped =
+            members is not null
+            && members.Any(m => nodes[(int)m.Id.Value - 1].Wiped && m.Kind != MemberKind.Voter && known.IsVoter(m.Id));
+        if (
+            members is null
+            || keepsWiped
+            || voters.Length == 0
+            || voters.Count(v => IsLost(v.Id)) > (voters.Length - 1) / 2
+        )
+        {
+            return null;
+        }
+
         var next = known.With(members, ++_change);
         judge.Requested(next);
         return next;
     }
 
     /// <summary>
-    /// Requests a change from the muted leader, whose messages get lost. Once another node leads, requests a change of the same predecessor there.
+    /// Requests a change from the muted leader, whose messages get lost. Once another node leads, requests a change of
+    /// the same predecessor there.
     /// </summary>
     private void GoOnWithRivalry(SimNode muted)
     {
@@ -110,7 +171,11 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         {
             _looked = 0;
             Schedule(Plan.ElectionTimeout);
-            if (muted.Up && !muted.Paused) AskItself(muted);
+            if (muted.Up && !muted.Paused)
+            {
+                AskItself(muted);
+            }
+
             return;
         }
 
@@ -122,26 +187,41 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             _looked = 10;
         }
 
-        if (++_looked > 10) _muted = null;
+        if (++_looked > 10)
+        {
+            _muted = null;
+        }
+
         Schedule(Plan.Heartbeat);
     }
 
     private void AskItself(SimNode leader)
     {
-        if (Idea(leader) is { } next) simulation.SendFromClient(leader, leader.Id, new Reconfigure(-1, next));
+        if (Idea(leader) is { } next)
+        {
+            simulation.SendFromClient(leader, leader.Id, new Reconfigure(-1, next));
+        }
     }
 
     private void Ask()
     {
         _attempts++;
         Schedule(Plan.ElectionTimeout / 2);
-        if (AnyNode() is not { Proposer.Leader: { } leader } node) return;
+        if (AnyNode() is not { Proposer.Leader: { } leader } node)
+        {
+            return;
+        }
+
         simulation.SendFromClient(node, leader, new Reconfigure(++_number, _wanted!));
     }
 
     private void HandOver(SimNode asked)
     {
-        if (asked.Proposer.Leader is not { } leader) return;
+        if (asked.Proposer.Leader is not { } leader)
+        {
+            return;
+        }
+
         var newest = asked.Learner.Governing[^1].Configuration;
         simulation.SendFromClient(asked, leader, new HandOver(_random.Below(2) == 0 ? null : Pick(newest.Voters)));
     }
@@ -152,11 +232,15 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         return up.Length == 0 ? null : up[_random.Below(up.Length)];
     }
 
-    private bool IsLost(NodeId node) => nodes[(int)node.Value - 1] is var n && (n.Identity is null || n.Wiped || n.Gone != StopReason.None || !judge[n.Index].Admitted);
+    private bool IsLost(NodeId node) =>
+        nodes[(int)node.Value - 1] is var n
+        && (n.Identity is null || n.Wiped || n.Gone != StopReason.None || !judge[n.Index].Admitted);
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[_random.Below(choices.Count)];
 
-    /// <summary>A node that has never been a member. An id never returns, not even if it left before its node started.</summary>
+    /// <summary>
+    /// A node that has never been a member. An id never returns, not even if it left before its node started.
+    /// </summary>
     private NodeId? Spare(Configuration known)
     {
         var spares = nodes.Where(n => n.Identity is null && !judge.WasMember(n.Id, known.Version)).ToArray();
@@ -166,14 +250,25 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     // Each method returns the new members, or null when there is nothing to do.
 
     private Member[]? Grow(Configuration known) =>
-        known.Members.Count(m => m.Kind != MemberKind.NonVoting) < 5 && Spare(known) is { } spare ? [.. known.Members, new Member(spare, MemberKind.Candidate)] : null;
+        known.Members.Count(m => m.Kind != MemberKind.NonVoting) < 5 && Spare(known) is { } spare
+            ? [.. known.Members, new Member(spare, MemberKind.Candidate)]
+            : null;
 
-    private Member[]? Shrink(Configuration known) => known.Voters.Length > 1 ? Without(known, Pick(known.Voters)) : Grow(known);
+    private Member[]? Shrink(Configuration known) =>
+        known.Voters.Length > 1 ? Without(known, Pick(known.Voters)) : Grow(known);
 
     private Member[]? Replace(Configuration known)
     {
-        var lost = known.Members.Where(m => nodes[(int)m.Id.Value - 1] is { Identity: not null } n && (n.Wiped || n.Gone != StopReason.None)).ToArray();
-        if (lost.Length > 0) return Without(known, Pick(lost).Id);
+        var lost = known
+            .Members.Where(m =>
+                nodes[(int)m.Id.Value - 1] is { Identity: not null } n && (n.Wiped || n.Gone != StopReason.None)
+            )
+            .ToArray();
+        if (lost.Length > 0)
+        {
+            return Without(known, Pick(lost).Id);
+        }
+
         return known.Voters.Length > plan.Voters ? Without(known, Pick(known.Voters)) : Grow(known);
     }
 
@@ -190,12 +285,30 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             case 3 when node.Proposer.Leader is { } leader && known.Find(leader) is not null:
                 return Without(known, leader);
             case 4:
-                return [.. known.Members.Select(m => m.Kind == MemberKind.Voter && _random.Below(3) == 0 ? m with { Kind = MemberKind.NonVoting } : m)];
+                return
+                [
+                    .. known.Members.Select(m =>
+                        m.Kind == MemberKind.Voter && _random.Below(3) == 0 ? m with { Kind = MemberKind.NonVoting } : m
+                    ),
+                ];
             case 5:
-                return [.. known.Members.Select(m => m.Kind == MemberKind.NonVoting ? m with { Kind = (MemberKind)(_random.Below(2) * 2) } : m)];
+                return
+                [
+                    .. known.Members.Select(m =>
+                        m.Kind == MemberKind.NonVoting ? m with { Kind = (MemberKind)(_random.Below(2) * 2) } : m
+                    ),
+                ];
             default:
                 // Draw the voters among all members.
-                return [.. known.Members.Select(m => m with { Kind = _random.Below(2) == 0 ? MemberKind.Voter : MemberKind.NonVoting })];
+                return
+                [
+                    .. known.Members.Select(m =>
+                        m with
+                        {
+                            Kind = _random.Below(2) == 0 ? MemberKind.Voter : MemberKind.NonVoting,
+                        }
+                    ),
+                ];
         }
     }
 

@@ -3,7 +3,10 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Everything that determines a run, drawn from its seed: sizes, rates, faults. Equal seeds give equal plans. Times are microseconds.</summary>
+/// <summary>
+/// Everything that determines a run, drawn from its seed: sizes, rates, faults. Equal seeds give equal plans. Times are
+/// microseconds.
+/// </summary>
 internal sealed record Plan
 {
     public const long Heartbeat = 20_000;
@@ -35,7 +38,9 @@ internal sealed record Plan
 
     public required Extras Extras { get; init; }
 
-    /// <summary>The steps of the clients in the world of the whole store; null in the world of the protocol core.</summary>
+    /// <summary>
+    /// The steps of the clients in the world of the whole store; null in the world of the protocol core.
+    /// </summary>
     public List<Whole.Step>? Steps { get; init; }
 
     /// <summary>Number of nodes at the beginning.</summary>
@@ -44,39 +49,108 @@ internal sealed record Plan
     public int Nodes => FirstNodes + Extras.Spares;
 
     /// <summary>Whether nodes may crash, so that acceptors forget what they had only in memory.</summary>
-    public bool HasCrashes => Faults.Any(f => f.Kind is not (FaultKind.Pause or FaultKind.Isolate or FaultKind.Mute or FaultKind.Deafen
-        or FaultKind.CutLink or FaultKind.Split or FaultKind.LoseValues or FaultKind.DiskStall or FaultKind.Drift or FaultKind.WallJump));
+    public bool HasCrashes =>
+        Faults.Any(f =>
+            f.Kind
+                is not (
+                    FaultKind.Pause
+                    or FaultKind.Isolate
+                    or FaultKind.Mute
+                    or FaultKind.Deafen
+                    or FaultKind.CutLink
+                    or FaultKind.Split
+                    or FaultKind.LoseValues
+                    or FaultKind.DiskStall
+                    or FaultKind.Drift
+                    or FaultKind.WallJump
+                )
+        );
 
     public static Plan FromSeed(ulong seed)
     {
-        if (seed >= RarePlans.First) return RarePlans.FromSeed(seed);
+        if (seed >= RarePlans.First)
+        {
+            return RarePlans.FromSeed(seed);
+        }
+
         var plan = DrawUsual(seed);
         var r = new SplitMix(Mix(seed, 7));
         var corners = r.Below(16) == 0;
-        if (corners) plan = plan with { Voters = 5, NonVoting = 0, Drop = 0.15, Duplicate = 0.3, Tail = 0.2, TailMean = ElectionTimeout, Core = 0b10111 };
+        if (corners)
+        {
+            plan = plan with
+            {
+                Voters = 5,
+                NonVoting = 0,
+                Drop = 0.15,
+                Duplicate = 0.3,
+                Tail = 0.2,
+                TailMean = ElectionTimeout,
+                Core = 0b10111,
+            };
+        }
+
         var extras = Extras.Draw(r, plan.FirstNodes, corners);
-        var (usualEnd, end) = (plan.FaultsEnd, plan.FaultsEnd + extras.Longer);
-        if (extras.Longer > 0) plan.Faults.AddRange(Simulator.Faults.More(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end));
-        if (corners) plan = plan with { Faults = [.. Simulator.Faults.OfCorners(r, end)] };
+        var usualEnd = plan.FaultsEnd;
+        var end = plan.FaultsEnd + extras.Longer;
+        if (extras.Longer > 0)
+        {
+            plan.Faults.AddRange(Simulator.Faults.More(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end));
+        }
+
+        if (corners)
+        {
+            plan = plan with { Faults = [.. Simulator.Faults.OfCorners(r, end)] };
+        }
+
         if (extras is { Storage: true, Relapses: true })
         {
             plan.Faults.AddRange(Simulator.Faults.OfBadDisk(r, plan.FirstNodes, end));
             plan = plan with { Tail = 0.2, TailMean = 3 * ElectionTimeout };
         }
-        else if (extras.Storage) plan.Faults.AddRange(Simulator.Faults.OfStorage(r, plan.FirstNodes + extras.Spares, end, wipes: true));
-        if (extras.Longer > 0 || extras.Storage) plan.Faults.Sort((a, b) => a.At.CompareTo(b.At));
-        return plan with { FaultsEnd = end, Extras = extras, Options = plan.Options with { SnapshotPause = extras.SnapshotPause, BacklogBytes = BacklogOf(seed) } };
+        else if (extras.Storage)
+        {
+            plan.Faults.AddRange(Simulator.Faults.OfStorage(r, plan.FirstNodes + extras.Spares, end, wipes: true));
+        }
+
+        if (extras.Longer > 0 || extras.Storage)
+        {
+            plan.Faults.Sort((a, b) => a.At.CompareTo(b.At));
+        }
+
+        return plan with
+        {
+            FaultsEnd = end,
+            Extras = extras,
+            Options = plan.Options with { SnapshotPause = extras.SnapshotPause, BacklogBytes = BacklogOf(seed) },
+        };
     }
 
-    /// <summary>In a quarter of the runs a small backlog makes nodes drop messages while their disk is behind.</summary>
-    private static int BacklogOf(ulong seed) => Pick(new SplitMix(Mix(seed, 60)), UsualBacklog, UsualBacklog, UsualBacklog, UsualBacklog, UsualBacklog, UsualBacklog, 2_000, 500);
+    /// <summary>
+    /// In a quarter of the runs a small backlog makes nodes drop messages while their disk is behind.
+    /// </summary>
+    private static int BacklogOf(ulong seed) =>
+        Pick(
+            new SplitMix(Mix(seed, 60)),
+            UsualBacklog,
+            UsualBacklog,
+            UsualBacklog,
+            UsualBacklog,
+            UsualBacklog,
+            UsualBacklog,
+            2_000,
+            500
+        );
 
-    /// <summary>The plan of a seed in the world of the whole store: leases need longer runs, snapshots of keys larger pieces.</summary>
+    /// <summary>
+    /// The plan of a seed in the world of the whole store: leases need longer runs, snapshots of keys larger pieces.
+    /// </summary>
     public static Plan WholeFromSeed(ulong seed)
     {
         var plan = FromSeed(seed);
         var r = new SplitMix(Mix(seed, 40));
-        var (usualEnd, end) = (plan.FaultsEnd, plan.FaultsEnd + 500_000 + r.Below(1_500_000));
+        var usualEnd = plan.FaultsEnd;
+        var end = plan.FaultsEnd + 500_000 + r.Below(1_500_000);
         var faults = plan.Faults.Concat(Simulator.Faults.More(r, plan.Nodes, usualEnd / 2, end)).OrderBy(f => f.At);
         plan = plan with
         {
@@ -139,22 +213,53 @@ internal sealed record Plan
     }
 
     /// <summary>The start of a seed's random stream for one purpose. Streams of a seed are independent.</summary>
-    public static ulong Mix(ulong seed, ulong purpose) => new SplitMix((seed * 0x9E3779B97F4A7C15) ^ (purpose * 0xD1B54A32D192ED03)).Next();
+    public static ulong Mix(ulong seed, ulong purpose) =>
+        new SplitMix((seed * 0x9E3779B97F4A7C15) ^ (purpose * 0xD1B54A32D192ED03)).Next();
 
     public override string ToString()
     {
         var text = new StringBuilder();
-        text.AppendLine($"seed {Seed}: {Voters} voters, {NonVoting} nonVoting, {Clients} clients, faults until {FaultsEnd} us");
-        text.AppendLine($"network: drop {Drop}, duplicate {Duplicate}, late {Tail} by {TailMean} us, delay {DelayMean} us; disk {DiskMean} us");
+        text.AppendLine(
+            $"seed {Seed}: {Voters} voters, {NonVoting} nonVoting, {Clients} clients, faults until {FaultsEnd} us"
+        );
+        text.AppendLine(
+            $"network: drop {Drop}, duplicate {Duplicate}, late {Tail} by {TailMean} us, delay {DelayMean} "
+                + $"us; disk {DiskMean} us"
+        );
         text.AppendLine($"work: think {ThinkMean} us, reads {ReadShare}, command {CommandBytes} B");
-        text.AppendLine($"options: window {Options.PipelineWindow}, eager {Options.EagerSlots}, message {Options.MessageBytes} B, "
-            + $"batch {Options.MaxBatchBytes} B, queue {Options.QueueCommands}, reads {Options.QueueReads}, rounds {Options.ReadRounds}, "
-            + $"learner {Options.LearnerWindow}, backlog {Options.BacklogBytes} B");
+        text.AppendLine(
+            $"options: window {Options.PipelineWindow}, eager {Options.EagerSlots}, message "
+                + $"{Options.MessageBytes} B, batch {Options.MaxBatchBytes} B, queue {Options.QueueCommands}, reads "
+                + $"{Options.QueueReads}, rounds {Options.ReadRounds}, learner {Options.LearnerWindow}, backlog "
+                + $"{Options.BacklogBytes} B"
+        );
         text.AppendLine(Extras.ToString());
-        foreach (var fault in Faults) text.AppendLine($"  {fault}");
-        foreach (var step in Steps ?? []) text.AppendLine($"  client {step.Client} after {step.Think} us: {step.Kind} key {step.Key} arg {step.Arg} at n{step.Home + 1}, step {step.Id}");
-        if (Extras.CoreIsFound) text.Append($"end: core found then, rest {Rest}");
-        else text.Append($"end: core {string.Join(' ', Enumerable.Range(0, Nodes).Where(i => (Core & (1 << i)) != 0).Select(i => $"n{i + 1}"))}, rest {Rest}");
+        foreach (var fault in Faults)
+        {
+            text.AppendLine($"  {fault}");
+        }
+
+        foreach (var step in Steps ?? [])
+        {
+            text.AppendLine(
+                $"  client {step.Client} after {step.Think} us: {step.Kind} key {step.Key} arg {step.Arg} at "
+                    + $"n{step.Home + 1}, step {step.Id}"
+            );
+        }
+
+        if (Extras.CoreIsFound)
+        {
+            text.Append($"end: core found then, rest {Rest}");
+        }
+        else
+        {
+            text.Append(
+                "end: core "
+                    + $"{string.Join(' ', Enumerable.Range(0, Nodes).Where(i => (Core & (1 << i)) != 0).Select(i => $"n{i + 1}"))}"
+                    + $", rest {Rest}"
+            );
+        }
+
         return text.ToString();
     }
 
@@ -164,8 +269,16 @@ internal sealed record Plan
     {
         var core = 0;
         var size = r.Below(3) == 0 ? voters : (voters / 2) + 1;
-        while (System.Numerics.BitOperations.PopCount((uint)core) < size) core |= 1 << r.Below(voters);
-        if (nonVoting > 0 && r.Below(2) == 0) core |= 1 << voters;
+        while (System.Numerics.BitOperations.PopCount((uint)core) < size)
+        {
+            core |= 1 << r.Below(voters);
+        }
+
+        if (nonVoting > 0 && r.Below(2) == 0)
+        {
+            core |= 1 << voters;
+        }
+
         return core;
     }
 }

@@ -20,7 +20,8 @@ internal sealed record PlanFile(Plan Plan, string? Mutant, string? Invariant)
     {
         try
         {
-            return JsonSerializer.Deserialize<PlanFile>(File.ReadAllText(path), Format) ?? throw new FormatException($"{path} is empty");
+            return JsonSerializer.Deserialize<PlanFile>(File.ReadAllText(path), Format)
+                ?? throw new FormatException($"{path} is empty");
         }
         catch (Exception x) when (x is JsonException or IOException or UnauthorizedAccessException)
         {
@@ -28,5 +29,6 @@ internal sealed record PlanFile(Plan Plan, string? Mutant, string? Invariant)
         }
     }
 
-    public void Write(string path) => File.WriteAllText(path, JsonSerializer.Serialize(this, Format) + Environment.NewLine);
+    public void Write(string path) =>
+        File.WriteAllText(path, JsonSerializer.Serialize(this, Format) + Environment.NewLine);
 }

@@ -2,7 +2,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Plans with faults in orders that random plans hardly ever meet. Seeds from <see cref="First"/> on draw them.</summary>
+/// <summary>
+/// Plans with faults in orders that random plans hardly ever meet. Seeds from <see cref="First"/> on draw them.
+/// </summary>
 internal static class RarePlans
 {
     public const ulong First = 1UL << 40;
@@ -14,7 +16,8 @@ internal static class RarePlans
         var plan = Plan.FromSeed(seed % First);
         var r = new SplitMix(Plan.Mix(seed, 8));
         var forgets = r.Below(2) == 0;
-        var (voters, end) = (forgets ? 5 : 3, 16L * ElectionTimeout);
+        var voters = forgets ? 5 : 3;
+        var end = 16L * ElectionTimeout;
         return plan with
         {
             Seed = seed,
@@ -30,7 +33,10 @@ internal static class RarePlans
         };
     }
 
-    /// <summary>Two founders forget which nodes they have met. Then a third one loses its disk, while a founder that remembers it is isolated.</summary>
+    /// <summary>
+    /// Two founders forget which nodes they have met. Then a third one loses its disk, while a founder that remembers
+    /// it is isolated.
+    /// </summary>
     private static IEnumerable<Fault> OfForgottenAcquaintance(SplitMix r)
     {
         int[] order = [0, 1, 2, 3, 4];
@@ -43,12 +49,20 @@ internal static class RarePlans
         yield return new Fault(ElectionTimeout, FaultKind.JournalDamage, order[0], -1, 1_000, 1);
         yield return new Fault(4L * ElectionTimeout, FaultKind.JournalDamage, order[1], -1, 1_000, 1);
         yield return new Fault(8L * ElectionTimeout, FaultKind.Isolate, order[2], -1, 6L * ElectionTimeout, 0);
-        yield return new Fault((8L * ElectionTimeout) + r.Below(ElectionTimeout), FaultKind.Wipe, order[3], -1, 1_000, 1);
+        yield return new Fault(
+            (8L * ElectionTimeout) + r.Below(ElectionTimeout),
+            FaultKind.Wipe,
+            order[3],
+            -1,
+            1_000,
+            1
+        );
     }
 
     /// <summary>
-    /// A leader sleeps while commands wait. Its successor reaches the others, but every value that it proposes gets lost. The old leader wakes up and votes for
-    /// its own proposal. Then the successor sleeps, and the next leader adopts that vote.
+    /// A leader sleeps while commands wait. Its successor reaches the others, but every value that it proposes gets
+    /// lost. The old leader wakes up and votes for its own proposal. Then the successor sleeps, and the next leader
+    /// adopts that vote.
     /// </summary>
     private static IEnumerable<Fault> OfStaleStamp(SplitMix r)
     {
@@ -56,27 +70,35 @@ internal static class RarePlans
         var awake = asleep + ((6 + r.Below(3)) * (long)ElectionTimeout);
         yield return new Fault(asleep, FaultKind.Pause, -1, -1, awake - asleep, 0);
         yield return new Fault(asleep + r.Below(ElectionTimeout / 4), FaultKind.Isolate, -1, -1, awake - asleep, 0);
-        yield return new Fault(asleep + r.Below(ElectionTimeout), FaultKind.LoseValues, 0, -1, awake - asleep + r.Below(ElectionTimeout), 0);
+        yield return new Fault(
+            asleep + r.Below(ElectionTimeout),
+            FaultKind.LoseValues,
+            0,
+            -1,
+            awake - asleep + r.Below(ElectionTimeout),
+            0
+        );
         yield return new Fault(awake + r.Below(ElectionTimeout), FaultKind.Pause, -1, -1, 4L * ElectionTimeout, 0);
     }
 
-    private static Extras Quiet(int nodes) => new()
-    {
-        Churn = Churn.None,
-        Alpha = Configuration.UsualAlpha,
-        Spares = 0,
-        Longer = 0,
-        Pace = Plan.Heartbeat,
-        Rivals = false,
-        SnapshotEvery = 0,
-        PieceBytes = 1_000,
-        SnapshotPause = TimeSpan.Zero,
-        Storage = false,
-        Relapses = false,
-        Corners = false,
-        Fresh = false,
-        DiskFactors = [.. Enumerable.Repeat(1.0, nodes)],
-        Delays = new long[nodes],
-        Rates = [.. Enumerable.Repeat(1.0, nodes)],
-    };
+    private static Extras Quiet(int nodes) =>
+        new()
+        {
+            Churn = Churn.None,
+            Alpha = Configuration.UsualAlpha,
+            Spares = 0,
+            Longer = 0,
+            Pace = Plan.Heartbeat,
+            Rivals = false,
+            SnapshotEvery = 0,
+            PieceBytes = 1_000,
+            SnapshotPause = TimeSpan.Zero,
+            Storage = false,
+            Relapses = false,
+            Corners = false,
+            Fresh = false,
+            DiskFactors = [.. Enumerable.Repeat(1.0, nodes)],
+            Delays = new long[nodes],
+            Rates = [.. Enumerable.Repeat(1.0, nodes)],
+        };
 }

@@ -14,7 +14,8 @@ internal static class Runner
 
     public static Outcome Run(Plan plan, Defects? defects = null, Action<string>? line = null)
     {
-        var (seed, trace) = (plan.Seed, new Trace(line));
+        var seed = plan.Seed;
+        var trace = new Trace(line);
         var simulation = new Simulation(plan, defects ?? Defects.None, trace);
         try
         {
@@ -23,14 +24,28 @@ internal static class Runner
         }
         catch (ViolationException x)
         {
-            line?.Invoke($"{simulation.Now,9} VIOLATION {x.Message}");
+            line?.Invoke($"{simulation.Now, 9} VIOLATION {x.Message}");
             return new Outcome(seed, trace.Hash, simulation.Counters, x.Invariant, x.Message);
         }
-        catch (Exception x) when (x is InvalidOperationException or ArgumentException or KeyNotFoundException or FormatException or NullReferenceException or Kv.KvException)
+        catch (Exception x)
+            when (x
+                    is InvalidOperationException
+                        or ArgumentException
+                        or KeyNotFoundException
+                        or FormatException
+                        or NullReferenceException
+                        or Kv.KvException
+            )
         {
             // A node may not throw any of these: outside the simulator it would end the process.
-            line?.Invoke($"{simulation.Now,9} EXCEPTION {x}");
-            return new Outcome(seed, trace.Hash, simulation.Counters, "exception", $"{x.GetType().Name}: {x.Message} {x.StackTrace?.Split('\n')[0].Trim()}");
+            line?.Invoke($"{simulation.Now, 9} EXCEPTION {x}");
+            return new Outcome(
+                seed,
+                trace.Hash,
+                simulation.Counters,
+                "exception",
+                $"{x.GetType().Name}: {x.Message} {x.StackTrace?.Split('\n')[0].Trim()}"
+            );
         }
     }
 
@@ -39,20 +54,29 @@ internal static class Runner
     {
         for (var seed = from; seed < from + count; seed++)
         {
-            if (Run(seed, defects, whole: whole) is { Failed: true } outcome) return outcome;
+            if (Run(seed, defects, whole: whole) is { Failed: true } outcome)
+            {
+                return outcome;
+            }
         }
 
         return null;
     }
 
-    /// <summary>A report on a failed seed: its plan, the last lines of its trace, and the command that replays it.</summary>
+    /// <summary>
+    /// A report on a failed seed: its plan, the last lines of its trace, and the command that replays it.
+    /// </summary>
     public static string Report(Outcome outcome, bool whole = false, int lines = 60)
     {
         var last = new Queue<string>();
         var plan = whole ? Plan.WholeFromSeed(outcome.Seed) : Plan.FromSeed(outcome.Seed);
         Run(plan, null, text =>
         {
-            if (last.Count == lines) last.Dequeue();
+            if (last.Count == lines)
+            {
+                last.Dequeue();
+            }
+
             last.Enqueue(text);
         });
         return $"""
@@ -60,7 +84,9 @@ internal static class Runner
             {plan}
             last {last.Count} lines of the trace:
             {string.Join(Environment.NewLine, last)}
-            replay: dotnet run -c Release --project tests/PaxosStore.Simulator -- {(whole ? "--whole " : "")}--seed {outcome.Seed} --trace
+            replay: dotnet run -c Release --project tests/PaxosStore.Simulator -- {(
+                whole ? "--whole " : ""
+            )}--seed {outcome.Seed} --trace
             """;
     }
 }

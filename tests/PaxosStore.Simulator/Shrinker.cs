@@ -1,8 +1,8 @@
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Shortens a failing plan. It leaves out faults and clients' steps as long as the same invariant fails (delta debugging; Zeller and Hildebrandt 2002), then
-/// calms the network and simplifies other settings.
+/// Shortens a failing plan. It leaves out faults and clients' steps as long as the same invariant fails (delta
+/// debugging; Zeller and Hildebrandt 2002), then calms the network and simplifies other settings.
 /// </summary>
 internal sealed class Shrinker
 {
@@ -15,7 +15,8 @@ internal sealed class Shrinker
     /// <param name="mostRuns">Number of runs after which it settles for the shortest plan so far.</param>
     public Shrinker(Plan plan, Func<Plan, string?> invariantOf, int mostRuns = 5_000)
     {
-        (_invariantOf, _mostRuns) = (invariantOf, mostRuns);
+        _invariantOf = invariantOf;
+        _mostRuns = mostRuns;
         _invariant = invariantOf(plan) ?? throw new ArgumentException("nothing fails in this plan", nameof(plan));
         Shortest = plan;
     }
@@ -33,9 +34,11 @@ internal sealed class Shrinker
             before = Shortest;
             Reduce(p => p.Steps ?? [], (p, steps) => p with { Steps = steps });
             Reduce(p => p.Faults, (p, faults) => p with { Faults = faults });
-            foreach (var calmer in Calmer()) Try(calmer(Shortest));
-        }
-        while (Runs < _mostRuns && before != Shortest);
+            foreach (var calmer in Calmer())
+            {
+                Try(calmer(Shortest));
+            }
+        } while (Runs < _mostRuns && before != Shortest);
         return Shortest;
     }
 
@@ -45,33 +48,50 @@ internal sealed class Shrinker
         for (var parts = 1; list(Shortest).Count > 0; parts = Math.Min(parts * 2, list(Shortest).Count))
         {
             var size = (list(Shortest).Count + parts - 1) / parts;
-            for (var at = 0; at < list(Shortest).Count && Runs < _mostRuns;)
+            for (var at = 0; at < list(Shortest).Count && Runs < _mostRuns; )
             {
                 var all = list(Shortest);
                 List<T> rest = [.. all.Take(at), .. all.Skip(at + size)];
-                if (!Try(with(Shortest, rest))) at += size;
+                if (!Try(with(Shortest, rest)))
+                {
+                    at += size;
+                }
             }
 
-            if (size == 1 || Runs >= _mostRuns) return;
+            if (size == 1 || Runs >= _mostRuns)
+            {
+                return;
+            }
         }
     }
 
     private static IEnumerable<Func<Plan, Plan>> Calmer() =>
-    [
-        p => p with { Drop = 0 },
-        p => p with { Duplicate = 0 },
-        p => p with { Tail = 0 },
-        p => p.NonVoting == 0 ? p : p with { NonVoting = 0 },
-        p => p.Extras.SnapshotEvery == 0 ? p : p with { Extras = p.Extras with { SnapshotEvery = 0 } },
-        p => p.Steps is null && p.Clients > 1 ? p with { Clients = p.Clients - 1 } : p,
-        p => p.Faults.Count == 0 ? p with { FaultsEnd = p.FaultsEnd / 2 } : p.Faults[^1].At * 2 < p.FaultsEnd ? p with { FaultsEnd = p.FaultsEnd * 3 / 4 } : p,
-    ];
+        [
+            p => p with { Drop = 0 },
+            p => p with { Duplicate = 0 },
+            p => p with { Tail = 0 },
+            p => p.NonVoting == 0 ? p : p with { NonVoting = 0 },
+            p => p.Extras.SnapshotEvery == 0 ? p : p with { Extras = p.Extras with { SnapshotEvery = 0 } },
+            p => p.Steps is null && p.Clients > 1 ? p with { Clients = p.Clients - 1 } : p,
+            p =>
+                p.Faults.Count == 0 ? p with { FaultsEnd = p.FaultsEnd / 2 }
+                : p.Faults[^1].At * 2 < p.FaultsEnd ? p with { FaultsEnd = p.FaultsEnd * 3 / 4 }
+                : p,
+        ];
 
     private bool Try(Plan plan)
     {
-        if (plan == Shortest || Runs >= _mostRuns) return false;
+        if (plan == Shortest || Runs >= _mostRuns)
+        {
+            return false;
+        }
+
         Runs++;
-        if (_invariantOf(plan) != _invariant) return false;
+        if (_invariantOf(plan) != _invariant)
+        {
+            return false;
+        }
+
         Shortest = plan;
         return true;
     }

@@ -6,14 +6,19 @@ using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>A node's identity, on disk beside the journal. It changes when the journal turns out to be damaged.</summary>
+/// <summary>
+/// A node's identity, on disk beside the journal. It changes when the journal turns out to be damaged.
+/// </summary>
 /// <param name="Incarnation">Drawn when the journal was made.</param>
 /// <param name="Forgetful">Whether the journal has lost records.</param>
 /// <param name="Start">The base of the log, unless the journal has another one.</param>
 /// <param name="JoinedAt">Version of the configuration with which the node joined; null for a founder.</param>
 internal sealed record Identity(ulong Incarnation, bool Forgetful, LogBase Start, long? JoinedAt);
 
-/// <summary>One node: its roles, disks, clock and state machine. <see cref="Simulation"/> carries out the work that its replica returns.</summary>
+/// <summary>
+/// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> carries out the work that its replica
+/// returns.
+/// </summary>
 internal sealed class SimNode
 {
     private readonly Plan _plan;
@@ -27,10 +32,15 @@ internal sealed class SimNode
 
     public SimNode(int index, Plan plan, Defects defects)
     {
-        (Index, _plan, _defects, _rate) = (index, plan, defects, plan.Extras.Rates[index]);
+        Index = index;
+        _plan = plan;
+        _defects = defects;
+        _rate = plan.Extras.Rates[index];
         Id = new NodeId((ulong)index + 1);
         _seeds = new SplitMix(Plan.Mix(plan.Seed, 20 + (ulong)index));
-        State = plan.Steps is null ? new StateMachine(plan.Clients + 1, plan.Extras.SnapshotEvery, defects) : new Whole.KvReplica(this, plan, defects);
+        State = plan.Steps is null
+            ? new StateMachine(plan.Clients + 1, plan.Extras.SnapshotEvery, defects)
+            : new Whole.KvReplica(this, plan, defects);
         Journal = new SimulatedJournal(defects.Journal);
         Snapshots = new SnapshotStore(defects.OldSnapshotWins);
     }
@@ -63,7 +73,9 @@ internal sealed class SimNode
 
     public long DownFor { get; set; }
 
-    /// <summary>Number of effects between sending a change of members and death; negative = the node does not die over it.</summary>
+    /// <summary>
+    /// Number of effects between sending a change of members and death; negative = the node does not die over it.
+    /// </summary>
     public int DiesOverChange { get; set; } = -1;
 
     /// <summary>Whether the judge has checked its admission.</summary>
@@ -120,9 +132,16 @@ internal sealed class SimNode
     {
         var identity = Identity!;
         Incarnation++;
-        (Up, Paused, DiesAfter, WasLeading) = (true, false, -1, false);
-        (Writing, Intake, SinceSnapshot, UnderWay) = (null, null, 0, []);
-        (_clock, _clockAt) = (_seeds.Below(1_000_000_000), now);
+        Up = true;
+        Paused = false;
+        DiesAfter = -1;
+        WasLeading = false;
+        Writing = null;
+        Intake = null;
+        SinceSnapshot = 0;
+        UnderWay = [];
+        _clock = _seeds.Below(1_000_000_000);
+        _clockAt = now;
         Array.Clear(LocalArrival);
         State.Reset();
         var snapshot = Snapshots.Load(_defects.TakesDamagedSnapshot);
@@ -134,11 +153,22 @@ internal sealed class SimNode
         };
         _startedAs = identity.Incarnation;
         var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = (ulong)Incarnation, Seed = _seeds.Next() };
-        if (_defects.HidesLoss) start = start with { IsForgetful = false };
+        if (_defects.HidesLoss)
+        {
+            start = start with { IsForgetful = false };
+        }
 
         // The run begins after its founders have listened for an existing cluster.
-        Replica = new Replica(start, Wiped ? _plan.Options : _plan.Options with { Listening = TimeSpan.Zero }, _defects.Rules);
-        if (snapshot is not null && !Replica.LacksState) State.Load(snapshot.Data);
+        Replica = new Replica(
+            start,
+            Wiped ? _plan.Options : _plan.Options with { Listening = TimeSpan.Zero },
+            _defects.Rules
+        );
+        if (snapshot is not null && !Replica.LacksState)
+        {
+            State.Load(snapshot.Data);
+        }
+
         Told = Learner.Governing[^1].Configuration.Version;
         AdmissionNoted = Acceptor.Admitted;
     }
@@ -164,8 +194,11 @@ internal sealed class SimNode
 
     public void Stop()
     {
-        (Up, Paused, DiesAfter) = (false, false, -1);
-        (Writing, Intake) = (null, null);
+        Up = false;
+        Paused = false;
+        DiesAfter = -1;
+        Writing = null;
+        Intake = null;
         Held.Clear();
     }
 
@@ -173,5 +206,10 @@ internal sealed class SimNode
 
     public Instant Instant(long now) => new(Elapsed(now), (now / 1000) + WallOffset);
 
-    public void SetRate(double rate, long now) => (_clock, _clockAt, _rate) = (_clock + ((now - _clockAt) * _rate), now, rate);
+    public void SetRate(double rate, long now)
+    {
+        _clock = _clock + ((now - _clockAt) * _rate);
+        _clockAt = now;
+        _rate = rate;
+    }
 }

@@ -3,7 +3,9 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>A disk for a journal's files. When the power fails, it loses, tears, reorders and damages unflushed writes.</summary>
+/// <summary>
+/// A disk for a journal's files. When the power fails, it loses, tears, reorders and damages unflushed writes.
+/// </summary>
 internal sealed class SimulatedDisk : ISegmentDisk
 {
     // Smaller than real sectors, so that more writes are torn.
@@ -16,7 +18,8 @@ internal sealed class SimulatedDisk : ISegmentDisk
     private readonly List<string> _named = [];
 
     /// <summary>All files and their content; callers may damage it.</summary>
-    public IEnumerable<(string Name, byte[] Content)> Contents => _files.OrderBy(f => f.Key, StringComparer.Ordinal).Select(f => (f.Key, f.Value.Now));
+    public IEnumerable<(string Name, byte[] Content)> Contents =>
+        _files.OrderBy(f => f.Key, StringComparer.Ordinal).Select(f => (f.Key, f.Value.Now));
 
     /// <summary>Whether flushes fail.</summary>
     public bool FailsToFlush { get; set; }
@@ -56,15 +59,29 @@ internal sealed class SimulatedDisk : ISegmentDisk
         _deleted.Add((name, file!));
     }
 
-    /// <summary>Cuts the power: each unflushed sector survives, vanishes or turns into rubbish, and the last deletions may be undone.</summary>
+    /// <summary>
+    /// Cuts the power: each unflushed sector survives, vanishes or turns into rubbish, and the last deletions may be
+    /// undone.
+    /// </summary>
     public void LosePower(SplitMix random)
     {
         var undone = random.Below(_deleted.Count + 1);
-        foreach (var (name, file) in _deleted.TakeLast(undone)) _files.TryAdd(name, file);
+        foreach (var (name, file) in _deleted.TakeLast(undone))
+        {
+            _files.TryAdd(name, file);
+        }
+
         _deleted.Clear();
-        if (ForgetsNames) _named.ForEach(n => _files.Remove(n));
+        if (ForgetsNames)
+        {
+            _named.ForEach(n => _files.Remove(n));
+        }
+
         _named.Clear();
-        foreach (var (_, file) in _files.OrderBy(f => f.Key, StringComparer.Ordinal)) file.LosePower(random);
+        foreach (var (_, file) in _files.OrderBy(f => f.Key, StringComparer.Ordinal))
+        {
+            file.LosePower(random);
+        }
     }
 
     private sealed class SimulatedFile(SimulatedDisk disk, long bytes) : ISegment
@@ -81,14 +98,29 @@ internal sealed class SimulatedDisk : ISegmentDisk
         public void Write(long offset, ReadOnlySpan<byte> bytes)
         {
             bytes.CopyTo(Now.AsSpan((int)offset));
-            for (var sector = (int)offset / SectorBytes; sector * SectorBytes < offset + bytes.Length; sector++) _dirty.Add(sector);
+            for (var sector = (int)offset / SectorBytes; sector * SectorBytes < offset + bytes.Length; sector++)
+            {
+                _dirty.Add(sector);
+            }
         }
 
         public void Flush()
         {
-            if (disk.FailsToFlush) throw new IOException("the disk fails to flush");
-            if (disk.IgnoresFlush) return;
-            foreach (var sector in _dirty) Sector(Now, sector).CopyTo(Sector(_durable, sector));
+            if (disk.FailsToFlush)
+            {
+                throw new IOException("the disk fails to flush");
+            }
+
+            if (disk.IgnoresFlush)
+            {
+                return;
+            }
+
+            foreach (var sector in _dirty)
+            {
+                Sector(Now, sector).CopyTo(Sector(_durable, sector));
+            }
+
             _dirty.Clear();
         }
 
@@ -97,19 +129,23 @@ internal sealed class SimulatedDisk : ISegmentDisk
             foreach (var sector in _dirty)
             {
                 var survives = random.Below(8);
-                if (survives < 3) Sector(_durable, sector).CopyTo(Sector(Now, sector));
-
+                if (survives < 3)
+                {
+                    Sector(_durable, sector).CopyTo(Sector(Now, sector));
+                }
                 // A torn write damages only the bytes that it changes.
-                else if (survives == 3) Spoil(sector, random);
+                else if (survives == 3)
+                {
+                    Spoil(sector, random);
+                }
+
                 Sector(Now, sector).CopyTo(Sector(_durable, sector));
             }
 
             _dirty.Clear();
         }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
 
         private void Spoil(int sector, SplitMix random)
         {
@@ -117,10 +153,14 @@ internal sealed class SimulatedDisk : ISegmentDisk
             var before = Sector(_durable, sector);
             for (var i = 0; i < now.Length; i++)
             {
-                if (now[i] != before[i]) now[i] = (byte)random.Below(256);
+                if (now[i] != before[i])
+                {
+                    now[i] = (byte)random.Below(256);
+                }
             }
         }
 
-        private static Span<byte> Sector(byte[] content, int sector) => content.AsSpan(sector * SectorBytes, Math.Min(SectorBytes, content.Length - (sector * SectorBytes)));
+        private static Span<byte> Sector(byte[] content, int sector) =>
+            content.AsSpan(sector * SectorBytes, Math.Min(SectorBytes, content.Length - (sector * SectorBytes)));
     }
 }

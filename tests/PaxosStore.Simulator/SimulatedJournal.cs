@@ -6,7 +6,8 @@ using PaxosStore.Node.Startup;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// The journal of one node: the product's own files on a simulated disk. The files hold only the numbers of the writes; this class keeps the records.
+/// The journal of one node: the product's own files on a simulated disk. The files hold only the numbers of the writes;
+/// this class keeps the records.
 /// </summary>
 internal sealed class SimulatedJournal
 {
@@ -56,20 +57,32 @@ internal sealed class SimulatedJournal
     {
         Extent = Extent with { LastWrite = _log.Last, DeletedThrough = Math.Max(Extent.DeletedThrough, through) };
         _log.Truncate(through + (_defect == JournalDefect.DeletesTooMuch ? 20 : 0));
-        var first = _disk.List().Where(n => n.EndsWith(".log", StringComparison.Ordinal)).Min(n => Convert.ToInt64(n[..16], 16));
+        var first = _disk
+            .List()
+            .Where(n => n.EndsWith(".log", StringComparison.Ordinal))
+            .Min(n => Convert.ToInt64(n[..16], 16));
         var deleted = _writes.TakeWhile(w => w.Number < first).ToArray();
         _writes.RemoveRange(0, deleted.Length);
         return deleted.SelectMany(w => w.Records);
     }
 
     /// <summary>
-    /// Ends the process or cuts the power, perhaps in the middle of a write. Returns the records that became durable without the process knowing.
+    /// Ends the process or cuts the power, perhaps in the middle of a write. Returns the records that became durable
+    /// without the process knowing.
     /// </summary>
     public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> underWay, SplitMix random)
     {
         var told = _log.Last;
-        if (underWay.Length > 0 && random.Below(3) > 0) Interrupt(_defect == JournalDefect.SkipsTornRecord ? underWay.RemoveAt(0) : underWay);
-        if (random.Below(2) == 0) _disk.LosePower(random);
+        if (underWay.Length > 0 && random.Below(3) > 0)
+        {
+            Interrupt(_defect == JournalDefect.SkipsTornRecord ? underWay.RemoveAt(0) : underWay);
+        }
+
+        if (random.Below(2) == 0)
+        {
+            _disk.LosePower(random);
+        }
+
         IsBroken = false;
         try
         {
@@ -80,7 +93,11 @@ internal sealed class SimulatedJournal
             throw new ViolationException("durable records lost", e.Message);
         }
 
-        if (_log.Last < told) throw new ViolationException("durable records lost", $"{told} writes were durable, {_log.Last} are left");
+        if (_log.Last < told)
+        {
+            throw new ViolationException("durable records lost", $"{told} writes were durable, {_log.Last} are left");
+        }
+
         return _log.Last > told ? _writes[^1].Records : [];
     }
 
@@ -88,25 +105,42 @@ internal sealed class SimulatedJournal
     public void Replace(ImmutableArray<JournalRecord> records)
     {
         Extent = default;
-        _disk = new SimulatedDisk { IgnoresFlush = _defect == JournalDefect.NeverFlushes, ForgetsNames = _defect == JournalDefect.ForgetsNames };
+        _disk = new SimulatedDisk
+        {
+            IgnoresFlush = _defect == JournalDefect.NeverFlushes,
+            ForgetsNames = _defect == JournalDefect.ForgetsNames,
+        };
         _writes = Read();
-        if (records.Length > 0) Write(records);
+        if (records.Length > 0)
+        {
+            Write(records);
+        }
     }
 
     /// <summary>Flips a bit. Returns true if the journal notices and can't be opened any more.</summary>
     public bool Damage(SplitMix random)
     {
         var files = _disk.Contents.ToArray();
-        if (files.Length == 0) return false;
-        var (content, told) = (files[random.Below(files.Length)].Content, _log.Last);
-        var (at, bit) = (random.Below(content.Length), (byte)(1 << random.Below(8)));
+        if (files.Length == 0)
+        {
+            return false;
+        }
+
+        var content = files[random.Below(files.Length)].Content;
+        var told = _log.Last;
+        var at = random.Below(content.Length);
+        var bit = (byte)(1 << random.Below(8));
         content[at] ^= bit;
         try
         {
             Read();
 
             // A damaged last record looks like a torn write after a power failure, so the journal can't notice it.
-            if (_log.Last < told) content[at] ^= bit;
+            if (_log.Last < told)
+            {
+                content[at] ^= bit;
+            }
+
             Read();
             return false;
         }
@@ -117,12 +151,17 @@ internal sealed class SimulatedJournal
     }
 
     /// <summary>The readable records of a damaged journal.</summary>
-    public IEnumerable<JournalRecord> Salvage() => SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
+    public IEnumerable<JournalRecord> Salvage() =>
+        SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
 
     /// <summary>Interrupts a write: the disk may have all of it, a part or nothing.</summary>
     private void Interrupt(ImmutableArray<JournalRecord> underWay)
     {
-        if (underWay.IsEmpty) return;
+        if (underWay.IsEmpty)
+        {
+            return;
+        }
+
         IsBroken = true;
         try
         {
@@ -139,13 +178,22 @@ internal sealed class SimulatedJournal
         var found = new List<JournalWrite>();
         _disk.IgnoresFlush |= _defect == JournalDefect.TrustsMemory;
         _log?.Dispose();
-        _log = SegmentLog.Open(_disk, (number, bytes) => found.Add(new JournalWrite(number, Records(bytes))), FileBytes);
+        _log = SegmentLog.Open(
+            _disk,
+            (number, bytes) => found.Add(new JournalWrite(number, Records(bytes))),
+            FileBytes
+        );
         _disk.IgnoresFlush = _defect == JournalDefect.NeverFlushes;
-        if (_defect == JournalDefect.LeavesOutLast && found.Count > 1) found.RemoveAt(found.Count - 1);
+        if (_defect == JournalDefect.LeavesOutLast && found.Count > 1)
+        {
+            found.RemoveAt(found.Count - 1);
+        }
+
         return found;
     }
 
-    private ImmutableArray<JournalRecord> Records(ReadOnlyMemory<byte> bytes) => _written[BitConverter.ToInt32(bytes.Span)];
+    private ImmutableArray<JournalRecord> Records(ReadOnlyMemory<byte> bytes) =>
+        _written[BitConverter.ToInt32(bytes.Span)];
 }
 
 /// <summary>Deliberate mistakes in the journal.</summary>

@@ -3,7 +3,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Carries out the work that a replica returns, one part at a time, so that the node can die between any two.</summary>
+/// <summary>
+/// Carries out the work that a replica returns, one part at a time, so that the node can die between any two.
+/// </summary>
 internal sealed partial class Simulation
 {
     private void Perform(SimNode node, Role role, Ready ready)
@@ -14,32 +16,68 @@ internal sealed partial class Simulation
             _workload.OnProposer(node);
         }
 
-        if (!node.AdmissionNoted && node.Acceptor.IsAdmissionRecorded) NoteAdmission(node);
-        if (!ready.Write.IsEmpty) BeginWrite(node, ready.Write);
-        if (DiesHere(node)) return;
+        if (!node.AdmissionNoted && node.Acceptor.IsAdmissionRecorded)
+        {
+            NoteAdmission(node);
+        }
+
+        if (!ready.Write.IsEmpty)
+        {
+            BeginWrite(node, ready.Write);
+        }
+
+        if (DiesHere(node))
+        {
+            return;
+        }
+
         foreach (var message in ready.Send)
         {
-            if (node.DiesOverChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] }) DieSoon(node);
+            if (node.DiesOverChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
+            {
+                DieSoon(node);
+            }
+
             Send(node, role, message);
-            if (DiesHere(node)) return;
+            if (DiesHere(node))
+            {
+                return;
+            }
         }
 
         foreach (var chosen in ready.Apply)
         {
             Apply(node, chosen);
-            if (DiesHere(node)) return;
+            if (DiesHere(node))
+            {
+                return;
+            }
         }
 
-        if (ready.Delete > 0) DeleteWrites(node, ready.Delete);
+        if (ready.Delete > 0)
+        {
+            DeleteWrites(node, ready.Delete);
+        }
+
         if (ready.Serve is var (to, request))
         {
             node.State.Serving(request);
             Send(node, Role.Learner, new Outgoing(to, Role.Learner, Piece(node, request)));
         }
 
-        if (ready.Store is { } piece) After(Storing(node, 1), new Event(EventKind.PieceStored, node.Index, 0, 0, node.Incarnation, 0, piece));
-        if (ready.Stop != StopReason.None) StopForGood(node, ready.Stop);
-        else if (ready.Apply.Count > 0) TakeSnapshotIfDue(node);
+        if (ready.Store is { } piece)
+        {
+            After(Storing(node, 1), new Event(EventKind.PieceStored, node.Index, 0, 0, node.Incarnation, 0, piece));
+        }
+
+        if (ready.Stop != StopReason.None)
+        {
+            StopForGood(node, ready.Stop);
+        }
+        else if (ready.Apply.Count > 0)
+        {
+            TakeSnapshotIfDue(node);
+        }
     }
 
     private void NoteLeadership(SimNode node)
@@ -62,29 +100,50 @@ internal sealed partial class Simulation
         _judge.Applied(node.Index, chosen, node.State, node.Told, _now);
         _trace.Applied(_now, node.Index, chosen, node.State.Chain);
         _workload.OnApplied(node, chosen);
-        if (chosen.Next is { } next) ExpectJoiners(next);
+        if (chosen.Next is { } next)
+        {
+            ExpectJoiners(next);
+        }
     }
 
     // Journal.
 
     private void BeginWrite(SimNode node, ImmutableArray<JournalRecord> records)
     {
-        foreach (var record in records) _judge.Handed(node.Index, record);
+        foreach (var record in records)
+        {
+            _judge.Handed(node.Index, record);
+        }
 
-        node.UnderWay = _defects.BaseWithoutPromise ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)] : records;
+        node.UnderWay = _defects.BaseWithoutPromise
+            ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)]
+            : records;
         var latency = 20 + (long)(-Math.Log(1 - _disk.NextUnit()) * _plan.DiskMean);
         latency = (long)(latency * _plan.Extras.DiskFactors[node.Index]);
-        if (_now < node.DiskSlowUntil && !_healed) latency += node.DiskSlowUntil - _now;
+        if (_now < node.DiskSlowUntil && !_healed)
+        {
+            latency += node.DiskSlowUntil - _now;
+        }
+
         After(latency, new Event(EventKind.WriteDone, node.Index, 0, Role.Acceptor, node.Incarnation, 0, null));
     }
 
     private void WriteDone(SimNode node, Event e)
     {
-        if (!node.UnderWay.IsEmpty && !BringToDisk(node)) return;
+        if (!node.UnderWay.IsEmpty && !BringToDisk(node))
+        {
+            return;
+        }
 
         // The disk completes a write even while the process is paused. The process learns of it later.
-        if (node.Paused) node.Held.Enqueue(e);
-        else Perform(node, Role.Acceptor, node.Replica.Written());
+        if (node.Paused)
+        {
+            node.Held.Enqueue(e);
+        }
+        else
+        {
+            Perform(node, Role.Acceptor, node.Replica.Written());
+        }
     }
 
     /// <summary>Completes the write; false when it failed and the node stopped.</summary>
@@ -97,7 +156,11 @@ internal sealed partial class Simulation
         catch (IOException)
         {
             node.Journal.IsBroken = false;
-            if (!_defects.WriteErrorIgnored) Crash(node, Plan.ElectionTimeout);
+            if (!_defects.WriteErrorIgnored)
+            {
+                Crash(node, Plan.ElectionTimeout);
+            }
+
             node.UnderWay = [];
             return _defects.WriteErrorIgnored;
         }
@@ -122,8 +185,14 @@ internal sealed partial class Simulation
     {
         var to = (int)outgoing.To.Value - 1;
         _judge.Sent(node.Index, node.Incarnation, node.Tenure, to != node.Index, outgoing.Message, _now);
-        if (to == node.Index) SendLocally(node, from, outgoing.Role, outgoing.Message);
-        else SendAbroad(node.Index, to, outgoing.Role, outgoing.Message);
+        if (to == node.Index)
+        {
+            SendLocally(node, from, outgoing.Role, outgoing.Message);
+        }
+        else
+        {
+            SendAbroad(node.Index, to, outgoing.Role, outgoing.Message);
+        }
     }
 
     /// <summary>Sends to another role of the same node: fast, in order, and lost only with the process.</summary>
@@ -136,35 +205,60 @@ internal sealed partial class Simulation
 
     private void SendAbroad(int from, int to, Role role, Message message)
     {
-        if (message is Accept && _now < _valuesLostUntil && !_healed) return;
+        if (message is Accept && _now < _valuesLostUntil && !_healed)
+        {
+            return;
+        }
+
         Span<long> delays = stackalloc long[2];
         var copies = _network.Route(from, to, delays);
 
-        // The product's transport never duplicates a message. The protocol core does not rely on that, but the client side does.
-        if (_plan.Steps is not null && message is Propose) copies = Math.Min(copies, 1);
-        for (var i = 0; i < copies; i++) After(delays[i], new Event(EventKind.Deliver, to, from, role, 0, 0, message));
+        // The product's transport never duplicates a message. The protocol core does not rely on that, but the client
+        // side does.
+        if (_plan.Steps is not null && message is Propose)
+        {
+            copies = Math.Min(copies, 1);
+        }
+
+        for (var i = 0; i < copies; i++)
+        {
+            After(delays[i], new Event(EventKind.Deliver, to, from, role, 0, 0, message));
+        }
     }
 
     /// <summary>Sends from the client side of a node to the leader's proposer.</summary>
-    public void SendFromClient(SimNode node, NodeId leader, Message message) => Send(node, Role.Client, new Outgoing(leader, Role.Proposer, message));
+    public void SendFromClient(SimNode node, NodeId leader, Message message) =>
+        Send(node, Role.Client, new Outgoing(leader, Role.Proposer, message));
 
     /// <summary>Hands a message to a node's own proposer at once.</summary>
-    public void ProposeHere(SimNode node, Message message) => Perform(node, Role.Proposer, node.Replica.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
+    public void ProposeHere(SimNode node, Message message) =>
+        Perform(node, Role.Proposer, node.Replica.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
 
     /// <summary>Sends from the client side of one node to that of another.</summary>
-    public void SendToClients(SimNode node, NodeId to, Message message) => Send(node, Role.Client, new Outgoing(to, Role.Client, message));
+    public void SendToClients(SimNode node, NodeId to, Message message) =>
+        Send(node, Role.Client, new Outgoing(to, Role.Client, message));
 
     // The end of a process.
 
     private static void DieSoon(SimNode node)
     {
-        (node.DiesAfter, node.DownFor, node.DiesOverChange) = (node.DiesOverChange, Plan.ElectionTimeout, -1);
+        node.DiesAfter = node.DiesOverChange;
+        node.DownFor = Plan.ElectionTimeout;
+        node.DiesOverChange = -1;
     }
 
     private bool DiesHere(SimNode node)
     {
-        if (node.DiesAfter < 0) return false;
-        if (node.DiesAfter-- > 0) return false;
+        if (node.DiesAfter < 0)
+        {
+            return false;
+        }
+
+        if (node.DiesAfter-- > 0)
+        {
+            return false;
+        }
+
         Crash(node, node.DownFor);
         return true;
     }
@@ -178,9 +272,14 @@ internal sealed partial class Simulation
 
     private void Die(SimNode node)
     {
-        var (underWay, kept) = (node.UnderWay, node.Journal.Die(node.UnderWay, _faults));
+        var underWay = node.UnderWay;
+        var kept = node.Journal.Die(node.UnderWay, _faults);
         Counters.RecordsLost += underWay.Length - kept.Length;
-        _trace.Note(_now, node.Index, $"dies, {kept.Length} of {underWay.Length} records that were not durable survive");
+        _trace.Note(
+            _now,
+            node.Index,
+            $"dies, {kept.Length} of {underWay.Length} records that were not durable survive"
+        );
         node.Stop();
         _workload.OnStopped(node);
         MadeDurable(node, kept);

@@ -4,8 +4,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// The end of a run: faults stop, a core is repaired, and all other nodes stay broken. The core holds a quorum of every configuration that may govern, so it must
-/// make progress.
+/// The end of a run: faults stop, a core is repaired, and all other nodes stay broken. The core holds a quorum of every
+/// configuration that may govern, so it must make progress.
 /// </summary>
 internal sealed partial class Simulation
 {
@@ -14,13 +14,17 @@ internal sealed partial class Simulation
 
     public bool InCore(int node) => (_core & (1UL << node)) != 0;
 
-    private bool IsDeadForGood(int node) => _nodes[node].Retired || (_healed && (_nodes[node].Gone != StopReason.None || (!InCore(node) && _plan.Rest == Frozen.Dead)));
+    private bool IsDeadForGood(int node) =>
+        _nodes[node].Retired
+        || (_healed && (_nodes[node].Gone != StopReason.None || (!InCore(node) && _plan.Rest == Frozen.Dead)));
 
     /// <summary>The node for the client that must succeed: a member in the core.</summary>
     public int ProbeHome()
     {
         var homes = _nodes.Where(n => InCore(n.Index) && n.Up && _judge.Newest.Find(n.Id) is not null).ToArray();
-        return homes.FirstOrDefault(n => _judge.Newest.IsVoter(n.Id))?.Index ?? homes.FirstOrDefault()?.Index ?? BitOperations.TrailingZeroCount(_core);
+        return homes.FirstOrDefault(n => _judge.Newest.IsVoter(n.Id))?.Index
+            ?? homes.FirstOrDefault()?.Index
+            ?? BitOperations.TrailingZeroCount(_core);
     }
 
     private void HealCore()
@@ -32,29 +36,45 @@ internal sealed partial class Simulation
         _operator?.Stop();
         foreach (var node in _nodes.Where(n => n.Identity is not null))
         {
-            (node.DiesAfter, node.Journal.IsBroken) = (-1, false);
-            if (InCore(node.Index)) Repair(node);
-            else Freeze(node);
+            node.DiesAfter = -1;
+            node.Journal.IsBroken = false;
+            if (InCore(node.Index))
+            {
+                Repair(node);
+            }
+            else
+            {
+                Freeze(node);
+            }
         }
 
-        foreach (var node in _nodes.Where(n => n.Identity is null && InCore(n.Index))) Join(node);
+        foreach (var node in _nodes.Where(n => n.Identity is null && InCore(n.Index)))
+        {
+            Join(node);
+        }
     }
 
     // The core.
 
     /// <summary>
-    /// Draws the core: enough voters for every configuration that governs or may come to govern, and all candidates. Together they hold every chosen value, and
-    /// each knows another one. If no draw finds such a set, the core is every node that can still run.
+    /// Draws the core: enough voters for every configuration that governs or may come to govern, and all candidates.
+    /// Together they hold every chosen value, and each knows another one. If no draw finds such a set, the core is
+    /// every node that can still run.
     /// </summary>
     private ulong FindCore()
     {
         var r = new SplitMix(Plan.Mix(_plan.Seed, 9));
-        var usable = Mask(n => n.Identity is not null && n.Gone == StopReason.None && (!n.Wiped || _judge[n.Index].Admitted));
+        var usable = Mask(n =>
+            n.Identity is not null && n.Gone == StopReason.None && (!n.Wiped || _judge[n.Index].Admitted)
+        );
         var sound = usable & Mask(n => _judge[n.Index] is { Admitted: true, Hollow: false });
         for (var attempt = 0; attempt < 30; attempt++)
         {
             var core = DrawCore(r, sound, usable);
-            if (core != 0 && _judge.HoldAll(core) && CanLead(core) && KnowOneAnother(core)) return core;
+            if (core != 0 && _judge.HoldAll(core) && CanLead(core) && KnowOneAnother(core))
+            {
+                return core;
+            }
         }
 
         return usable;
@@ -64,50 +84,104 @@ internal sealed partial class Simulation
     {
         ulong core = 0;
         var everybody = r.Below(3) == 0;
-        var held = _nodes.Where(n => (sound & Bit(n.Id)) != 0 && _judge.Newest.IsVoter(n.Id)).Select(KnownOn).DefaultIfEmpty(Slot.Zero).Max();
-        foreach (var configuration in _judge.From(held.Next).Select(g => g.Configuration).Concat(_judge.Pending).SelectMany(c => WithPromotions(c, sound)))
+        var held = _nodes
+            .Where(n => (sound & Bit(n.Id)) != 0 && _judge.Newest.IsVoter(n.Id))
+            .Select(KnownOn)
+            .DefaultIfEmpty(Slot.Zero)
+            .Max();
+        foreach (
+            var configuration in _judge
+                .From(held.Next)
+                .Select(g => g.Configuration)
+                .Concat(_judge.Pending)
+                .SelectMany(c => WithPromotions(c, sound))
+        )
         {
             var voters = configuration.Voters.Where(v => (sound & Bit(v)) != 0).OrderBy(_ => r.Next()).ToArray();
-            if (voters.Length < configuration.QuorumSize) return 0;
-            foreach (var voter in everybody ? voters : voters[..configuration.QuorumSize]) core |= Bit(voter);
-            foreach (var member in configuration.Members.Where(m => m.Kind == MemberKind.Candidate)) core |= Bit(member.Id);
+            if (voters.Length < configuration.QuorumSize)
+            {
+                return 0;
+            }
+
+            foreach (var voter in everybody ? voters : voters[..configuration.QuorumSize])
+            {
+                core |= Bit(voter);
+            }
+
+            foreach (var member in configuration.Members.Where(m => m.Kind == MemberKind.Candidate))
+            {
+                core |= Bit(member.Id);
+            }
         }
 
         return core & (usable | Mask(n => n.Identity is null));
     }
 
     /// <summary>
-    /// Adds the configurations in which a candidate that has just lost its journal is promoted all the same. It can't vote there, so the others must be a quorum.
+    /// Adds the configurations in which a candidate that has just lost its journal is promoted all the same. It can't
+    /// vote there, so the others must be a quorum.
     /// </summary>
     private IEnumerable<Configuration> WithPromotions(Configuration configuration, ulong sound)
     {
         yield return configuration;
-        foreach (var member in configuration.Members.Where(m => m.Kind == MemberKind.Candidate && (sound & Bit(m.Id)) == 0 && HasJustLost(Node(m.Id))))
+        foreach (
+            var member in configuration.Members.Where(m =>
+                m.Kind == MemberKind.Candidate && (sound & Bit(m.Id)) == 0 && HasJustLost(Node(m.Id))
+            )
+        )
+        {
             yield return configuration = configuration.With(member.Id, MemberKind.Voter);
+        }
     }
 
     /// <summary>Whether a node has lost its journal, started again or not.</summary>
     private static bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { Forgetful: true };
 
-    /// <summary>Whether a voter in the core knows enough of the log to lead with the promises of the core alone.</summary>
-    private bool CanLead(ulong core) => _nodes.Any(n => (core & Bit(n.Id)) != 0 && _judge.Newest.IsVoter(n.Id) && n.Identity is not null
-        && VotesEverywhere(n) && _judge.From(KnownOn(n).Next).All(g => BitOperations.PopCount(core & Judge.Mask(g.Configuration)) >= g.Configuration.QuorumSize));
+    /// <summary>
+    /// Whether a voter in the core knows enough of the log to lead with the promises of the core alone.
+    /// </summary>
+    private bool CanLead(ulong core) =>
+        _nodes.Any(n =>
+            (core & Bit(n.Id)) != 0
+            && _judge.Newest.IsVoter(n.Id)
+            && n.Identity is not null
+            && VotesEverywhere(n)
+            && _judge
+                .From(KnownOn(n).Next)
+                .All(g => BitOperations.PopCount(core & Judge.Mask(g.Configuration)) >= g.Configuration.QuorumSize)
+        );
 
-    private bool VotesEverywhere(SimNode node) => _judge.From(KnownOn(node).Next).All(g => g.Configuration.IsVoter(node.Id));
+    private bool VotesEverywhere(SimNode node) =>
+        _judge.From(KnownOn(node).Next).All(g => g.Configuration.IsVoter(node.Id));
 
-    private Slot KnownOn(SimNode node) => Slot.Max(_judge[node.Index].DurableChosen, node.Up ? node.Acceptor.Chosen : Slot.Zero);
+    private Slot KnownOn(SimNode node) =>
+        Slot.Max(_judge[node.Index].DurableChosen, node.Up ? node.Acceptor.Chosen : Slot.Zero);
 
-    private bool KnowOneAnother(ulong core) => BitOperations.PopCount(core) == 1 || _nodes.All(n => (core & Bit(n.Id)) == 0 || n.Identity is null
-        || n.Learner.Governing.Nodes().Any(other => other != n.Id && (core & Bit(other)) != 0 && _judge.Newest.Find(other) is not null));
+    private bool KnowOneAnother(ulong core) =>
+        BitOperations.PopCount(core) == 1
+        || _nodes.All(n =>
+            (core & Bit(n.Id)) == 0
+            || n.Identity is null
+            || n.Learner.Governing.Nodes()
+                .Any(other => other != n.Id && (core & Bit(other)) != 0 && _judge.Newest.Find(other) is not null)
+        );
 
-    private ulong Mask(Func<SimNode, bool> condition) => _nodes.Where(condition).Aggregate(0UL, (mask, n) => mask | Bit(n.Id));
+    private ulong Mask(Func<SimNode, bool> condition) =>
+        _nodes.Where(condition).Aggregate(0UL, (mask, n) => mask | Bit(n.Id));
 
     private static ulong Bit(NodeId node) => 1UL << ((int)node.Value - 1);
 
     private void Repair(SimNode node)
     {
-        if (!node.Up && node.Gone == StopReason.None) Start(node);
-        if (node.Paused) Resume(node, node.Incarnation);
+        if (!node.Up && node.Gone == StopReason.None)
+        {
+            Start(node);
+        }
+
+        if (node.Paused)
+        {
+            Resume(node, node.Incarnation);
+        }
     }
 
     private void Freeze(SimNode node)
@@ -132,87 +206,152 @@ internal sealed partial class Simulation
     // The demands.
 
     /// <summary>
-    /// Demands that the core complete a new write and a read after it within 20 election time-outs. Where a slow node may lead it has 60, because each answer
-    /// takes most of a time-out. Then the newest configuration must govern, every candidate must have its vote, and the whole core must apply the same log. The
-    /// core gets more time as long as its nodes are still catching up.
+    /// Demands that the core complete a new write and a read after it within 20 election time-outs. Where a slow node
+    /// may lead it has 60, because each answer takes most of a time-out. Then the newest configuration must govern,
+    /// every candidate must have its vote, and the whole core must apply the same log. The core gets more time as long
+    /// as its nodes are still catching up.
     /// </summary>
     private void DemandProgress()
     {
-        if (_defects.SafetyOnly) return;
+        if (_defects.SafetyOnly)
+        {
+            return;
+        }
+
         var began = _now;
         _workload.BeginProbe(ProbeHome());
         RunWhileMoving((_plan.Rest == Frozen.Slow ? 60 : 20) * Plan.ElectionTimeout, () => _workload.ProbeDone);
-        if (!_workload.ProbeDone && NoteQuorumLost()) return;
-        if (!_workload.ProbeDone) throw new ViolationException("no progress", $"no write and read through {_now - began} us after the faults ended");
+        if (!_workload.ProbeDone && NoteQuorumLost())
+        {
+            return;
+        }
+
+        if (!_workload.ProbeDone)
+        {
+            throw new ViolationException(
+                "no progress",
+                $"no write and read through {_now - began} us after the faults ended"
+            );
+        }
+
         if (_operator is not null)
         {
             RunWhileMoving(100 * Plan.ElectionTimeout, MembersAreSettled);
 
             // The last promotion may have gone to a node that had just lost its journal.
-            if (!MembersAreSettled() && NoteQuorumLost()) return;
+            if (!MembersAreSettled() && NoteQuorumLost())
+            {
+                return;
+            }
+
             DemandMembers();
         }
 
         var goal = _judge.AppliedAnywhere;
         RunWhileLevelling(40 * Plan.ElectionTimeout, goal);
-        if (!CoreApplied(goal)) throw new ViolationException("core not level", $"not all of the core applied #{goal}");
+        if (!CoreApplied(goal))
+        {
+            throw new ViolationException("core not level", $"not all of the core applied #{goal}");
+        }
+
         _workload.Settle();
     }
 
-    /// <summary>Runs for up to five stretches (us), as long as the nodes apply entries in each. A slow network may deliver entries one by one.</summary>
+    /// <summary>
+    /// Runs for up to five stretches (us), as long as the nodes apply entries in each. A slow network may deliver
+    /// entries one by one.
+    /// </summary>
     private void RunWhileMoving(long stretch, Func<bool> isDone)
     {
-        long before, after = Applied();
+        long before,
+            after = Applied();
         for (var i = 0; i < 5; i++)
         {
             RunUntil(_now + stretch, isDone);
             (before, after) = (after, Applied());
-            if (isDone() || after == before) return;
+            if (isDone() || after == before)
+            {
+                return;
+            }
         }
     }
 
     /// <summary>Runs as long as the core lacks fewer entries after each stretch (us) than before it.</summary>
     private void RunWhileLevelling(long stretch, long goal)
     {
-        for (var before = long.MaxValue; !CoreApplied(goal) && Missing(goal) < before;)
+        for (var before = long.MaxValue; !CoreApplied(goal) && Missing(goal) < before; )
         {
             before = Missing(goal);
             RunUntil(_now + stretch, () => CoreApplied(goal));
         }
     }
 
-    private long Missing(long goal) => _nodes.Where(n => InCore(n.Index) && _judge.Newest.Find(n.Id) is not null).Sum(n => Math.Max(0, goal - (n.Up ? n.State.Applied : 0)));
+    private long Missing(long goal) =>
+        _nodes
+            .Where(n => InCore(n.Index) && _judge.Newest.Find(n.Id) is not null)
+            .Sum(n => Math.Max(0, goal - (n.Up ? n.State.Applied : 0)));
 
     private long Applied() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
 
     /// <summary>
-    /// Whether the faults went beyond what a cluster can survive. Planned faults leave a quorum whole, but do not foresee promotions: voters may lose their
-    /// journals just as they get their votes, and the rest is no quorum. Or a change replaced nearly all voters at once, which the product never does, and every
-    /// node that votes before and after it is gone or has lost its journal.
+    /// Whether the faults went beyond what a cluster can survive. Planned faults leave a quorum whole, but do not
+    /// foresee promotions: voters may lose their journals just as they get their votes, and the rest is no quorum. Or a
+    /// change replaced nearly all voters at once, which the product never does, and every node that votes before and
+    /// after it is gone or has lost its journal.
     /// </summary>
     private bool QuorumIsLost()
     {
-        var leaders = _nodes.Where(n => (InCore(n.Index) || n.Gone == StopReason.Removed) && !HasLostItsJournal(n) && !HasForgotten(n) && VotesEverywhere(n)).ToArray();
-        if (leaders.Length == 0 || _judge.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id)))) return true;
-        var held = _nodes.Where(n => InCore(n.Index) && _judge.Newest.IsVoter(n.Id)).Select(KnownOn).DefaultIfEmpty(Slot.Zero).Max();
-        return _judge.From(held.Next).Any(g => g.Configuration.Voters.Count(v => !HasLostItsJournal(Node(v)) && !HasForgotten(Node(v))) < g.Configuration.QuorumSize);
+        var leaders = _nodes
+            .Where(n =>
+                (InCore(n.Index) || n.Gone == StopReason.Removed)
+                && !HasLostItsJournal(n)
+                && !HasForgotten(n)
+                && VotesEverywhere(n)
+            )
+            .ToArray();
+        if (leaders.Length == 0 || _judge.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id))))
+        {
+            return true;
+        }
+
+        var held = _nodes
+            .Where(n => InCore(n.Index) && _judge.Newest.IsVoter(n.Id))
+            .Select(KnownOn)
+            .DefaultIfEmpty(Slot.Zero)
+            .Max();
+        return _judge
+            .From(held.Next)
+            .Any(g =>
+                g.Configuration.Voters.Count(v => !HasLostItsJournal(Node(v)) && !HasForgotten(Node(v)))
+                < g.Configuration.QuorumSize
+            );
     }
 
-    /// <summary>Whether a node has noticed the loss of its journal, or is outside the core, where no message may tell it.</summary>
-    private bool HasLostItsJournal(SimNode node) => node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_judge[node.Index].Admitted);
+    /// <summary>
+    /// Whether a node has noticed the loss of its journal, or is outside the core, where no message may tell it.
+    /// </summary>
+    private bool HasLostItsJournal(SimNode node) =>
+        node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_judge[node.Index].Admitted);
 
     private bool HasForgotten(SimNode node) =>
-        (node.Identity is { Forgetful: true } && _judge[node.Index] is not { Admitted: true, Hollow: false }) || HasLostWhatItCut(node);
+        (node.Identity is { Forgetful: true } && _judge[node.Index] is not { Admitted: true, Hollow: false })
+        || HasLostWhatItCut(node);
 
     /// <summary>
-    /// Whether a node can't say how it voted: its snapshots are damaged, its log is truncated there, and no other node knows all those slots to be chosen.
+    /// Whether a node can't say how it voted: its snapshots are damaged, its log is truncated there, and no other node
+    /// knows all those slots to be chosen.
     /// </summary>
     private bool HasLostWhatItCut(SimNode node) =>
-        _judge[node.Index].Hollow && _nodes.All(other => other == node || other.Identity is null || KnownOn(other) < _judge[node.Index].Base);
+        _judge[node.Index].Hollow
+        && _nodes.All(other => other == node || other.Identity is null || KnownOn(other) < _judge[node.Index].Base);
 
     private bool NoteQuorumLost()
     {
-        if (!QuorumIsLost()) return false;
+        if (!QuorumIsLost())
+        {
+            return false;
+        }
+
         Counters.QuorumsLost++;
         return true;
     }
@@ -221,30 +360,67 @@ internal sealed partial class Simulation
 
     private void DemandMembers()
     {
-        if (_judge.NewestFrom > _judge.Watermark.Next) throw new ViolationException("change never governs", $"{_judge.Newest} governs from {_judge.NewestFrom}");
-        if (!NoCandidates()) throw new ViolationException("candidate not promoted", $"{_judge.Newest}");
+        if (_judge.NewestFrom > _judge.Watermark.Next)
+        {
+            throw new ViolationException("change never governs", $"{_judge.Newest} governs from {_judge.NewestFrom}");
+        }
+
+        if (!NoCandidates())
+        {
+            throw new ViolationException("candidate not promoted", $"{_judge.Newest}");
+        }
+
         RunWhileMoving(60 * Plan.ElectionTimeout, () => StrayNode() is null);
-        if (StrayNode() is { } stray) throw new ViolationException("removed node goes on", $"n{stray.Index + 1} in {stray.Learner.Governing[^1].Configuration}");
+        if (StrayNode() is { } stray)
+        {
+            throw new ViolationException(
+                "removed node goes on",
+                $"n{stray.Index + 1} in {stray.Learner.Governing[^1].Configuration}"
+            );
+        }
     }
 
-    /// <summary>Whether no candidate is left. A forgetful one does not count, because it needs all others to vouch for it, and some may be gone.</summary>
-    private bool NoCandidates() => _judge.Newest.Members.All(m => m.Kind != MemberKind.Candidate || !InCore(Node(m.Id).Index) || Node(m.Id).Identity is { Forgetful: true });
+    /// <summary>
+    /// Whether no candidate is left. A forgetful one does not count, because it needs all others to vouch for it, and
+    /// some may be gone.
+    /// </summary>
+    private bool NoCandidates() =>
+        _judge.Newest.Members.All(m =>
+            m.Kind != MemberKind.Candidate || !InCore(Node(m.Id).Index) || Node(m.Id).Identity is { Forgetful: true }
+        );
 
-    /// <summary>A connected node that still runs although it is no member and could know that; null when there is none.</summary>
-    private SimNode? StrayNode() => _nodes.FirstOrDefault(n => n.Up && (InCore(n.Index) || _plan.Rest == Frozen.Slow) && IsStray(n));
+    /// <summary>
+    /// A connected node that still runs although it is no member and could know that; null when there is none.
+    /// </summary>
+    private SimNode? StrayNode() =>
+        _nodes.FirstOrDefault(n => n.Up && (InCore(n.Index) || _plan.Rest == Frozen.Slow) && IsStray(n));
 
     private bool IsStray(SimNode node)
     {
         var governing = node.Learner.Governing;
-        return _judge.Newest.Find(node.Id) is null && _judge.Newest.Version >= (node.Identity!.JoinedAt ?? 0)
-            && (governing[^1].Configuration.Equals(_judge.Newest) || (governing.IsVoter(node.Id) && governing.Voters().Any(v => InCore(Node(v).Index) && _judge.Newest.Find(v) is not null)));
+        return _judge.Newest.Find(node.Id) is null
+            && _judge.Newest.Version >= (node.Identity!.JoinedAt ?? 0)
+            && (
+                governing[^1].Configuration.Equals(_judge.Newest)
+                || (
+                    governing.IsVoter(node.Id)
+                    && governing.Voters().Any(v => InCore(Node(v).Index) && _judge.Newest.Find(v) is not null)
+                )
+            );
     }
 
     public bool CoreApplied(long goal)
     {
         foreach (var node in _nodes)
         {
-            if (InCore(node.Index) && _judge.Newest.Find(node.Id) is not null && (!node.Up || node.State.Applied < goal)) return false;
+            if (
+                InCore(node.Index)
+                && _judge.Newest.Find(node.Id) is not null
+                && (!node.Up || node.State.Applied < goal)
+            )
+            {
+                return false;
+            }
         }
 
         return true;

@@ -9,26 +9,48 @@ internal sealed partial class Simulation
 
     private void Strike(Fault fault)
     {
-        if (_healed) return;
+        if (_healed)
+        {
+            return;
+        }
+
         var target = fault.Node >= 0 ? fault.Node : LeaderIndex();
-        if (target < 0) return;
+        if (target < 0)
+        {
+            return;
+        }
+
         var node = _nodes[target];
         _trace.Note(_now, target, $"fault {fault.Kind}");
         switch (fault.Kind)
         {
             case FaultKind.Crash when node.Up:
-                (node.DiesAfter, node.DownFor) = (fault.Arg, fault.For);
-                if (fault.Arg == 0) Crash(node, fault.For);
+                node.DiesAfter = fault.Arg;
+                node.DownFor = fault.For;
+                if (fault.Arg == 0)
+                {
+                    Crash(node, fault.For);
+                }
+
                 break;
             case FaultKind.PowerLoss:
-                foreach (var n in _nodes.Where(n => n.Up)) Crash(n, 1 + (fault.For / 2) + _faults.Below(1 + (int)fault.For));
+                foreach (var n in _nodes.Where(n => n.Up))
+                {
+                    Crash(n, 1 + (fault.For / 2) + _faults.Below(1 + (int)fault.For));
+                }
+
                 break;
             case FaultKind.Pause when node.Up:
                 Counters.Pauses++;
                 node.Paused = true;
                 After(fault.For, new Event(EventKind.Resume, target, 0, 0, node.Incarnation, 0, null));
                 break;
-            case FaultKind.Isolate or FaultKind.Mute or FaultKind.Deafen or FaultKind.CutLink or FaultKind.Split or FaultKind.Corner:
+            case FaultKind.Isolate
+            or FaultKind.Mute
+            or FaultKind.Deafen
+            or FaultKind.CutLink
+            or FaultKind.Split
+            or FaultKind.Corner:
                 Counters.Partitions++;
                 var links = _network.Links(fault, target);
                 _network.Cut(links, 1);
@@ -76,8 +98,15 @@ internal sealed partial class Simulation
         var best = -1;
         foreach (var node in _nodes)
         {
-            if (!node.Up || node.Proposer.Phase != ProposerPhase.Leading) continue;
-            if (best < 0 || node.Proposer.Ballot > _nodes[best].Proposer.Ballot) best = node.Index;
+            if (!node.Up || node.Proposer.Phase != ProposerPhase.Leading)
+            {
+                continue;
+            }
+
+            if (best < 0 || node.Proposer.Ballot > _nodes[best].Proposer.Ballot)
+            {
+                best = node.Index;
+            }
         }
 
         return best;
@@ -85,13 +114,23 @@ internal sealed partial class Simulation
 
     private void Resume(SimNode node, int incarnation)
     {
-        if (!node.Up || !node.Paused || node.Incarnation != incarnation) return;
+        if (!node.Up || !node.Paused || node.Incarnation != incarnation)
+        {
+            return;
+        }
+
         node.Paused = false;
         _trace.Note(_now, node.Index, $"goes on, {node.Held.Count} messages wait");
         while (node.Up && !node.Paused && node.Incarnation == incarnation && node.Held.TryDequeue(out var e))
         {
-            if (e.Kind == EventKind.WriteDone) WriteDone(node, e);
-            else HandleOn(node, e);
+            if (e.Kind == EventKind.WriteDone)
+            {
+                WriteDone(node, e);
+            }
+            else
+            {
+                HandleOn(node, e);
+            }
         }
 
         _workload.OnResumed(node);

@@ -23,23 +23,41 @@ internal sealed partial class Simulation
         Start(node);
     }
 
-    /// <summary>The nodes that this one vouched for, as its journal would name them. The incarnations of the founders are known beforehand.</summary>
+    /// <summary>
+    /// The nodes that this one vouched for, as its journal would name them. The incarnations of the founders are known
+    /// beforehand.
+    /// </summary>
     private IEnumerable<MetRecord> Acquaintances(SimNode node)
     {
         for (var i = 0; i < _plan.FirstNodes; i++)
         {
             var others = _first.Voters.Where(v => (int)v.Value != i + 1).ToArray();
-            var vouch = Enumerable.Range(i, (others.Length / 2) + 1).Select(k => others.Length == 0 ? default : others[k % others.Length]);
-            if (vouch.Contains(node.Id)) yield return new MetRecord(new NodeId((ulong)i + 1), (ulong)i + 1);
+            var vouch = Enumerable
+                .Range(i, (others.Length / 2) + 1)
+                .Select(k => others.Length == 0 ? default : others[k % others.Length]);
+            if (vouch.Contains(node.Id))
+            {
+                yield return new MetRecord(new NodeId((ulong)i + 1), (ulong)i + 1);
+            }
         }
     }
 
     private void NoteAdmission(SimNode node)
     {
         node.AdmissionNoted = true;
-        if (node.Identity!.Forgetful) Counters.Readmitted++;
+        if (node.Identity!.Forgetful)
+        {
+            Counters.Readmitted++;
+        }
+
         _trace.Note(_now, node.Index, $"is admitted as {node.Identity.Incarnation}");
-        _judge.Admitted(node.Index, node.Identity.Incarnation, node.Identity.Forgetful, node.Acceptor.Configurations, node.Acceptor.Chosen);
+        _judge.Admitted(
+            node.Index,
+            node.Identity.Incarnation,
+            node.Identity.Forgetful,
+            node.Acceptor.Configurations,
+            node.Acceptor.Chosen
+        );
     }
 
     private void Start(SimNode node)
@@ -54,30 +72,58 @@ internal sealed partial class Simulation
         }
 
         node.Gone = StopReason.None;
-        _trace.Note(_now, node.Index, $"starts, promised {node.Acceptor.Promised}, chosen {node.Acceptor.Chosen}, base {node.Acceptor.Base}, applied #{node.State.Applied}");
+        _trace.Note(
+            _now,
+            node.Index,
+            $"starts, promised {node.Acceptor.Promised}, chosen {node.Acceptor.Chosen}, base "
+                + $"{node.Acceptor.Base}, applied #{node.State.Applied}"
+        );
         _workload.OnStarted(node);
         var life = node.Incarnation;
         Perform(node, Role.Acceptor, node.Replica.Begin());
         foreach (var ready in node.Replica.BeginLearner(node.Instant(_now)))
         {
-            if (node.Up && node.Incarnation == life) Perform(node, Role.Learner, ready);
+            if (node.Up && node.Incarnation == life)
+            {
+                Perform(node, Role.Learner, ready);
+            }
         }
 
-        if (!node.Up || node.Incarnation != life) return;
-        After(_local.Below((int)TickInterval), new Event(EventKind.Tick, node.Index, 0, Role.Proposer, node.Incarnation, 0, null));
+        if (!node.Up || node.Incarnation != life)
+        {
+            return;
+        }
+
+        After(
+            _local.Below((int)TickInterval),
+            new Event(EventKind.Tick, node.Index, 0, Role.Proposer, node.Incarnation, 0, null)
+        );
     }
 
     private void StopForGood(SimNode node, StopReason reason)
     {
         _trace.Note(_now, node.Index, $"stops for good: {reason}");
-        if (reason == StopReason.Removed) Counters.Removed++;
-        else Counters.JournalsLost++;
+        if (reason == StopReason.Removed)
+        {
+            Counters.Removed++;
+        }
+        else
+        {
+            Counters.JournalsLost++;
+        }
+
         _judge.Stopped(node.Index, reason, node.Identity!.JoinedAt ?? 0, node.Wiped);
         Die(node);
         node.Gone = reason;
 
         // A service manager may start the node again: then it must stop again.
-        if (!_healed && _storage.Below(3) == 0) After(_storage.Below(2 * (int)Plan.ElectionTimeout), new Event(EventKind.Restart, node.Index, 0, 0, node.Incarnation, 0, null));
+        if (!_healed && _storage.Below(3) == 0)
+        {
+            After(
+                _storage.Below(2 * (int)Plan.ElectionTimeout),
+                new Event(EventKind.Restart, node.Index, 0, 0, node.Incarnation, 0, null)
+            );
+        }
     }
 
     // Joining.
@@ -87,26 +133,48 @@ internal sealed partial class Simulation
     {
         foreach (var id in configuration.Nodes)
         {
-            if (Node(id).Identity is null && _expected.Add(Node(id).Index)) After(_storage.Below((int)Plan.ElectionTimeout), new Event(EventKind.Join, Node(id).Index, 0, 0, 0, 0, null));
+            if (Node(id).Identity is null && _expected.Add(Node(id).Index))
+            {
+                After(
+                    _storage.Below((int)Plan.ElectionTimeout),
+                    new Event(EventKind.Join, Node(id).Index, 0, 0, 0, 0, null)
+                );
+            }
         }
     }
 
-    /// <summary>Starts a new node with the configurations that a member tells it, or tries again later if no member knows the node yet.</summary>
+    /// <summary>
+    /// Starts a new node with the configurations that a member tells it, or tries again later if no member knows the
+    /// node yet.
+    /// </summary>
     private void Join(SimNode node)
     {
-        if (node.Identity is not null || _judge.Pending.Append(_judge.Newest).All(c => c.Find(node.Id) is null)) return;
+        if (node.Identity is not null || _judge.Pending.Append(_judge.Newest).All(c => c.Find(node.Id) is null))
+        {
+            return;
+        }
+
         if (AskToJoin(node) is { } told)
         {
             Counters.Joined++;
             node.Identity = new Identity(++_incarnations, false, told, told.Configurations[^1].Configuration.Version);
             Start(node);
         }
-        else After(Plan.ElectionTimeout / 2, new Event(EventKind.Join, node.Index, 0, 0, 0, 0, null));
+        else
+        {
+            After(Plan.ElectionTimeout / 2, new Event(EventKind.Join, node.Index, 0, 0, 0, 0, null));
+        }
     }
 
     private LogBase? AskToJoin(SimNode node)
     {
-        var peers = _nodes.Where(n => n.Up && !n.Paused && n != node && n.Learner.Governing[^1].Configuration.Find(node.Id) is not null).ToArray();
-        return peers.Length == 0 ? null : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storage.Below(peers.Length)].Learner.Governing);
+        var peers = _nodes
+            .Where(n =>
+                n.Up && !n.Paused && n != node && n.Learner.Governing[^1].Configuration.Find(node.Id) is not null
+            )
+            .ToArray();
+        return peers.Length == 0
+            ? null
+            : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storage.Below(peers.Length)].Learner.Governing);
     }
 }

@@ -10,15 +10,32 @@ internal sealed partial class Simulation
 {
     private void TakeSnapshotIfDue(SimNode node)
     {
-        if (_plan.Extras.SnapshotEvery == 0 || node.Writing is not null || !node.State.WantsSnapshot(node.SinceSnapshot)) return;
+        if (
+            _plan.Extras.SnapshotEvery == 0
+            || node.Writing is not null
+            || !node.State.WantsSnapshot(node.SinceSnapshot)
+        )
+        {
+            return;
+        }
+
         var covers = node.Learner.Base;
-        if (_defects.SnapshotAheadOfState) covers = covers with { Through = covers.Through.Next };
-        (node.Writing, node.SinceSnapshot) = ((covers, node.State.Save()), 0);
+        if (_defects.SnapshotAheadOfState)
+        {
+            covers = covers with { Through = covers.Through.Next };
+        }
+
+        node.Writing = (covers, node.State.Save());
+        node.SinceSnapshot = 0;
         After(Storing(node, 4), new Event(EventKind.SnapshotDone, node.Index, 0, 0, node.Incarnation, 0, null));
-        if (_defects.CutBeforeDurable) SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
+        if (_defects.CutBeforeDurable)
+        {
+            SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
+        }
     }
 
-    private long Storing(SimNode node, int times) => 20 + (long)(-Math.Log(1 - _storage.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]);
+    private long Storing(SimNode node, int times) =>
+        20 + (long)(-Math.Log(1 - _storage.NextUnit()) * _plan.DiskMean * times * _plan.Extras.DiskFactors[node.Index]);
 
     private void SnapshotDone(SimNode node)
     {
@@ -27,12 +44,23 @@ internal sealed partial class Simulation
         var snapshot = Simulator.Snapshot.Make(covers, data());
         Counters.Snapshots++;
         Keep(node, snapshot);
-        if (DiesHere(node)) return;
-        if (node.Snapshots.Older is { } older) SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
+        if (DiesHere(node))
+        {
+            return;
+        }
+
+        if (node.Snapshots.Older is { } older)
+        {
+            SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
+        }
 
         // The acceptor must refuse to truncate slots that are not chosen.
         var acceptor = node.Acceptor;
-        if (acceptor.Last <= acceptor.Chosen || _storage.Below(4) > 0) return;
+        if (acceptor.Last <= acceptor.Chosen || _storage.Below(4) > 0)
+        {
+            return;
+        }
+
         var unchosen = new Truncate(new LogBase(acceptor.Last, acceptor.LogTime, acceptor.Configurations));
         Perform(node, Role.Acceptor, node.Replica.Step(Role.Acceptor, node.Id, unchosen, node.Instant(_now)));
     }
@@ -50,33 +78,56 @@ internal sealed partial class Simulation
     {
         var facts = _judge[node.Index];
         facts.Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
-        if (facts.Snapshot >= facts.Base) facts.Hollow = false;
+        if (facts.Snapshot >= facts.Base)
+        {
+            facts.Hollow = false;
+        }
     }
 
     /// <summary>Deletes old writes, or fails to: the next deletion makes up for it.</summary>
     private void DeleteWrites(SimNode node, long through)
     {
-        if (_storage.Below(2) == 0) return;
+        if (_storage.Below(2) == 0)
+        {
+            return;
+        }
+
         var deleted = node.Journal.Delete(through).ToArray();
-        if (deleted.Length > 0) Counters.Cuts++;
-        foreach (var record in deleted) _judge.Deleted(node.Index, record);
+        if (deleted.Length > 0)
+        {
+            Counters.Cuts++;
+        }
+
+        foreach (var record in deleted)
+        {
+            _judge.Deleted(node.Index, record);
+        }
     }
 
     // Snapshots sent to other nodes.
 
     private Message Piece(SimNode node, SnapshotRequest m)
     {
-        var snapshot = m.Slot == Slot.Zero ? node.Snapshots.Newest : node.Snapshots.All.FirstOrDefault(s => s.Slot == m.Slot);
+        var snapshot =
+            m.Slot == Slot.Zero ? node.Snapshots.Newest : node.Snapshots.All.FirstOrDefault(s => s.Slot == m.Slot);
         var size = _plan.Extras.PieceBytes;
         var count = snapshot is null ? 0 : (snapshot.Data.Length + size - 1) / size;
-        if (snapshot is null || snapshot.Slot <= m.Above || m.Index >= count) return new SnapshotGone(m.Slot);
+        if (snapshot is null || snapshot.Slot <= m.Above || m.Index >= count)
+        {
+            return new SnapshotGone(m.Slot);
+        }
+
         var data = snapshot.Data.AsMemory(m.Index * size, Math.Min(size, snapshot.Data.Length - (m.Index * size)));
         return new SnapshotPiece(snapshot.Base, count, m.Index, BitConverter.GetBytes(snapshot.Digest), data);
     }
 
     private void PieceStored(SimNode node, SnapshotPiece piece)
     {
-        if (piece.Index == 0) node.Intake = new Intake(piece);
+        if (piece.Index == 0)
+        {
+            node.Intake = new Intake(piece);
+        }
+
         if (node.Intake is not { } intake)
         {
             node.Replica.Abandon();
@@ -86,16 +137,28 @@ internal sealed partial class Simulation
         intake.Add(piece);
         var incarnation = node.Incarnation;
         Perform(node, Role.Learner, node.Replica.Stored(piece, node.Elapsed(_now)));
-        if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !_defects.InstallsPart)) return;
+        if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !_defects.InstallsPart))
+        {
+            return;
+        }
+
         After(Storing(node, 2), new Event(EventKind.IntakeDone, node.Index, 0, 0, node.Incarnation, 0, null));
     }
 
     private void IntakeDone(SimNode node)
     {
-        if (node.Intake is not { } intake) return;
+        if (node.Intake is not { } intake)
+        {
+            return;
+        }
+
         var whole = intake.Whole;
         node.Intake = null;
-        if (_defects.InstallsPart) whole = Simulator.Snapshot.Make(whole.Base, whole.Data);
+        if (_defects.InstallsPart)
+        {
+            whole = Simulator.Snapshot.Make(whole.Base, whole.Data);
+        }
+
         if (!whole.Intact)
         {
             node.Replica.Abandon();
@@ -103,18 +166,27 @@ internal sealed partial class Simulation
         }
 
         Keep(node, whole);
-        if (DiesHere(node)) return;
+        if (DiesHere(node))
+        {
+            return;
+        }
+
         if (whole.Slot > node.Learner.Delivered)
         {
             Counters.Installed++;
-            (node.SinceSnapshot, node.Told) = (0, whole.Base.Configurations[^1].Configuration.Version);
+            node.SinceSnapshot = 0;
+            node.Told = whole.Base.Configurations[^1].Configuration.Version;
             node.State.Install(whole.Data);
             _trace.Note(_now, node.Index, $"installs the snapshot of {whole.Slot}");
             _judge.Snapshot(node.Index, whole, node.State);
             _workload.OnInstalled(node);
         }
 
-        if (DiesHere(node)) return;
+        if (DiesHere(node))
+        {
+            return;
+        }
+
         Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(_now)));
     }
 
@@ -123,36 +195,75 @@ internal sealed partial class Simulation
     /// <summary>Whether the cluster must survive the loss of this node's disk.</summary>
     private bool CanSpare(SimNode node, bool journal)
     {
-        if (node.Identity is null || node.Gone != StopReason.None || node.Wiped) return false;
-        var known = _nodes.Where(n => n != node && !IsBroken(n)).Select(n => _judge[n.Index].DurableChosen).DefaultIfEmpty(Slot.Zero).Max();
+        if (node.Identity is null || node.Gone != StopReason.None || node.Wiped)
+        {
+            return false;
+        }
+
+        var known = _nodes
+            .Where(n => n != node && !IsBroken(n))
+            .Select(n => _judge[n.Index].DurableChosen)
+            .DefaultIfEmpty(Slot.Zero)
+            .Max();
         foreach (var found in _judge.From(known.Next).Select(g => g.Configuration).Concat(_judge.Pending))
         {
-            var configuration = found.Find(node.Id) is { Kind: MemberKind.Candidate } ? found.With(node.Id, MemberKind.Voter) : found;
+            var configuration = found.Find(node.Id) is { Kind: MemberKind.Candidate }
+                ? found.With(node.Id, MemberKind.Voter)
+                : found;
             var broken = configuration.Voters.Count(v => v == node.Id || IsBroken(Node(v)));
-            if (configuration.IsVoter(node.Id) && broken > (configuration.Voters.Length - 1) / 2) return false;
+            if (configuration.IsVoter(node.Id) && broken > (configuration.Voters.Length - 1) / 2)
+            {
+                return false;
+            }
         }
 
         return _judge.CouldLose(node.Index, journal, Gone);
     }
 
     private bool IsBroken(SimNode node) =>
-        node.Identity is null || node.Gone != StopReason.None || node.Wiped || !_judge[node.Index].Admitted || _judge[node.Index].Hollow;
+        node.Identity is null
+        || node.Gone != StopReason.None
+        || node.Wiped
+        || !_judge[node.Index].Admitted
+        || _judge[node.Index].Hollow;
 
-    private ulong Gone => _nodes.Where(n => n.Identity is null || n.Gone != StopReason.None || n.Wiped).Aggregate(0UL, (mask, n) => mask | (1UL << n.Index));
+    private ulong Gone =>
+        _nodes
+            .Where(n => n.Identity is null || n.Gone != StopReason.None || n.Wiped)
+            .Aggregate(0UL, (mask, n) => mask | (1UL << n.Index));
 
     private void StrikeStorage(SimNode node, Fault fault)
     {
-        if (!CanSpare(node, fault.Kind != FaultKind.SnapshotDamage)) return;
+        if (!CanSpare(node, fault.Kind != FaultKind.SnapshotDamage))
+        {
+            return;
+        }
 
         // Nodes that never met this one can't tell a former voter without its disk from a new member.
-        var mayBeTakenForNew = _judge.Pending.Append(_judge.Newest).Any(c => c.Find(node.Id) is { Kind: not MemberKind.Voter });
-        if (fault.Kind == FaultKind.Wipe && mayBeTakenForNew && _judge.HadVote(node.Id)) return;
-        if (node.Up) Crash(node, fault.For);
+        var mayBeTakenForNew = _judge
+            .Pending.Append(_judge.Newest)
+            .Any(c => c.Find(node.Id) is { Kind: not MemberKind.Voter });
+        if (fault.Kind == FaultKind.Wipe && mayBeTakenForNew && _judge.HadVote(node.Id))
+        {
+            return;
+        }
+
+        if (node.Up)
+        {
+            Crash(node, fault.For);
+        }
+
         switch (fault.Kind)
         {
-            case FaultKind.JournalDamage: DamageJournal(node); break;
-            case FaultKind.SnapshotDamage: DamageSnapshots(node, fault.Arg % 3 == 0); break;
-            case FaultKind.Wipe: Wipe(node, fault.Arg); break;
+            case FaultKind.JournalDamage:
+                DamageJournal(node);
+                break;
+            case FaultKind.SnapshotDamage:
+                DamageSnapshots(node, fault.Arg % 3 == 0);
+                break;
+            case FaultKind.Wipe:
+                Wipe(node, fault.Arg);
+                break;
         }
 
         _judge.CheckDisks();
@@ -162,7 +273,11 @@ internal sealed partial class Simulation
     private void DamageJournal(SimNode node)
     {
         var before = node.Journal.Writes.SelectMany(w => w.Records).ToImmutableArray();
-        if (!node.Journal.Damage(_storage)) return;
+        if (!node.Journal.Damage(_storage))
+        {
+            return;
+        }
+
         Counters.Damaged++;
         if (_defects.Journal == JournalDefect.EndsAtDamage)
         {
@@ -180,7 +295,11 @@ internal sealed partial class Simulation
         {
             // Only a node that knows no other voter may refuse the repair. The operator must replace it.
             var wasOnlyVoter = _judge.From(Slot.Zero.Next).Any(g => g.Configuration.Voters.All(v => v == node.Id));
-            if (!wasOnlyVoter) throw new ViolationException("start refused", $"n{node.Index + 1} refuses a repair");
+            if (!wasOnlyVoter)
+            {
+                throw new ViolationException("start refused", $"n{node.Index + 1} refuses a repair");
+            }
+
             node.Gone = StopReason.JournalLost;
             node.Retired = true;
             node.Wiped = true;
@@ -192,27 +311,52 @@ internal sealed partial class Simulation
 
     private void DamageSnapshots(SimNode node, bool all)
     {
-        foreach (var snapshot in node.Snapshots.All.Take(all ? 2 : 1)) snapshot.Damage();
-        if (node.Snapshots.Newest is null) return;
+        foreach (var snapshot in node.Snapshots.All.Take(all ? 2 : 1))
+        {
+            snapshot.Damage();
+        }
+
+        if (node.Snapshots.Newest is null)
+        {
+            return;
+        }
+
         Counters.Damaged++;
         NoteSnapshots(node);
-        if (_judge[node.Index].Snapshot < _judge[node.Index].Base) _judge[node.Index].Hollow = true;
+        if (_judge[node.Index].Snapshot < _judge[node.Index].Base)
+        {
+            _judge[node.Index].Hollow = true;
+        }
+
         _trace.Note(_now, node.Index, "finds snapshots damaged");
     }
 
-    /// <summary>Gives a node empty disks under its old id. It starts with its old flags, or asks the other members.</summary>
+    /// <summary>
+    /// Gives a node empty disks under its old id. It starts with its old flags, or asks the other members.
+    /// </summary>
     private void Wipe(SimNode node, int arg)
     {
         Counters.Wiped++;
         node.Wiped = true;
         node.Snapshots.Clear();
         ReplaceJournal(node, [], wiped: true);
-        var (joinedAt, asks) = (node.Identity!.JoinedAt, node.Identity.JoinedAt > 0 || _plan.Voters == 1 || arg % 2 == 0);
+        var joinedAt = node.Identity!.JoinedAt;
+        var asks = node.Identity.JoinedAt > 0 || _plan.Voters == 1 || arg % 2 == 0;
         var told = asks ? AskToJoin(node) : null;
 
         // A lone founder, or a node that joined later, stays down when no member answers it.
-        if (asks && told is null && (joinedAt > 0 || _plan.Voters == 1)) (node.Gone, node.Retired) = (StopReason.JournalLost, true);
-        node.Identity = new Identity(++_incarnations, false, told ?? LogBase.Initial(_first), told is null ? joinedAt : told.Configurations[^1].Configuration.Version);
+        if (asks && told is null && (joinedAt > 0 || _plan.Voters == 1))
+        {
+            node.Gone = StopReason.JournalLost;
+            node.Retired = true;
+        }
+
+        node.Identity = new Identity(
+            ++_incarnations,
+            false,
+            told ?? LogBase.Initial(_first),
+            told is null ? joinedAt : told.Configurations[^1].Configuration.Version
+        );
         _trace.Note(_now, node.Index, "has lost its disks");
     }
 

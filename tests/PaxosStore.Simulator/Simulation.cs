@@ -3,7 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Runs a plan: drives the protocol core in virtual time, on one thread, event by event. Throws <see cref="ViolationException"/> when an invariant fails.
+/// Runs a plan: drives the protocol core in virtual time, on one thread, event by event. Throws
+/// <see cref="ViolationException"/> when an invariant fails.
 /// </summary>
 internal sealed partial class Simulation
 {
@@ -29,19 +30,32 @@ internal sealed partial class Simulation
 
     public Simulation(Plan plan, Defects defects, Trace trace)
     {
-        (_plan, _defects, _trace) = (plan, defects, trace);
+        _plan = plan;
+        _defects = defects;
+        _trace = trace;
         _disk = new SplitMix(Plan.Mix(plan.Seed, 3));
         _local = new SplitMix(Plan.Mix(plan.Seed, 4));
         _faults = new SplitMix(Plan.Mix(plan.Seed, 5));
         _storage = new SplitMix(Plan.Mix(plan.Seed, 8));
         _network = new Network(plan, Counters);
-        var kinds = Enumerable.Range(0, plan.FirstNodes).Select(i => i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting);
-        _first = new Configuration(0, plan.Extras.Alpha, kinds.Select((kind, i) => new Member(new NodeId((ulong)i + 1), kind)));
+        var kinds = Enumerable
+            .Range(0, plan.FirstNodes)
+            .Select(i => i < plan.Voters ? MemberKind.Voter : MemberKind.NonVoting);
+        _first = new Configuration(
+            0,
+            plan.Extras.Alpha,
+            kinds.Select((kind, i) => new Member(new NodeId((ulong)i + 1), kind))
+        );
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimNode(i, plan, defects))];
         _judge = new Judge(plan, _first, Leads);
-        _workload = plan.Steps is null ? new Clients(this, plan, defects, _nodes, _judge) : new Whole.Users(this, plan, defects, _nodes, _judge);
+        _workload = plan.Steps is null
+            ? new Clients(this, plan, defects, _nodes, _judge)
+            : new Whole.Users(this, plan, defects, _nodes, _judge);
         _judge.Asked = _workload.Asked;
-        if (plan.Extras.Churn != Churn.None) _operator = new Operator(this, plan, _nodes, _judge);
+        if (plan.Extras.Churn != Churn.None)
+        {
+            _operator = new Operator(this, plan, _nodes, _judge);
+        }
     }
 
     public Counters Counters { get; } = new() { Seeds = 1 };
@@ -51,8 +65,16 @@ internal sealed partial class Simulation
     /// <summary>Runs the plan: first the faults, then a healed core that must make progress.</summary>
     public void Run()
     {
-        foreach (var node in _nodes.Take(_plan.FirstNodes)) Found(node);
-        for (var i = 0; i < _plan.Faults.Count; i++) At(_plan.Faults[i].At, new Event(EventKind.Fault, 0, 0, 0, 0, i, null));
+        foreach (var node in _nodes.Take(_plan.FirstNodes))
+        {
+            Found(node);
+        }
+
+        for (var i = 0; i < _plan.Faults.Count; i++)
+        {
+            At(_plan.Faults[i].At, new Event(EventKind.Fault, 0, 0, 0, 0, i, null));
+        }
+
         _workload.Begin();
         _operator?.Begin();
         RunUntil(_plan.FaultsEnd);
@@ -69,7 +91,11 @@ internal sealed partial class Simulation
     /// <summary>Runs until a condition holds, but at most for a time (us); returns whether it holds.</summary>
     public bool RunFor(long time, Func<bool> done)
     {
-        if (!done()) RunUntil(_now + time, done);
+        if (!done())
+        {
+            RunUntil(_now + time, done);
+        }
+
         return done();
     }
 
@@ -79,7 +105,10 @@ internal sealed partial class Simulation
         {
             Counters.Events++;
             Handle(e);
-            if (done is not null && done()) return;
+            if (done is not null && done())
+            {
+                return;
+            }
         }
     }
 
@@ -91,7 +120,11 @@ internal sealed partial class Simulation
                 Strike(_plan.Faults[(int)e.Arg]);
                 return;
             case EventKind.Heal:
-                if (!_healed) _network.Cut((ulong)e.Arg, -1);
+                if (!_healed)
+                {
+                    _network.Cut((ulong)e.Arg, -1);
+                }
+
                 return;
             case EventKind.ClientTurn:
                 _workload.Turn(e.Node, e.Arg);
@@ -103,7 +136,11 @@ internal sealed partial class Simulation
                 Join(_nodes[e.Node]);
                 return;
             case EventKind.Restart:
-                if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !IsDeadForGood(e.Node)) Start(_nodes[e.Node]);
+                if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !IsDeadForGood(e.Node))
+                {
+                    Start(_nodes[e.Node]);
+                }
+
                 return;
             case EventKind.Resume:
                 Resume(_nodes[e.Node], e.Incarnation);
@@ -111,17 +148,36 @@ internal sealed partial class Simulation
         }
 
         var node = _nodes[e.Node];
-        if (!node.Up || (e.Incarnation != 0 && e.Incarnation != node.Incarnation)) return;
-        if (e.Kind == EventKind.WriteDone) WriteDone(node, e);
-        else if (node.Paused) Hold(node, e);
-        else HandleOn(node, e);
+        if (!node.Up || (e.Incarnation != 0 && e.Incarnation != node.Incarnation))
+        {
+            return;
+        }
+
+        if (e.Kind == EventKind.WriteDone)
+        {
+            WriteDone(node, e);
+        }
+        else if (node.Paused)
+        {
+            Hold(node, e);
+        }
+        else
+        {
+            HandleOn(node, e);
+        }
     }
 
     private void Hold(SimNode node, in Event e)
     {
         // One tick makes up for all that were missed.
-        if (e.Kind == EventKind.Tick) After(TickInterval, e);
-        else if (node.Held.Count < 2_000 || e.Kind != EventKind.Deliver || e.Message is Whole.FacadeInput) node.Held.Enqueue(e);
+        if (e.Kind == EventKind.Tick)
+        {
+            After(TickInterval, e);
+        }
+        else if (node.Held.Count < 2_000 || e.Kind != EventKind.Deliver || e.Message is Whole.FacadeInput)
+        {
+            node.Held.Enqueue(e);
+        }
     }
 
     private void HandleOn(SimNode node, in Event e)
@@ -130,11 +186,21 @@ internal sealed partial class Simulation
         {
             switch (e.Kind)
             {
-                case EventKind.Deliver: Deliver(node, e); break;
-                case EventKind.SnapshotDone: SnapshotDone(node); break;
-                case EventKind.PieceStored: PieceStored(node, (SnapshotPiece)e.Message!); break;
-                case EventKind.IntakeDone: IntakeDone(node); break;
-                default: Tick(node, e); break;
+                case EventKind.Deliver:
+                    Deliver(node, e);
+                    break;
+                case EventKind.SnapshotDone:
+                    SnapshotDone(node);
+                    break;
+                case EventKind.PieceStored:
+                    PieceStored(node, (SnapshotPiece)e.Message!);
+                    break;
+                case EventKind.IntakeDone:
+                    IntakeDone(node);
+                    break;
+                default:
+                    Tick(node, e);
+                    break;
             }
         }
         catch (InvariantViolationException x)
@@ -155,20 +221,41 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (node.Replica.DiskIsBehind) Counters.TooMuch++;
+        if (node.Replica.DiskIsBehind)
+        {
+            Counters.TooMuch++;
+        }
 
         // A probe from an unknown node may show that this node has lost its journal. The acceptor decides that.
-        var role = e.Role == Role.Proposer && message is Probe && node.Acceptor.ShowsMissedHistory(from, message) ? Role.Acceptor : e.Role;
+        var role =
+            e.Role == Role.Proposer && message is Probe && node.Acceptor.ShowsMissedHistory(from, message)
+                ? Role.Acceptor
+                : e.Role;
         Perform(node, role, node.Replica.Step(role, from, message, node.Instant(_now)));
     }
 
     private void Tick(SimNode node, in Event e)
     {
         Perform(node, Role.Proposer, node.Replica.Tick(Role.Proposer, node.Instant(_now)));
-        if (IsStill(node, e)) _workload.OnTick(node);
-        if (IsStill(node, e)) Perform(node, Role.Acceptor, node.Replica.Tick(Role.Acceptor, node.Instant(_now)));
-        if (IsStill(node, e)) Perform(node, Role.Learner, node.Replica.Tick(Role.Learner, node.Instant(_now)));
-        if (node.Up) After(TickInterval + _local.Below((int)TickInterval / 4), e);
+        if (IsStill(node, e))
+        {
+            _workload.OnTick(node);
+        }
+
+        if (IsStill(node, e))
+        {
+            Perform(node, Role.Acceptor, node.Replica.Tick(Role.Acceptor, node.Instant(_now)));
+        }
+
+        if (IsStill(node, e))
+        {
+            Perform(node, Role.Learner, node.Replica.Tick(Role.Learner, node.Instant(_now)));
+        }
+
+        if (node.Up)
+        {
+            After(TickInterval + _local.Below((int)TickInterval / 4), e);
+        }
     }
 
     private static bool IsStill(SimNode node, in Event e) => node.Up && node.Incarnation == e.Incarnation;

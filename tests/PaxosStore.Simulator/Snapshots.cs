@@ -21,7 +21,11 @@ internal sealed class Snapshot(LogBase logBase, byte[] data, ulong digest)
     public static ulong Of(ReadOnlySpan<byte> data)
     {
         var hash = 14695981039346656037;
-        foreach (var b in data) hash = (hash ^ b) * 1099511628211;
+        foreach (var b in data)
+        {
+            hash = (hash ^ b) * 1099511628211;
+        }
+
         return hash;
     }
 
@@ -34,8 +38,8 @@ internal sealed class Snapshot(LogBase logBase, byte[] data, ulong digest)
 }
 
 /// <summary>
-/// The snapshots on a node's disk: two generations, newest first. The node truncates the log only below the older one, so that it survives damage to the newer
-/// one.
+/// The snapshots on a node's disk: two generations, newest first. The node truncates the log only below the older one,
+/// so that it survives damage to the newer one.
 /// </summary>
 internal sealed class SnapshotStore(bool keepsOldest)
 {
@@ -50,24 +54,39 @@ internal sealed class SnapshotStore(bool keepsOldest)
     public Snapshot? Newest => _all.Count > 0 ? _all[0] : null;
 
     /// <summary>
-    /// The snapshot below which the node may truncate the log; null while there is only one. A mutant takes the second newest that it wrote, kept or not.
+    /// The snapshot below which the node may truncate the log; null while there is only one. A mutant takes the second
+    /// newest that it wrote, kept or not.
     /// </summary>
-    public Snapshot? Older => keepsOldest && _written.Count >= Generations ? _written[^Generations] : _all.Count >= Generations ? _all[Generations - 1] : null;
+    public Snapshot? Older =>
+        keepsOldest && _written.Count >= Generations ? _written[^Generations]
+        : _all.Count >= Generations ? _all[Generations - 1]
+        : null;
 
     /// <summary>Adds a durable snapshot and deletes the oldest of three.</summary>
     public void Add(Snapshot snapshot)
     {
-        if (keepsOldest) _written.Add(snapshot);
+        if (keepsOldest)
+        {
+            _written.Add(snapshot);
+        }
+
         _all.RemoveAll(s => s.Slot == snapshot.Slot);
         _all.Add(snapshot);
         _all.Sort((a, b) => b.Slot.CompareTo(a.Slot));
-        if (_all.Count > Generations) _all.RemoveAt(keepsOldest ? 0 : Generations);
+        if (_all.Count > Generations)
+        {
+            _all.RemoveAt(keepsOldest ? 0 : Generations);
+        }
     }
 
     /// <summary>The newest undamaged snapshot. Deletes damaged ones, unless a mutant does not check them.</summary>
     public Snapshot? Load(bool unchecked_)
     {
-        if (!unchecked_) _all.RemoveAll(s => !s.Intact);
+        if (!unchecked_)
+        {
+            _all.RemoveAll(s => !s.Intact);
+        }
+
         return Newest;
     }
 

@@ -3,7 +3,10 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>The toy state machine of the core's world: the last request of each client with its slot, and a hash chain over all applied values.</summary>
+/// <summary>
+/// The toy state machine of the core's world: the last request of each client with its slot, and a hash chain over all
+/// applied values.
+/// </summary>
 internal sealed class StateMachine(int clients, int snapshotEvery, Defects defects) : INodeState
 {
     private const int SessionBytes = sizeof(int) + sizeof(long);
@@ -22,7 +25,11 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         get
         {
             var digest = Hash(Chain, (ulong)Applied);
-            foreach (var (request, slot) in _sessions) digest = Hash(Hash(digest, (ulong)request), (ulong)slot);
+            foreach (var (request, slot) in _sessions)
+            {
+                digest = Hash(Hash(digest, (ulong)request), (ulong)slot);
+            }
+
             return digest;
         }
     }
@@ -30,7 +37,8 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
     public void Reset()
     {
         Array.Clear(_sessions);
-        (Applied, Chain) = (0, 0);
+        Applied = 0;
+        Chain = 0;
     }
 
     public void Apply(ChosenValue chosen, Judge judge)
@@ -39,7 +47,10 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         foreach (var bytes in chosen.Value.Commands)
         {
             var command = Command.Decode(bytes.Span);
-            if (Apply(command)) judge.Effect(command.Client, command.Request, chosen.Slot.Number);
+            if (Apply(command))
+            {
+                judge.Effect(command.Client, command.Request, chosen.Slot.Number);
+            }
         }
     }
 
@@ -47,11 +58,18 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
 
     private void Begin(ChosenValue chosen)
     {
-        if (chosen.Slot.Number != Applied + 1) throw new ViolationException("applied out of order", $"{chosen.Slot} after #{Applied}");
+        if (chosen.Slot.Number != Applied + 1)
+        {
+            throw new ViolationException("applied out of order", $"{chosen.Slot} after #{Applied}");
+        }
+
         Applied = chosen.Slot.Number;
         var value = chosen.Value;
         Chain = Hash(Hash(Hash(Chain, (ulong)Applied), (ulong)value.Round), (ulong)value.LogTime.Ticks);
-        if (value.Next is { } next) Chain = Hash(Hash(Chain, (ulong)next.Version), next.Change);
+        if (value.Next is { } next)
+        {
+            Chain = Hash(Hash(Chain, (ulong)next.Version), next.Change);
+        }
     }
 
     /// <summary>Applies one command; returns false when it is a repeat.</summary>
@@ -59,7 +77,11 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
     {
         Chain = Hash(Chain, command.Word);
         ref var session = ref _sessions[command.Client];
-        if (session.Request >= command.Request && !defects.NoSessionDedup) return false;
+        if (session.Request >= command.Request && !defects.NoSessionDedup)
+        {
+            return false;
+        }
+
         session = (command.Request, Applied);
         return true;
     }
@@ -107,7 +129,10 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         for (var i = 0; i < _sessions.Length; i++)
         {
             var at = bytes.AsSpan(16 + (i * SessionBytes));
-            _sessions[i] = (BinaryPrimitives.ReadInt32LittleEndian(at), BinaryPrimitives.ReadInt64LittleEndian(at[4..]));
+            _sessions[i] = (
+                BinaryPrimitives.ReadInt32LittleEndian(at),
+                BinaryPrimitives.ReadInt64LittleEndian(at[4..])
+            );
         }
     }
 

@@ -24,11 +24,11 @@ internal interface INodeState
     bool WantsSnapshot(int slots);
 
     /// <summary>A peer fetches a snapshot, which may put off the next one.</summary>
-    void Serving(SnapshotRequest request)
-    {
-    }
+    void Serving(SnapshotRequest request) { }
 
-    /// <summary>Begins a snapshot of the current state. The returned function gives its bytes, perhaps much later.</summary>
+    /// <summary>
+    /// Begins a snapshot of the current state. The returned function gives its bytes, perhaps much later.
+    /// </summary>
     Func<byte[]> Save();
 
     /// <summary>Loads a snapshot into a state that has applied nothing yet.</summary>
@@ -49,7 +49,9 @@ internal interface IWorkload
 
     void Begin();
 
-    /// <summary>Begins the last write, and a read after it, at a node. Clients begin nothing else from then on.</summary>
+    /// <summary>
+    /// Begins the last write, and a read after it, at a node. Clients begin nothing else from then on.
+    /// </summary>
     void BeginProbe(int home);
 
     /// <summary>Whether a client sent these bytes.</summary>

@@ -46,7 +46,10 @@ public sealed class ApiHost : IAsyncDisposable
     /// <param name="common">Sets the options that all APIs share. By default passwords are cheap to check.</param>
     /// <param name="before">Called with every request before the API handles it.</param>
     public static async Task<ApiHost> StartAsync(
-        Action<EtcdApiOptions>? configure = null, Action<CommonOptions>? common = null, Action<HttpContext>? before = null)
+        Action<EtcdApiOptions>? configure = null,
+        Action<CommonOptions>? common = null,
+        Action<HttpContext>? before = null
+    )
     {
         var port = FreePorts.One();
         var store = new InMemoryKvStore();
@@ -56,7 +59,11 @@ public sealed class ApiHost : IAsyncDisposable
         builder.Services.AddSingleton<IKvStore>(store);
         builder.Services.AddSingleton<IStoreAdmin>(store);
         builder.Services.Configure<CommonOptions>(options => options.BcryptCost = 4);
-        if (common is not null) builder.Services.Configure(common);
+        if (common is not null)
+        {
+            builder.Services.Configure(common);
+        }
+
         builder.Services.AddEtcdApi(configure);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
@@ -67,11 +74,13 @@ public sealed class ApiHost : IAsyncDisposable
         var app = builder.Build();
         if (before is not null)
         {
-            app.Use((context, next) =>
-            {
-                before(context);
-                return next(context);
-            });
+            app.Use(
+                (context, next) =>
+                {
+                    before(context);
+                    return next(context);
+                }
+            );
         }
 
         app.MapEtcdApi();
@@ -86,7 +95,11 @@ public sealed class ApiHost : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Client.Dispose();
-        using (var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5))) await app.StopAsync(limit.Token);
+        using (var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5)))
+        {
+            await app.StopAsync(limit.Token);
+        }
+
         await app.DisposeAsync();
         Store.Dispose();
     }
@@ -102,7 +115,10 @@ public sealed class LogCounter : ILoggerProvider, ILogger
     {
         get
         {
-            lock (lines) return [.. lines];
+            lock (lines)
+            {
+                return [.. lines];
+            }
         }
     }
 
@@ -110,19 +126,27 @@ public sealed class LogCounter : ILoggerProvider, ILogger
     public ILogger CreateLogger(string categoryName) => this;
 
     /// <inheritdoc/>
-    public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
 
     /// <inheritdoc/>
     public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
 
     /// <inheritdoc/>
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
-        lock (lines) lines.Add($"{logLevel}: {formatter(state, exception)} {exception}");
+        lock (lines)
+        {
+            lines.Add($"{logLevel}: {formatter(state, exception)} {exception}");
+        }
     }
 
     /// <inheritdoc/>
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 }

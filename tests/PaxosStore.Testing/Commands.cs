@@ -8,7 +8,8 @@ public static class Commands
 {
     public static ReadOnlyMemory<byte> Bytes(string text) => Encoding.UTF8.GetBytes(text);
 
-    public static WriteCommand Put(string key, string value, long lease = 0) => new(new PutOp(Bytes(key), Bytes(value)) { Lease = lease });
+    public static WriteCommand Put(string key, string value, long lease = 0) =>
+        new(new PutOp(Bytes(key), Bytes(value)) { Lease = lease });
 
     public static RangeOp Range(string key) => new(KeyRange.SingleKey(Bytes(key)));
 

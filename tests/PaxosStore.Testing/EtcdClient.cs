@@ -24,13 +24,16 @@ public sealed class EtcdClient : IDisposable
         }
         else
         {
-            channel = GrpcChannel.ForAddress(endpoint, new GrpcChannelOptions
-            {
-                MaxReceiveMessageSize = null,
-                MaxSendMessageSize = null,
-                HttpHandler = new SocketsHttpHandler { EnableMultipleHttp2Connections = false },
-                DisposeHttpClient = true,
-            });
+            channel = GrpcChannel.ForAddress(
+                endpoint,
+                new GrpcChannelOptions
+                {
+                    MaxReceiveMessageSize = null,
+                    MaxSendMessageSize = null,
+                    HttpHandler = new SocketsHttpHandler { EnableMultipleHttp2Connections = false },
+                    DisposeHttpClient = true,
+                }
+            );
         }
 
         CallInvoker invoker = json is not null ? json : channel!.CreateCallInvoker();
@@ -49,7 +52,8 @@ public sealed class EtcdClient : IDisposable
     public string Endpoint { get; }
 
     /// <summary>The connection.</summary>
-    public GrpcChannel Channel => channel ?? throw new InvalidOperationException("this client uses the JSON gateway and has no gRPC connection");
+    public GrpcChannel Channel =>
+        channel ?? throw new InvalidOperationException("this client uses the JSON gateway and has no gRPC connection");
 
     /// <summary>Keys and values.</summary>
     public KV.KVClient Kv { get; }

@@ -4,8 +4,9 @@ using System.Net.Sockets;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// Free loopback ports for listeners. They are below the ports that the kernel gives to outgoing connections, so that nothing else takes a port before a test
-/// listens on it, or between a kill and a restart. Test projects that run at the same time use different ranges.
+/// Free loopback ports for listeners. They are below the ports that the kernel gives to outgoing connections, so that
+/// nothing else takes a port before a test listens on it, or between a kill and a restart. Test projects that run at
+/// the same time use different ranges.
 /// </summary>
 public static class FreePorts
 {
@@ -17,7 +18,9 @@ public static class FreePorts
     private static readonly (int First, FileStream Claim) Range = ClaimRange();
     private static int _next = Random.Shared.Next(RangeSize);
 
-    /// <summary>Returns a port on which nothing listens. The same port returns only after all others of the range.</summary>
+    /// <summary>
+    /// Returns a port on which nothing listens. The same port returns only after all others of the range.
+    /// </summary>
     public static int One()
     {
         lock (Gate)
@@ -25,7 +28,10 @@ public static class FreePorts
             while (true)
             {
                 _next = (_next + 1) % RangeSize;
-                if (IsFree(Range.First + _next)) return Range.First + _next;
+                if (IsFree(Range.First + _next))
+                {
+                    return Range.First + _next;
+                }
             }
         }
     }
@@ -33,7 +39,9 @@ public static class FreePorts
     /// <summary>Returns <paramref name="count"/> different ports.</summary>
     public static int[] Take(int count) => [.. Enumerable.Range(0, count).Select(_ => One())];
 
-    /// <summary>Claims the first range that no other process uses. Its file stays locked until this process ends.</summary>
+    /// <summary>
+    /// Claims the first range that no other process uses. Its file stays locked until this process ends.
+    /// </summary>
     private static (int First, FileStream Claim) ClaimRange()
     {
         for (var i = 0; i < Ranges; i++)
@@ -41,7 +49,10 @@ public static class FreePorts
             var path = Path.Combine(Path.GetTempPath(), $"paxosstore-test-ports-{Environment.UserName}-{i}.lock");
             try
             {
-                return (Lowest + (i * RangeSize), new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None));
+                return (
+                    Lowest + (i * RangeSize),
+                    new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None)
+                );
             }
             catch (IOException)
             {
@@ -49,7 +60,10 @@ public static class FreePorts
             }
         }
 
-        throw new InvalidOperationException($"{Ranges} test processes use all ranges of ports; end those that are left over: `lsof {Path.GetTempPath()}paxosstore-test-ports-*`");
+        throw new InvalidOperationException(
+            $"{Ranges} test processes use all ranges of ports; end those that are left over: `lsof "
+                + $"{Path.GetTempPath()}paxosstore-test-ports-*`"
+        );
     }
 
     private static bool IsFree(int port)

@@ -3,14 +3,17 @@ using PaxosStore.Node.Options;
 
 namespace PaxosStore.Testing;
 
-/// <summary>The administration of the store. Added members never start; the cluster has one running voter and room for one non-voting member.</summary>
+/// <summary>
+/// The administration of the store. Added members never start; the cluster has one running voter and room for one
+/// non-voting member.
+/// </summary>
 public sealed partial class InMemoryKvStore
 {
     private ulong nextId = 0x100;
 
     /// <summary>The members that this node reports.</summary>
     public IReadOnlyList<MemberInfo> Members { get; set; } =
-        [new MemberInfo(Self, "one", ["http://127.0.0.1:2380"], ["http://127.0.0.1:2379"], false)];
+    [new MemberInfo(Self, "one", ["http://127.0.0.1:2380"], ["http://127.0.0.1:2379"], false)];
 
     /// <summary>The cluster's quota; 0 for none.</summary>
     public long QuotaBytes
@@ -31,13 +34,21 @@ public sealed partial class InMemoryKvStore
     public Func<IStoreBackup>? Backup { get; set; }
 
     /// <inheritdoc/>
-    public async ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken)
+    public async ValueTask<MemberInfo> AddMemberAsync(
+        string peerUrl,
+        bool nonVoting,
+        CancellationToken cancellationToken
+    )
     {
         await GateAsync(cancellationToken);
         lock (gate)
         {
             RequireFree(peerUrl);
-            if (Members.Any(m => m.IsNonVoting)) throw new KvException(KvErrorCode.TooManyNonVoting);
+            if (Members.Any(m => m.IsNonVoting))
+            {
+                throw new KvException(KvErrorCode.TooManyNonVoting);
+            }
+
             var member = new MemberInfo(nextId++, "", [peerUrl], [], true);
             Members = [.. Members, member];
             return member;
@@ -50,7 +61,11 @@ public sealed partial class InMemoryKvStore
         await GateAsync(cancellationToken);
         lock (gate)
         {
-            if (!Find(id).IsNonVoting && Members.Count(m => !m.IsNonVoting && m.Name.Length > 0) < 2) throw new KvException(KvErrorCode.UnhealthyCluster);
+            if (!Find(id).IsNonVoting && Members.Count(m => !m.IsNonVoting && m.Name.Length > 0) < 2)
+            {
+                throw new KvException(KvErrorCode.UnhealthyCluster);
+            }
+
             Members = [.. Members.Where(m => m.Id != id)];
         }
     }
@@ -62,7 +77,11 @@ public sealed partial class InMemoryKvStore
         lock (gate)
         {
             var member = Find(id);
-            if (member.PeerUrls[0] != peerUrl) RequireFree(peerUrl);
+            if (member.PeerUrls[0] != peerUrl)
+            {
+                RequireFree(peerUrl);
+            }
+
             Members = [.. Members.Select(m => m.Id == id ? m with { PeerUrls = [peerUrl] } : m)];
         }
     }
@@ -74,8 +93,16 @@ public sealed partial class InMemoryKvStore
         lock (gate)
         {
             var member = Find(id);
-            if (!member.IsNonVoting) throw new KvException(KvErrorCode.MemberVotesAlready);
-            if (member.Name.Length == 0) throw new KvException(KvErrorCode.NonVotingNotReady);
+            if (!member.IsNonVoting)
+            {
+                throw new KvException(KvErrorCode.MemberVotesAlready);
+            }
+
+            if (member.Name.Length == 0)
+            {
+                throw new KvException(KvErrorCode.NonVotingNotReady);
+            }
+
             Members = [.. Members.Select(m => m.Id == id ? m with { IsNonVoting = false } : m)];
         }
     }
@@ -84,8 +111,16 @@ public sealed partial class InMemoryKvStore
     public async ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken)
     {
         await GateAsync(cancellationToken);
-        if (LeaderId != Self) throw new KvException(KvErrorCode.NotLeader);
-        if (!Members.Any(m => m.Id == target && !m.IsNonVoting)) throw new KvException(KvErrorCode.BadLeaderTarget);
+        if (LeaderId != Self)
+        {
+            throw new KvException(KvErrorCode.NotLeader);
+        }
+
+        if (!Members.Any(m => m.Id == target && !m.IsNonVoting))
+        {
+            throw new KvException(KvErrorCode.BadLeaderTarget);
+        }
+
         LeaderId = target;
     }
 
@@ -99,11 +134,19 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public IStoreBackup OpenBackup() => Backup?.Invoke() ?? new KvBackup(machine.PinView());
 
-    private MemberInfo Find(ulong id) => Members.FirstOrDefault(m => m.Id == id) ?? throw new KvException(KvErrorCode.MemberNotFound);
+    private MemberInfo Find(ulong id) =>
+        Members.FirstOrDefault(m => m.Id == id) ?? throw new KvException(KvErrorCode.MemberNotFound);
 
     private void RequireFree(string peerUrl)
     {
-        if (OptionValue.Url(peerUrl) is null) throw new KvException(KvErrorCode.InvalidPeerUrl);
-        if (Members.Any(m => m.PeerUrls.Contains(peerUrl))) throw new KvException(KvErrorCode.PeerUrlExists);
+        if (OptionValue.Url(peerUrl) is null)
+        {
+            throw new KvException(KvErrorCode.InvalidPeerUrl);
+        }
+
+        if (Members.Any(m => m.PeerUrls.Contains(peerUrl)))
+        {
+            throw new KvException(KvErrorCode.PeerUrlExists);
+        }
     }
 }

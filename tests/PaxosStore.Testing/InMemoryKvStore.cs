@@ -3,7 +3,10 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Testing;
 
-/// <summary>The real state machine without replication: it applies every command at once, under a lock. Tests can switch faults on.</summary>
+/// <summary>
+/// The real state machine without replication: it applies every command at once, under a lock. Tests can switch faults
+/// on.
+/// </summary>
 public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 {
     /// <summary>The id of this node.</summary>
@@ -46,10 +49,23 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     public bool IsReading { get; set; }
 
     /// <inheritdoc/>
-    public StoreStatus Status => new(0xC1, Self, LeaderId, 7, slot, IsReading ? 0 : slot, 4096, StorageBytesInUse, IsNonVoting, LacksVote, Members)
-    {
-        StuckSlot = StuckSlot,
-    };
+    public StoreStatus Status =>
+        new(
+            0xC1,
+            Self,
+            LeaderId,
+            7,
+            slot,
+            IsReading ? 0 : slot,
+            4096,
+            StorageBytesInUse,
+            IsNonVoting,
+            LacksVote,
+            Members
+        )
+        {
+            StuckSlot = StuckSlot,
+        };
 
     /// <summary>The slot that the status reports as stuck.</summary>
     public long? StuckSlot { get; set; }
@@ -82,12 +98,17 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <inheritdoc/>
     public async ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        if (consistency == ReadConsistency.Linearizable) await GateAsync(cancellationToken);
+        if (consistency == ReadConsistency.Linearizable)
+        {
+            await GateAsync(cancellationToken);
+        }
+
         return machine.View;
     }
 
     /// <inheritdoc/>
-    public ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken) => machine.Watches.ReachAsync(revision, cancellationToken);
+    public ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken) =>
+        machine.Watches.ReachAsync(revision, cancellationToken);
 
     /// <inheritdoc/>
     public IKvWatcher Watch(WatchSpec spec) => machine.Watches.Open(spec);
@@ -97,8 +118,15 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     private async ValueTask GateAsync(CancellationToken cancellation)
     {
-        if (Stall is { } stall) await stall.Task.WaitAsync(cancellation);
-        if (Fault is { } fault) throw fault;
+        if (Stall is { } stall)
+        {
+            await stall.Task.WaitAsync(cancellation);
+        }
+
+        if (Fault is { } fault)
+        {
+            throw fault;
+        }
     }
 
     private KvResult Apply(KvCommand command)
@@ -115,7 +143,10 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     {
         lock (gate)
         {
-            if (machine.View.NextLeaseDeadline is not null) ApplyBatch();
+            if (machine.View.NextLeaseDeadline is not null)
+            {
+                ApplyBatch();
+            }
         }
     }
 

@@ -10,8 +10,9 @@ using Grpc.Core;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// Sends the calls of gRPC clients through etcd's JSON gateway, so that every test over gRPC can run over JSON too. Requests go by POST, watch streams by
-/// WebSocket. Field names alternate between those of the proto files and camel case.
+/// Sends the calls of gRPC clients through etcd's JSON gateway, so that every test over gRPC can run over JSON too.
+/// Requests go by POST, watch streams by WebSocket. Field names alternate between those of the proto files and camel
+/// case.
 /// </summary>
 internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 {
@@ -21,10 +22,15 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
     private static readonly Dictionary<string, string> Irregular = new()
     {
-        ["/etcdserverpb.KV/Compact"] = "kv/compaction", ["/etcdserverpb.Watch/Watch"] = "watch", ["/etcdserverpb.Auth/Authenticate"] = "auth/authenticate",
-        ["/etcdserverpb.Auth/UserChangePassword"] = "auth/user/changepw", ["/etcdserverpb.Auth/UserGrantRole"] = "auth/user/grant",
-        ["/etcdserverpb.Auth/UserRevokeRole"] = "auth/user/revoke", ["/etcdserverpb.Auth/RoleGrantPermission"] = "auth/role/grant",
-        ["/etcdserverpb.Auth/RoleRevokePermission"] = "auth/role/revoke", ["/etcdserverpb.Maintenance/MoveLeader"] = "maintenance/transfer-leadership",
+        ["/etcdserverpb.KV/Compact"] = "kv/compaction",
+        ["/etcdserverpb.Watch/Watch"] = "watch",
+        ["/etcdserverpb.Auth/Authenticate"] = "auth/authenticate",
+        ["/etcdserverpb.Auth/UserChangePassword"] = "auth/user/changepw",
+        ["/etcdserverpb.Auth/UserGrantRole"] = "auth/user/grant",
+        ["/etcdserverpb.Auth/UserRevokeRole"] = "auth/user/revoke",
+        ["/etcdserverpb.Auth/RoleGrantPermission"] = "auth/role/grant",
+        ["/etcdserverpb.Auth/RoleRevokePermission"] = "auth/role/revoke",
+        ["/etcdserverpb.Maintenance/MoveLeader"] = "maintenance/transfer-leadership",
     };
 
     private readonly HttpClient http = new() { Timeout = TimeSpan.FromSeconds(20) };
@@ -32,56 +38,105 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
     /// <inheritdoc/>
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request)
+        Method<TRequest, TResponse> method,
+        string? host,
+        CallOptions options,
+        TRequest request
+    )
     {
         var reply = UnaryAsync<TResponse>(method, options, Format(request));
-        return new AsyncUnaryCall<TResponse>(reply, Task.FromResult(new Metadata()), () => Status.DefaultSuccess, () => [], () => { });
+        return new AsyncUnaryCall<TResponse>(
+            reply,
+            Task.FromResult(new Metadata()),
+            () => Status.DefaultSuccess,
+            () => [],
+            () => { }
+        );
     }
 
     /// <inheritdoc/>
     public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, string? host, CallOptions options)
+        Method<TRequest, TResponse> method,
+        string? host,
+        CallOptions options
+    )
     {
         if (method.Name == "Watch")
         {
-            var socket = new SocketCall<TRequest, TResponse>(this, new Uri($"ws{endpoint["http".Length..]}/v3/{PathOf(method.FullName)}"), options);
+            var socket = new SocketCall<TRequest, TResponse>(
+                this,
+                new Uri($"ws{endpoint["http".Length..]}/v3/{PathOf(method.FullName)}"),
+                options
+            );
             return Duplex(socket, socket, socket.Dispose);
         }
 
         var posted = new PostedCall<TRequest, TResponse>(this, method, options);
         return Duplex(posted, posted, () => { });
 
-        static AsyncDuplexStreamingCall<TRequest, TResponse> Duplex(IClientStreamWriter<TRequest> writer, IAsyncStreamReader<TResponse> reader, Action end) =>
-            new(writer, reader, Task.FromResult(new Metadata()), () => Status.DefaultSuccess, () => [], end);
+        static AsyncDuplexStreamingCall<TRequest, TResponse> Duplex(
+            IClientStreamWriter<TRequest> writer,
+            IAsyncStreamReader<TResponse> reader,
+            Action end
+        ) => new(writer, reader, Task.FromResult(new Metadata()), () => Status.DefaultSuccess, () => [], end);
     }
 
     /// <inheritdoc/>
-    public override TResponse BlockingUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) =>
-        throw new NotSupportedException("use the asynchronous call");
+    public override TResponse BlockingUnaryCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        string? host,
+        CallOptions options,
+        TRequest request
+    ) => throw new NotSupportedException("use the asynchronous call");
 
     /// <inheritdoc/>
     public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request)
+        Method<TRequest, TResponse> method,
+        string? host,
+        CallOptions options,
+        TRequest request
+    )
     {
         var lines = new StreamedCall<TResponse>(this, Post(method, options, Format(request)));
-        return new AsyncServerStreamingCall<TResponse>(lines, Task.FromResult(new Metadata()), () => Status.DefaultSuccess, () => [], lines.Dispose);
+        return new AsyncServerStreamingCall<TResponse>(
+            lines,
+            Task.FromResult(new Metadata()),
+            () => Status.DefaultSuccess,
+            () => [],
+            lines.Dispose
+        );
     }
 
     /// <inheritdoc/>
     public override AsyncClientStreamingCall<TRequest, TResponse> AsyncClientStreamingCall<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, string? host, CallOptions options) => throw new NotSupportedException(method.FullName);
+        Method<TRequest, TResponse> method,
+        string? host,
+        CallOptions options
+    ) => throw new NotSupportedException(method.FullName);
 
     /// <inheritdoc/>
     public void Dispose() => http.Dispose();
 
     private static string PathOf(string method)
     {
-        if (Irregular.TryGetValue(method, out var path)) return path;
-        var (service, name) = (method.Split('/')[1].Split('.')[1].ToLowerInvariant(), method.Split('/')[2]);
-        foreach (var prefix in (string[])["Lease", "Auth"]) name = name.StartsWith(prefix, StringComparison.Ordinal) ? name[prefix.Length..] : name;
+        if (Irregular.TryGetValue(method, out var path))
+        {
+            return path;
+        }
+
+        var service = method.Split('/')[1].Split('.')[1].ToLowerInvariant();
+        var name = method.Split('/')[2];
+        foreach (var prefix in (string[])["Lease", "Auth"])
+        {
+            name = name.StartsWith(prefix, StringComparison.Ordinal) ? name[prefix.Length..] : name;
+        }
+
         foreach (var group in (string[])["User", "Role", "Member"])
         {
-            if (service is "auth" or "cluster" && name.StartsWith(group, StringComparison.Ordinal)) name = $"{group}/{name[group.Length..]}";
+            if (service is "auth" or "cluster" && name.StartsWith(group, StringComparison.Ordinal))
+            {
+                name = $"{group}/{name[group.Length..]}";
+            }
         }
 
         return $"{service}/{name.ToLowerInvariant()}";
@@ -99,9 +154,12 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         return Parse<TResponse>(Succeeded(json.RootElement));
     }
 
-    private static JsonElement Succeeded(JsonElement answer) => answer.TryGetProperty("error", out _) && answer.TryGetProperty("code", out var code)
-        ? throw new RpcException(new Status((StatusCode)code.GetInt32(), answer.GetProperty("message").GetString()!))
-        : answer;
+    private static JsonElement Succeeded(JsonElement answer) =>
+        answer.TryGetProperty("error", out _) && answer.TryGetProperty("code", out var code)
+            ? throw new RpcException(
+                new Status((StatusCode)code.GetInt32(), answer.GetProperty("message").GetString()!)
+            )
+            : answer;
 
     private async Task<string> PostAsync(IMethod method, CallOptions options, string body)
     {
@@ -123,21 +181,32 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         {
             Content = new StringContent(body, Encoding.UTF8, new MediaTypeHeaderValue("application/json")),
         };
-        foreach (var entry in options.Headers ?? []) request.Headers.TryAddWithoutValidation("Authorization", entry.Value);
+        foreach (var entry in options.Headers ?? [])
+        {
+            request.Headers.TryAddWithoutValidation("Authorization", entry.Value);
+        }
+
         return request;
     }
 
     private static TResponse Result<TResponse>(string line)
     {
         using var json = JsonDocument.Parse(line);
-        if (Succeeded(json.RootElement).TryGetProperty("result", out var result)) return Parse<TResponse>(result);
+        if (Succeeded(json.RootElement).TryGetProperty("result", out var result))
+        {
+            return Parse<TResponse>(result);
+        }
+
         var error = json.RootElement.GetProperty("error");
-        throw new RpcException(new Status((StatusCode)error.GetProperty("grpc_code").GetInt32(), error.GetProperty("message").GetString()!));
+        throw new RpcException(
+            new Status((StatusCode)error.GetProperty("grpc_code").GetInt32(), error.GetProperty("message").GetString()!)
+        );
     }
 
     /// <summary>A stream that sends all requests in one body and reads the replies after its end.</summary>
     private sealed class PostedCall<TRequest, TResponse>(JsonInvoker owner, IMethod method, CallOptions options)
-        : IClientStreamWriter<TRequest>, IAsyncStreamReader<TResponse>
+        : IClientStreamWriter<TRequest>,
+            IAsyncStreamReader<TResponse>
     {
         private readonly StringBuilder body = new();
         private readonly Queue<string> lines = [];
@@ -157,20 +226,33 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         {
             complete = true;
             var answer = await owner.PostAsync(method, options, body.ToString());
-            foreach (var line in answer.Split('\n', StringSplitOptions.RemoveEmptyEntries)) lines.Enqueue(line);
+            foreach (var line in answer.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+            {
+                lines.Enqueue(line);
+            }
         }
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            if (!complete) await CompleteAsync();
-            if (!lines.TryDequeue(out var line)) return false;
+            if (!complete)
+            {
+                await CompleteAsync();
+            }
+
+            if (!lines.TryDequeue(out var line))
+            {
+                return false;
+            }
+
             Current = Result<TResponse>(line);
             return true;
         }
     }
 
     /// <summary>The replies to one request, one per line, read as they arrive.</summary>
-    private sealed class StreamedCall<TResponse>(JsonInvoker owner, HttpRequestMessage request) : IAsyncStreamReader<TResponse>, IDisposable
+    private sealed class StreamedCall<TResponse>(JsonInvoker owner, HttpRequestMessage request)
+        : IAsyncStreamReader<TResponse>,
+            IDisposable
     {
         private HttpResponseMessage? response;
         private StreamReader? reader;
@@ -179,9 +261,17 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            response ??= await owner.http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+            response ??= await owner.http.SendAsync(
+                request,
+                HttpCompletionOption.ResponseHeadersRead,
+                cancellationToken
+            );
             reader ??= new StreamReader(await response.Content.ReadAsStreamAsync(cancellationToken));
-            if (await reader.ReadLineAsync(cancellationToken) is not { Length: > 0 } line) return false;
+            if (await reader.ReadLineAsync(cancellationToken) is not { Length: > 0 } line)
+            {
+                return false;
+            }
+
             Current = Result<TResponse>(line);
             return true;
         }
@@ -195,7 +285,9 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
     /// <summary>A stream over a WebSocket, with one JSON value per message.</summary>
     private sealed class SocketCall<TRequest, TResponse>(JsonInvoker owner, Uri address, CallOptions options)
-        : IClientStreamWriter<TRequest>, IAsyncStreamReader<TResponse>, IDisposable
+        : IClientStreamWriter<TRequest>,
+            IAsyncStreamReader<TResponse>,
+            IDisposable
     {
         private readonly Channel<TResponse> replies = Channel.CreateBounded<TResponse>(64);
         private readonly CancellationTokenSource ended = new();
@@ -209,19 +301,32 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         {
             if (socket.State == WebSocketState.None)
             {
-                foreach (var entry in options.Headers ?? []) socket.Options.SetRequestHeader("Authorization", entry.Value);
+                foreach (var entry in options.Headers ?? [])
+                {
+                    socket.Options.SetRequestHeader("Authorization", entry.Value);
+                }
+
                 await socket.ConnectAsync(address, ended.Token);
                 _ = ReceiveAsync(ended.Token);
             }
 
-            await socket.SendAsync(Encoding.UTF8.GetBytes(owner.Format(message)), WebSocketMessageType.Text, endOfMessage: true, ended.Token);
+            await socket.SendAsync(
+                Encoding.UTF8.GetBytes(owner.Format(message)),
+                WebSocketMessageType.Text,
+                endOfMessage: true,
+                ended.Token
+            );
         }
 
         public Task CompleteAsync() => Task.CompletedTask;
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            if (!await replies.Reader.WaitToReadAsync(cancellationToken)) return false;
+            if (!await replies.Reader.WaitToReadAsync(cancellationToken))
+            {
+                return false;
+            }
+
             Current = await replies.Reader.ReadAsync(cancellationToken);
             return true;
         }
@@ -236,16 +341,28 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
         private async Task ReceiveAsync(CancellationToken cancellation)
         {
-            var (buffer, message) = (new byte[64 * 1024], new MemoryStream());
+            var buffer = new byte[64 * 1024];
+            var message = new MemoryStream();
             try
             {
                 while (true)
                 {
                     var part = await socket.ReceiveAsync(buffer, cancellation);
-                    if (part.MessageType == WebSocketMessageType.Close) break;
+                    if (part.MessageType == WebSocketMessageType.Close)
+                    {
+                        break;
+                    }
+
                     message.Write(buffer, 0, part.Count);
-                    if (!part.EndOfMessage) continue;
-                    await replies.Writer.WriteAsync(Result<TResponse>(Encoding.UTF8.GetString(message.ToArray())), cancellation);
+                    if (!part.EndOfMessage)
+                    {
+                        continue;
+                    }
+
+                    await replies.Writer.WriteAsync(
+                        Result<TResponse>(Encoding.UTF8.GetString(message.ToArray())),
+                        cancellation
+                    );
                     message.SetLength(0);
                 }
 

@@ -12,7 +12,10 @@ public sealed class ManualTime : TimeProvider
     {
         get
         {
-            lock (gate) return timers.Min(timer => timer.At) - now;
+            lock (gate)
+            {
+                return timers.Min(timer => timer.At) - now;
+            }
         }
     }
 
@@ -20,7 +23,10 @@ public sealed class ManualTime : TimeProvider
 
     public override long GetTimestamp()
     {
-        lock (gate) return now.Ticks;
+        lock (gate)
+        {
+            return now.Ticks;
+        }
     }
 
     public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch + new TimeSpan(GetTimestamp());
@@ -29,7 +35,11 @@ public sealed class ManualTime : TimeProvider
     {
         var timer = new ManualTimer(this, () => callback(state));
         timer.Change(dueTime, period);
-        lock (gate) timers.Add(timer);
+        lock (gate)
+        {
+            timers.Add(timer);
+        }
+
         return timer;
     }
 
@@ -43,7 +53,10 @@ public sealed class ManualTime : TimeProvider
             due = [.. timers.Where(timer => timer.Due(now))];
         }
 
-        foreach (var timer in due) timer.Fire();
+        foreach (var timer in due)
+        {
+            timer.Fire();
+        }
     }
 
     private sealed class ManualTimer(ManualTime owner, Action fire) : ITimer
@@ -57,7 +70,11 @@ public sealed class ManualTime : TimeProvider
 
         internal bool Due(TimeSpan now)
         {
-            if (next is not { } at || at > now) return false;
+            if (next is not { } at || at > now)
+            {
+                return false;
+            }
+
             next = period > TimeSpan.Zero ? now + period : null;
             return true;
         }
@@ -75,7 +92,10 @@ public sealed class ManualTime : TimeProvider
 
         public void Dispose()
         {
-            lock (owner.gate) owner.timers.Remove(this);
+            lock (owner.gate)
+            {
+                owner.timers.Remove(this);
+            }
         }
 
         public ValueTask DisposeAsync()

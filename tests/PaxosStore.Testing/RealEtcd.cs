@@ -5,8 +5,8 @@ using Grpc.Core;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// A real etcd with one member, or another program that takes its flags, on free ports and in a temporary folder. Disposing it ends the process and deletes the
-/// folder.
+/// A real etcd with one member, or another program that takes its flags, on free ports and in a temporary folder.
+/// Disposing it ends the process and deletes the folder.
 /// </summary>
 public sealed class RealEtcd : IAsyncDisposable
 {
@@ -24,13 +24,22 @@ public sealed class RealEtcd : IAsyncDisposable
     public string Endpoint { get; }
 
     /// <summary>
-    /// The reason why tests that need a real etcd can't run here; null if they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing etcd fails the tests.
+    /// The reason why tests that need a real etcd can't run here; null if they can. With
+    /// <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing etcd fails the tests.
     /// </summary>
     public static string? Missing()
     {
-        if (Find("etcd") is not null) return null;
+        if (Find("etcd") is not null)
+        {
+            return null;
+        }
+
         const string reason = "No etcd found on the PATH (nor named by PAXOSSTORE_ETCD): nothing to compare with.";
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1") throw new InvalidOperationException(reason);
+        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1")
+        {
+            throw new InvalidOperationException(reason);
+        }
+
         return reason;
     }
 
@@ -38,8 +47,15 @@ public sealed class RealEtcd : IAsyncDisposable
     public static string? Find(string program)
     {
         var named = Environment.GetEnvironmentVariable("PAXOSSTORE_" + program.ToUpperInvariant());
-        if (!string.IsNullOrEmpty(named) && File.Exists(named)) return named;
-        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
+        if (!string.IsNullOrEmpty(named) && File.Exists(named))
+        {
+            return named;
+        }
+
+        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(
+            Path.PathSeparator,
+            StringSplitOptions.RemoveEmptyEntries
+        );
         return folders.Select(f => Path.Combine(f, program)).FirstOrDefault(File.Exists);
     }
 
@@ -51,20 +67,47 @@ public sealed class RealEtcd : IAsyncDisposable
         StartAsync(Find("etcd") ?? throw new InvalidOperationException("No etcd found."), flags);
 
     /// <summary>Starts a program that takes etcd's flags and waits until it answers.</summary>
-    public static async Task<RealEtcd> StartAsync(string program, string[] flags, CancellationToken cancellation = default)
+    public static async Task<RealEtcd> StartAsync(
+        string program,
+        string[] flags,
+        CancellationToken cancellation = default
+    )
     {
         var ports = FreePorts.Take(2);
         var folder = Directory.CreateTempSubdirectory("paxosstore-etcd-").FullName;
-        var (client, peer) = ($"http://127.0.0.1:{ports[0]}", $"http://127.0.0.1:{ports[1]}");
+        var client = $"http://127.0.0.1:{ports[0]}";
+        var peer = $"http://127.0.0.1:{ports[1]}";
         var start = new ProcessStartInfo(program) { RedirectStandardError = true, RedirectStandardOutput = true };
         string[] arguments =
         [
-            "--name", "real", "--data-dir", Path.Combine(folder, "data"), "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "real=" + peer,
-            "--logger", "zap", "--log-level", "error", .. flags,
+            "--name",
+            "real",
+            "--data-dir",
+            Path.Combine(folder, "data"),
+            "--listen-client-urls",
+            client,
+            "--advertise-client-urls",
+            client,
+            "--listen-peer-urls",
+            peer,
+            "--initial-advertise-peer-urls",
+            peer,
+            "--initial-cluster",
+            "real=" + peer,
+            "--logger",
+            "zap",
+            "--log-level",
+            "error",
+            .. flags,
         ];
-        foreach (var argument in arguments) start.ArgumentList.Add(argument);
-        foreach (var name in start.Environment.Keys.Where(k => k.StartsWith("ETCD", StringComparison.Ordinal)).ToArray())
+        foreach (var argument in arguments)
+        {
+            start.ArgumentList.Add(argument);
+        }
+
+        foreach (
+            var name in start.Environment.Keys.Where(k => k.StartsWith("ETCD", StringComparison.Ordinal)).ToArray()
+        )
         {
             start.Environment.Remove(name);
         }
@@ -88,8 +131,14 @@ public sealed class RealEtcd : IAsyncDisposable
             try
             {
                 var status = await client.Maintenance.StatusAsync(
-                    new StatusRequest(), deadline: DateTime.UtcNow.AddSeconds(1), cancellationToken: cancellation);
-                if (status.Leader != 0) return;
+                    new StatusRequest(),
+                    deadline: DateTime.UtcNow.AddSeconds(1),
+                    cancellationToken: cancellation
+                );
+                if (status.Leader != 0)
+                {
+                    return;
+                }
             }
             catch (RpcException) when (since.Elapsed < TimeSpan.FromSeconds(20) && !process.HasExited)
             {
@@ -103,7 +152,11 @@ public sealed class RealEtcd : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (!process.HasExited) process.Kill();
+        if (!process.HasExited)
+        {
+            process.Kill();
+        }
+
         await process.WaitForExitAsync();
         process.Dispose();
         Directory.Delete(folder, recursive: true);

@@ -17,8 +17,17 @@ public sealed class TestAuthority : IDisposable
         _issuer = issuer;
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: true,
+                hasPathLengthConstraint: false,
+                0,
+                critical: true
+            )
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
+        );
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
         if (issuer is null)
         {
@@ -39,33 +48,65 @@ public sealed class TestAuthority : IDisposable
     private static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
     /// <summary>Issues a certificate with its key, valid for some days around today.</summary>
-    public TestIdentity Issue(string commonName, string[]? hosts = null, int fromDay = -1, int untilDay = 10, bool server = true, bool client = true)
+    public TestIdentity Issue(
+        string commonName,
+        string[]? hosts = null,
+        int fromDay = -1,
+        int untilDay = 10,
+        bool server = true,
+        bool client = true
+    )
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={commonName}", key, HashAlgorithmName.SHA256);
         var uses = new OidCollection();
-        if (server) uses.Add(new Oid(ServerUse));
-        if (client) uses.Add(new Oid(ClientUse));
+        if (server)
+        {
+            uses.Add(new Oid(ServerUse));
+        }
+
+        if (client)
+        {
+            uses.Add(new Oid(ClientUse));
+        }
+
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(uses, critical: false));
         var names = new SubjectAlternativeNameBuilder();
         foreach (var host in hosts ?? ["127.0.0.1", "localhost"])
         {
-            if (IPAddress.TryParse(host, out var address)) names.AddIpAddress(address);
-            else names.AddDnsName(host);
+            if (IPAddress.TryParse(host, out var address))
+            {
+                names.AddIpAddress(address);
+            }
+            else
+            {
+                names.AddDnsName(host);
+            }
         }
 
         request.CertificateExtensions.Add(names.Build());
         using var certificate = request.Create(Certificate, Now.AddDays(fromDay), Now.AddDays(untilDay), Serial());
         var chain = _issuer is null ? "" : Pem;
-        return new TestIdentity(certificate.ExportCertificatePem() + "\n" + chain, key.ExportPkcs8PrivateKeyPem() + "\n", certificate.SerialNumber);
+        return new TestIdentity(
+            certificate.ExportCertificatePem() + "\n" + chain,
+            key.ExportPkcs8PrivateKeyPem() + "\n",
+            certificate.SerialNumber
+        );
     }
 
     /// <summary>Issues a revocation list for some certificates, in PEM form.</summary>
     public string Revoke(params TestIdentity[] identities)
     {
         var list = new CertificateRevocationListBuilder();
-        foreach (var identity in identities) list.AddEntry(Convert.FromHexString(identity.Serial));
-        return PemEncoding.WriteString("X509 CRL", list.Build(Certificate, 1, Now.AddDays(30), HashAlgorithmName.SHA256)) + "\n";
+        foreach (var identity in identities)
+        {
+            list.AddEntry(Convert.FromHexString(identity.Serial));
+        }
+
+        return PemEncoding.WriteString(
+                "X509 CRL",
+                list.Build(Certificate, 1, Now.AddDays(30), HashAlgorithmName.SHA256)
+            ) + "\n";
     }
 
     /// <inheritdoc/>

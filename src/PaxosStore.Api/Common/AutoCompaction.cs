@@ -8,25 +8,44 @@ public static class AutoCompaction
 {
     private const int LongestHours = 10 * 365 * 24;
 
-    /// <summary>Reads the two options. A bare number counts hours or revisions, depending on the mode; 0 is off.</summary>
+    /// <summary>
+    /// Reads the two options. A bare number counts hours or revisions, depending on the mode; 0 is off.
+    /// </summary>
     /// <param name="mode"><c>periodic</c> or <c>revision</c>.</param>
     /// <param name="retention">Such as <c>8</c>, <c>30m</c>, <c>1h30m</c> or, for revisions, <c>1000</c>.</param>
     /// <exception cref="FormatException">An option is not usable; the message says what is expected.</exception>
     public static Retention Parse(string mode, string retention)
     {
-        if (mode is not ("periodic" or "revision")) throw new FormatException($"the mode is 'periodic' or 'revision', not '{mode}'");
+        if (mode is not ("periodic" or "revision"))
+        {
+            throw new FormatException($"the mode is 'periodic' or 'revision', not '{mode}'");
+        }
+
         if (long.TryParse(retention, NumberStyles.None, CultureInfo.InvariantCulture, out var number))
         {
-            if (mode == "revision") return new Retention(Revisions: number);
-            if (number <= LongestHours) return new Retention(TimeSpan.FromHours(number));
+            if (mode == "revision")
+            {
+                return new Retention(Revisions: number);
+            }
+
+            if (number <= LongestHours)
+            {
+                return new Retention(TimeSpan.FromHours(number));
+            }
         }
-        else if (mode == "periodic" && Durations.Parse(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= LongestHours } duration)
+        else if (
+            mode == "periodic"
+            && Durations.Parse(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= LongestHours } duration
+        )
         {
             return new Retention(duration);
         }
 
-        throw new FormatException(mode == "periodic"
-            ? $"'{retention}' is not usable; expected hours such as 8, or a duration such as 30m or 1h30m, of 1s to {LongestHours}h"
-            : $"'{retention}' is not usable; expected a number of revisions such as 1000");
+        throw new FormatException(
+            mode == "periodic"
+                ? $"'{retention}' is not usable; expected hours such as 8, or a duration such as 30m or 1h30m, "
+                    + $"of 1s to {LongestHours}h"
+                : $"'{retention}' is not usable; expected a number of revisions such as 1000"
+        );
     }
 }

@@ -8,13 +8,18 @@ namespace PaxosStore.Api.Common;
 /// <summary>Options of all APIs of a node.</summary>
 public sealed class CommonOptions
 {
-    /// <summary>How long streams that require a leader survive without one: three election time-outs, so that they outlive a change of the leader.</summary>
+    /// <summary>
+    /// How long streams that require a leader survive without one: three election time-outs, so that they outlive a
+    /// change of the leader.
+    /// </summary>
     public TimeSpan LeaderLossGrace { get; set; } = TimeSpan.FromSeconds(3);
 
     /// <summary>Cost of hashing a password with bcrypt. Each step up doubles the work.</summary>
     public int BcryptCost { get; set; } = 10;
 
-    /// <summary><c>simple</c>, or <c>jwt</c> with its options: <c>jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m</c>.</summary>
+    /// <summary>
+    /// <c>simple</c>, or <c>jwt</c> with its options: <c>jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m</c>.
+    /// </summary>
     public string AuthToken { get; set; } = "simple";
 
     /// <summary>How long a simple token lasts unused.</summary>

@@ -9,23 +9,40 @@ internal static partial class Durations
     /// <summary>The duration, or null when the text is none. A number needs a unit, but zero does not.</summary>
     internal static TimeSpan? Parse(string text)
     {
-        if (text == "0") return TimeSpan.Zero;
+        if (text == "0")
+        {
+            return TimeSpan.Zero;
+        }
+
         var match = Pattern().Match(text);
-        if (!match.Success) return null;
+        if (!match.Success)
+        {
+            return null;
+        }
+
         var ticks = 0m;
         for (var i = 0; i < match.Groups["number"].Captures.Count; i++)
         {
-            var number = decimal.Parse(match.Groups["number"].Captures[i].Value, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture);
-            ticks += number * match.Groups["unit"].Captures[i].Value switch
+            var number = decimal.Parse(
+                match.Groups["number"].Captures[i].Value,
+                NumberStyles.AllowDecimalPoint,
+                CultureInfo.InvariantCulture
+            );
+            ticks +=
+                number
+                * match.Groups["unit"].Captures[i].Value switch
+                {
+                    "ns" => 0.01m,
+                    "us" or "µs" or "μs" => TimeSpan.TicksPerMicrosecond,
+                    "ms" => TimeSpan.TicksPerMillisecond,
+                    "s" => TimeSpan.TicksPerSecond,
+                    "m" => TimeSpan.TicksPerMinute,
+                    _ => TimeSpan.TicksPerHour,
+                };
+            if (ticks > long.MaxValue / 2)
             {
-                "ns" => 0.01m,
-                "us" or "µs" or "μs" => TimeSpan.TicksPerMicrosecond,
-                "ms" => TimeSpan.TicksPerMillisecond,
-                "s" => TimeSpan.TicksPerSecond,
-                "m" => TimeSpan.TicksPerMinute,
-                _ => TimeSpan.TicksPerHour,
-            };
-            if (ticks > long.MaxValue / 2) return null;
+                return null;
+            }
         }
 
         return new TimeSpan((long)(text[0] == '-' ? -ticks : ticks));
@@ -34,18 +51,41 @@ internal static partial class Durations
     /// <summary>The duration as Go writes it: <c>1m30s</c>, <c>1h0m0s</c>, <c>1.5s</c>, <c>100ms</c>.</summary>
     internal static string Format(TimeSpan duration)
     {
-        if (duration < TimeSpan.Zero) return "-" + Format(-duration);
-        if (duration == TimeSpan.Zero) return "0s";
-        if (duration < TimeSpan.FromMilliseconds(1)) return Number((decimal)duration.Ticks / TimeSpan.TicksPerMicrosecond) + "µs";
-        if (duration < TimeSpan.FromSeconds(1)) return Number((decimal)duration.Ticks / TimeSpan.TicksPerMillisecond) + "ms";
+        if (duration < TimeSpan.Zero)
+        {
+            return "-" + Format(-duration);
+        }
+
+        if (duration == TimeSpan.Zero)
+        {
+            return "0s";
+        }
+
+        if (duration < TimeSpan.FromMilliseconds(1))
+        {
+            return Number((decimal)duration.Ticks / TimeSpan.TicksPerMicrosecond) + "µs";
+        }
+
+        if (duration < TimeSpan.FromSeconds(1))
+        {
+            return Number((decimal)duration.Ticks / TimeSpan.TicksPerMillisecond) + "ms";
+        }
+
         var (minutes, ticks) = Math.DivRem(duration.Ticks, TimeSpan.TicksPerMinute);
         var seconds = Number((decimal)ticks / TimeSpan.TicksPerSecond) + "s";
-        if (minutes == 0) return seconds;
+        if (minutes == 0)
+        {
+            return seconds;
+        }
+
         return minutes < 60 ? $"{minutes}m{seconds}" : $"{minutes / 60}h{minutes % 60}m{seconds}";
     }
 
     private static string Number(decimal number) => number.ToString("0.#######", CultureInfo.InvariantCulture);
 
-    [GeneratedRegex(@"^[+-]?((?<number>\d{1,18}(\.\d{0,9})?|\.\d{1,9})(?<unit>ns|us|µs|μs|ms|s|m|h))+$", RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(
+        @"^[+-]?((?<number>\d{1,18}(\.\d{0,9})?|\.\d{1,9})(?<unit>ns|us|µs|μs|ms|s|m|h))+$",
+        RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
+    )]
     private static partial Regex Pattern();
 }

@@ -4,8 +4,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Ends the streams that require a leader once this node has known none for the grace time. One timer serves all streams; each stream holds the token that was
-/// current when it began.
+/// Ends the streams that require a leader once this node has known none for the grace time. One timer serves all
+/// streams; each stream holds the token that was current when it began.
 /// </summary>
 internal sealed class LeaderMonitor : IDisposable
 {
@@ -32,7 +32,10 @@ internal sealed class LeaderMonitor : IDisposable
     {
         get
         {
-            lock (_gate) return _lost.Token;
+            lock (_gate)
+            {
+                return _lost.Token;
+            }
         }
     }
 
@@ -59,6 +62,9 @@ internal sealed class LeaderMonitor : IDisposable
     public void Dispose()
     {
         _timer.Dispose();
-        lock (_gate) _lost.Dispose();
+        lock (_gate)
+        {
+            _lost.Dispose();
+        }
     }
 }

@@ -7,11 +7,19 @@ namespace PaxosStore.Api.Common;
 /// <summary>Log messages of all APIs.</summary>
 internal static partial class Log
 {
-    [LoggerMessage(EventId = 2006, Level = LogLevel.Warning, Message =
-        "connections that have not signed in use more than {MaxBytes} bytes, so the member closes some, first that of {Client}; " +
-        "if these clients are yours, give them credentials or raise --max-unauthenticated-bytes")]
+    [LoggerMessage(
+        EventId = 2006,
+        Level = LogLevel.Warning,
+        Message = "connections that have not signed in use more than {MaxBytes} bytes, so the member closes some, "
+            + "first that of {Client}; if these clients are yours, give them credentials or raise "
+            + "--max-unauthenticated-bytes"
+    )]
     internal static partial void UnauthenticatedBudgetExceeded(this ILogger logger, long maxBytes, EndPoint? client);
 
-    [LoggerMessage(EventId = 2010, Level = LogLevel.Debug, Message = "could not renew {Count} tokens ({Code}); their next use tries again")]
+    [LoggerMessage(
+        EventId = 2010,
+        Level = LogLevel.Debug,
+        Message = "could not renew {Count} tokens ({Code}); their next use tries again"
+    )]
     internal static partial void TokensNotRenewed(this ILogger logger, int count, KvErrorCode code);
 }

@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// This node's status, cheap enough for every request. A fresh status may cost system calls, so this one is up to <see cref="Age"/> old. Its readers need
-/// facts that change slowly: whether the node has a vote and a leader.
+/// This node's status, cheap enough for every request. A fresh status may cost system calls, so this one is up to
+/// <see cref="Age"/> old. Its readers need facts that change slowly: whether the node has a vote and a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)
 {
@@ -17,7 +17,11 @@ internal sealed class RecentStatus(IKvStore store, TimeProvider time)
         get
         {
             var known = Volatile.Read(ref _last);
-            if (known is not null && time.GetElapsedTime(known.At) < Age) return known.Status;
+            if (known is not null && time.GetElapsedTime(known.At) < Age)
+            {
+                return known.Status;
+            }
+
             return Refresh();
         }
     }

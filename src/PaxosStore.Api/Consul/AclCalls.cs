@@ -4,7 +4,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Consul;
 
-/// <summary>What the requests below <c>/v1/acl/</c> share. ACLs are on exactly while the store checks its callers.</summary>
+/// <summary>
+/// What the requests below <c>/v1/acl/</c> share. ACLs are on exactly while the store checks its callers.
+/// </summary>
 internal static class AclCalls
 {
     internal static KvException NotFound => new(KvErrorCode.AuthFailed);
@@ -13,12 +15,28 @@ internal static class AclCalls
     internal static async ValueTask<KvView> AclAsync(this ConsulReads reads, ConsulCall call, Access access) =>
         Demand(await reads.For(call).ReadAsync(ReadConsistency.Linearizable, call.Gone), access);
 
-    internal static Task AnswerAclAsync(this ConsulReads reads, ConsulCall call, Access access, Action<Utf8JsonWriter, KvView> write) =>
+    internal static Task AnswerAclAsync(
+        this ConsulReads reads,
+        ConsulCall call,
+        Access access,
+        Action<Utf8JsonWriter, KvView> write
+    ) =>
         reads.AnswerAsync(call, seen => new ConsulAnswer(
-            new CatalogView(Demand(seen, access)).LastChange(CatalogTopic.Acl), CatalogTopic.Acl.Range, () => call.JsonAsync(json => write(json, seen.View))));
+            new CatalogView(Demand(seen, access)).LastChange(CatalogTopic.Acl),
+            CatalogTopic.Acl.Range,
+            () => call.JsonAsync(json => write(json, seen.View))
+        ));
 
-    /// <summary>Runs a command and returns a state after it. <paramref name="explain"/> has Consul's text for the refusals that it knows.</summary>
-    internal static async ValueTask<KvView> ChangeAclAsync(this ConsulReads reads, ConsulCall call, AclCommand command, Func<KvErrorCode, string?> explain)
+    /// <summary>
+    /// Runs a command and returns a state after it. <paramref name="explain"/> has Consul's text for the refusals that
+    /// it knows.
+    /// </summary>
+    internal static async ValueTask<KvView> ChangeAclAsync(
+        this ConsulReads reads,
+        ConsulCall call,
+        AclCommand command,
+        Func<KvErrorCode, string?> explain
+    )
     {
         var client = reads.For(call);
         try
@@ -34,7 +52,9 @@ internal static class AclCalls
 
     internal static async Task DeleteAclAsync(this ConsulReads reads, ConsulCall call, bool isToken)
     {
-        var refusal = "Delete operation not permitted on the " + (isToken ? "anonymous token" : "builtin global-management policy");
+        var refusal =
+            "Delete operation not permitted on the "
+            + (isToken ? "anonymous token" : "builtin global-management policy");
         var command = new AclDeleteCommand(isToken, call.RestText.ToLowerInvariant());
         await reads.ChangeAclAsync(call, command, code => code == KvErrorCode.InvalidAuthManagement ? refusal : null);
         await call.JsonAsync(json => json.WriteBooleanValue(true));
@@ -53,8 +73,16 @@ internal static class AclCalls
 
     private static KvView Demand(CallerView seen, Access access)
     {
-        if (!seen.View.Auth.Enabled) throw new KvException(KvErrorCode.AuthNotEnabled);
-        if (access != Access.None) GuardedStore.Demand(seen.View.Auth.Check(seen.Caller, access, AclRule.KeyOf(AclResource.Acl, "")));
+        if (!seen.View.Auth.Enabled)
+        {
+            throw new KvException(KvErrorCode.AuthNotEnabled);
+        }
+
+        if (access != Access.None)
+        {
+            GuardedStore.Demand(seen.View.Auth.Check(seen.Caller, access, AclRule.KeyOf(AclResource.Acl, "")));
+        }
+
         return seen.View;
     }
 }

@@ -14,24 +14,29 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
     private static readonly TimeSpan ShortestSession = TimeSpan.FromSeconds(10);
 
     public IEnumerable<ConsulRoute> Routes =>
-    [
-        new("GET", "/v1/agent/self", SelfAsync),
-        new("GET", "/v1/agent/members", MembersAsync),
-        new("GET", "/v1/agent/metrics", MetricsAsync),
-
-        // A client must not stop a server. The other three have nothing to do: the cluster forms by itself.
-        new("PUT", "/v1/agent/leave", _ => throw new ConsulException(StatusCodes.Status403Forbidden, "Endpoint is blocked by agent configuration")),
-        new("PUT", "/v1/agent/reload", call => call.EmptyAsync()),
-        new("PUT", "/v1/agent/join/", call => call.EmptyAsync()) { TakesGet = true },
-        new("PUT", "/v1/agent/force-leave/", call => call.EmptyAsync()) { TakesGet = true },
-    ];
+        [
+            new("GET", "/v1/agent/self", SelfAsync),
+            new("GET", "/v1/agent/members", MembersAsync),
+            new("GET", "/v1/agent/metrics", MetricsAsync),
+            // A client must not stop a server. The other three have nothing to do: the cluster forms by itself.
+            new("PUT", "/v1/agent/leave", _ =>
+                throw new ConsulException(StatusCodes.Status403Forbidden, "Endpoint is blocked by agent configuration")
+            ),
+            new("PUT", "/v1/agent/reload", call => call.EmptyAsync()),
+            new("PUT", "/v1/agent/join/", call => call.EmptyAsync()) { TakesGet = true },
+            new("PUT", "/v1/agent/force-leave/", call => call.EmptyAsync()) { TakesGet = true },
+        ];
 
     private IEnumerable<MemberInfo> Members => store.Status.Members.Where(member => member.Name.Length > 0);
 
     private async Task MembersAsync(ConsulCall call)
     {
         var catalog = await reads.LocalCatalogAsync(call);
-        await call.JsonAsync(json => json.List(Members.Where(member => catalog.Shows(AclResource.Node, member.Name)), member => Write(json, member)));
+        await call.JsonAsync(json =>
+            json.List(Members.Where(member => catalog.Shows(AclResource.Node, member.Name)), member =>
+                Write(json, member)
+            )
+        );
     }
 
     private async Task SelfAsync(ConsulCall call)
@@ -59,12 +64,23 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
             json.WritePropertyName("Coord");
             json.Coordinates();
             json.WritePropertyName("Member");
-            if (self is null) json.WriteNullValue();
-            else Write(json, self);
+            if (self is null)
+            {
+                json.WriteNullValue();
+            }
+            else
+            {
+                Write(json, self);
+            }
+
             json.WriteStartObject("Stats");
             json.WriteEndObject();
             json.WriteStartObject("Meta");
-            foreach (var (key, value) in node.Meta) json.WriteString(key, value);
+            foreach (var (key, value) in node.Meta)
+            {
+                json.WriteString(key, value);
+            }
+
             json.WriteEndObject();
             json.WriteEndObject();
         });
@@ -74,12 +90,27 @@ internal sealed class AgentEndpoint(IKvStore store, ClientNodes nodes, ConsulRea
     private static Task MetricsAsync(ConsulCall call)
     {
         if (call.First("format") == "prometheus")
-            throw new ConsulException(StatusCodes.Status415UnsupportedMediaType, "Prometheus metrics are served at /metrics of the metrics URL");
+        {
+            throw new ConsulException(
+                StatusCodes.Status415UnsupportedMediaType,
+                "Prometheus metrics are served at /metrics of the metrics URL"
+            );
+        }
+
         return call.JsonAsync(json =>
         {
             json.WriteStartObject();
-            json.WriteString("Timestamp", TimeProvider.System.GetUtcNow().ToString("yyyy-MM-dd HH:mm:ss '+0000 UTC'", CultureInfo.InvariantCulture));
-            foreach (var kind in (string[])["Gauges", "Points", "Counters", "Samples"]) json.Texts(kind, []);
+            json.WriteString(
+                "Timestamp",
+                TimeProvider
+                    .System.GetUtcNow()
+                    .ToString("yyyy-MM-dd HH:mm:ss '+0000 UTC'", CultureInfo.InvariantCulture)
+            );
+            foreach (var kind in (string[])["Gauges", "Points", "Counters", "Samples"])
+            {
+                json.Texts(kind, []);
+            }
+
             json.WriteEndObject();
         });
     }

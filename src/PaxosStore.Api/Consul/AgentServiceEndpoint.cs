@@ -7,32 +7,38 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>
-/// <c>/v1/agent/service/</c> and maintenance: a client registers the services of its own host. There is no agent on it, so the service belongs to the client's node in
-/// the catalog.
+/// <c>/v1/agent/service/</c> and maintenance: a client registers the services of its own host. There is no agent on it,
+/// so the service belongs to the client's node in the catalog.
 /// </summary>
 internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes) : IConsulEndpoint
 {
-
     // Best first.
     private static readonly string[] Words = ["passing", "warning", "critical", "maintenance"];
 
     public IEnumerable<ConsulRoute> Routes =>
-    [
-        new("GET", "/v1/agent/services", ListAsync),
-        new("GET", "/v1/agent/service/", GetAsync),
-        new("PUT", "/v1/agent/service/register", RegisterAsync),
-        new("PUT", "/v1/agent/service/deregister/", DeregisterAsync) { TakesGet = true },
-        new("PUT", "/v1/agent/service/maintenance/", MaintainServiceAsync),
-        new("PUT", "/v1/agent/maintenance", MaintainNodeAsync),
-        new("GET", "/v1/agent/health/service/id/", HealthByIdAsync),
-        new("GET", "/v1/agent/health/service/name/", HealthByNameAsync),
-    ];
+        [
+            new("GET", "/v1/agent/services", ListAsync),
+            new("GET", "/v1/agent/service/", GetAsync),
+            new("PUT", "/v1/agent/service/register", RegisterAsync),
+            new("PUT", "/v1/agent/service/deregister/", DeregisterAsync) { TakesGet = true },
+            new("PUT", "/v1/agent/service/maintenance/", MaintainServiceAsync),
+            new("PUT", "/v1/agent/maintenance", MaintainNodeAsync),
+            new("GET", "/v1/agent/health/service/id/", HealthByIdAsync),
+            new("GET", "/v1/agent/health/service/name/", HealthByNameAsync),
+        ];
 
     private async Task ListAsync(ConsulCall call)
     {
         var filter = Filter.Of(call, Filter.Service);
         var node = await nodes.FindAsync(call);
-        await call.JsonAsync(json => filter.Map(json, node.Services, service => service.Record.Id, json => service => json.OwnService(service.Record)));
+        await call.JsonAsync(json =>
+            filter.Map(
+                json,
+                node.Services,
+                service => service.Record.Id,
+                json => service => json.OwnService(service.Record)
+            )
+        );
     }
 
     /// <summary>One service. With <c>?hash=</c> the client waits until the service has another hash.</summary>
@@ -40,8 +46,19 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
     {
         var node = await nodes.FindAsync(call);
         var (service, hash) = Find(node, call.RestText);
-        if (call.First("hash") == hash && await reads.HasChangedAsync(call, CatalogTopic.Instances(service.Name).Range, node.Revision + 1, ConsulReads.Wait(call)))
+        if (
+            call.First("hash") == hash
+            && await reads.HasChangedAsync(
+                call,
+                CatalogTopic.Instances(service.Name).Range,
+                node.Revision + 1,
+                ConsulReads.Wait(call)
+            )
+        )
+        {
             (service, hash) = Find(await nodes.FindAsync(call), call.RestText);
+        }
+
         call.Header("X-Consul-ContentHash", hash);
         await call.JsonAsync(json => json.OwnService(service, hash));
     }
@@ -58,7 +75,11 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
 
     private async Task DeregisterAsync(ConsulCall call)
     {
-        if (call.RestText.Length == 0) throw ConsulException.Fault("ServiceID missing");
+        if (call.RestText.Length == 0)
+        {
+            throw ConsulException.Fault("ServiceID missing");
+        }
+
         var node = await nodes.FindAsync(call);
         await node.RemoveServiceAsync(call.RestText);
         await call.EmptyAsync();
@@ -66,28 +87,79 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
 
     private async Task MaintainServiceAsync(ConsulCall call)
     {
-        if (call.RestText.Length == 0) throw ConsulException.BadRequest("Missing service ID");
+        if (call.RestText.Length == 0)
+        {
+            throw ConsulException.BadRequest("Missing service ID");
+        }
+
         var enables = Enables(call);
         var node = await nodes.FindAsync(call);
-        if (node.Service(call.RestText) is not { } service) throw new ConsulException(StatusCodes.Status404NotFound, $"No service registered with ID \"{call.RestText}\"");
-        await MaintainAsync(call, node, enables, "_service_maintenance:" + service.Id, "Service Maintenance Mode", service.Id);
+        if (node.Service(call.RestText) is not { } service)
+        {
+            throw new ConsulException(
+                StatusCodes.Status404NotFound,
+                $"No service registered with ID \"{call.RestText}\""
+            );
+        }
+
+        await MaintainAsync(
+            call,
+            node,
+            enables,
+            "_service_maintenance:" + service.Id,
+            "Service Maintenance Mode",
+            service.Id
+        );
     }
 
     private async Task MaintainNodeAsync(ConsulCall call)
     {
         var enables = Enables(call);
-        await MaintainAsync(call, await nodes.FindAsync(call), enables, CatalogCheck.NodeMaintenance, "Node Maintenance Mode", "");
+        await MaintainAsync(
+            call,
+            await nodes.FindAsync(call),
+            enables,
+            CatalogCheck.NodeMaintenance,
+            "Node Maintenance Mode",
+            ""
+        );
     }
 
     /// <summary>Adds or removes a check that is always critical. A second call keeps the first reason.</summary>
-    private static async Task MaintainAsync(ConsulCall call, ClientNode node, bool enables, string id, string name, string service)
+    private static async Task MaintainAsync(
+        ConsulCall call,
+        ClientNode node,
+        bool enables,
+        string id,
+        string name,
+        string service
+    )
     {
-        if (!enables) await node.RemoveCheckAsync(id);
+        if (!enables)
+        {
+            await node.RemoveCheckAsync(id);
+        }
         else if (node.Check(id) is null)
         {
             var what = service.Length > 0 ? "service" : "node";
-            var reason = call.First("reason") is { Length: > 0 } given ? given : $"Maintenance mode is enabled for this {what}, but no reason was provided. This is a default message.";
-            var check = new CatalogCheck(node.Record.Name, id, name, service, "", CheckStatus.Critical, reason, "", "maintenance", "", TimeSpan.Zero, TimeSpan.Zero);
+            var reason = call.First("reason") is { Length: > 0 } given
+                ? given
+                : $"Maintenance mode is enabled for this {what}, but no reason was provided. This is a default "
+                    + "message.";
+            var check = new CatalogCheck(
+                node.Record.Name,
+                id,
+                name,
+                service,
+                "",
+                CheckStatus.Critical,
+                reason,
+                "",
+                "maintenance",
+                "",
+                TimeSpan.Zero,
+                TimeSpan.Zero
+            );
             await node.RegisterAsync(null, [check], replacesChecks: false);
         }
 
@@ -96,13 +168,21 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
 
     private static bool Enables(ConsulCall call)
     {
-        if (call.First("enable") is not { Length: > 0 } text) throw ConsulException.BadRequest("Missing value for enable");
+        if (call.First("enable") is not { Length: > 0 } text)
+        {
+            throw ConsulException.BadRequest("Missing value for enable");
+        }
+
         return GoText.Flag(text) ?? throw ConsulException.BadRequest($"Invalid value for enable: \"{text}\"");
     }
 
     private async Task HealthByIdAsync(ConsulCall call)
     {
-        if (call.RestText.Length == 0) throw ConsulException.Fault("Bad request: Missing serviceID");
+        if (call.RestText.Length == 0)
+        {
+            throw ConsulException.Fault("Bad request: Missing serviceID");
+        }
+
         var node = await nodes.FindAsync(call);
         if (node.Service(call.RestText) is { } service)
         {
@@ -113,31 +193,48 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
         // Consul sends this text as JSON, though not that of an unknown name.
         var reason = $"ServiceId {call.RestText} not found";
         call.Header("X-Consul-Reason", reason);
-        var body = call.WantsText ? JsonSerializer.Serialize(reason) : """{"AggregatedStatus":"critical","Service":null,"Checks":null}""";
+        var body = call.WantsText
+            ? JsonSerializer.Serialize(reason)
+            : """{"AggregatedStatus":"critical","Service":null,"Checks":null}""";
         await call.JsonAsync(json => json.WriteRawValue(body), StatusCodes.Status404NotFound);
     }
 
     private async Task HealthByNameAsync(ConsulCall call)
     {
-        if (call.RestText.Length == 0) throw ConsulException.Fault("Bad request: Missing service Name");
+        if (call.RestText.Length == 0)
+        {
+            throw ConsulException.Fault("Bad request: Missing service Name");
+        }
+
         var node = await nodes.FindAsync(call);
-        var services = node.Services.Select(service => service.Record).Where(service => service.Name == call.RestText).ToList();
+        var services = node
+            .Services.Select(service => service.Record)
+            .Where(service => service.Name == call.RestText)
+            .ToList();
 
         // The worst one counts.
         var health = services.Select(service => Health(node, service)).MaxBy(health => Array.IndexOf(Words, health));
-        await AnswerAsync(call, health ?? $"ServiceName {call.RestText} Not Found", json => json.List(services, service => Write(json, node, service)));
+        await AnswerAsync(call, health ?? $"ServiceName {call.RestText} Not Found", json =>
+            json.List(services, service => Write(json, node, service))
+        );
     }
 
     private static string Health(ClientNode node, CatalogService service)
     {
         var checks = ChecksOf(node, service).ToList();
-        if (checks.Exists(check => check.Record.Kind == "maintenance")) return "maintenance";
+        if (checks.Exists(check => check.Record.Kind == "maintenance"))
+        {
+            return "maintenance";
+        }
+
         return CatalogJson.Word(node.StatusOf(service));
     }
 
     /// <summary>The checks of a service and of its node.</summary>
     private static IEnumerable<Recorded<CatalogCheck>> ChecksOf(ClientNode node, CatalogService service) =>
-        node.Checks.Where(check => check.Record.ServiceId.Length == 0 || ConsulCatalog.IsSame(check.Record.ServiceId, service.Id));
+        node.Checks.Where(check =>
+            check.Record.ServiceId.Length == 0 || ConsulCatalog.IsSame(check.Record.ServiceId, service.Id)
+        );
 
     private static async Task AnswerAsync(ConsulCall call, string health, Action<Utf8JsonWriter> write)
     {
@@ -149,8 +246,14 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
             _ => StatusCodes.Status404NotFound,
         };
         call.Header("X-Consul-Reason", health);
-        if (call.WantsText) await call.BytesAsync(Encoding.UTF8.GetBytes(health), "text/plain", status);
-        else await call.JsonAsync(write, status);
+        if (call.WantsText)
+        {
+            await call.BytesAsync(Encoding.UTF8.GetBytes(health), "text/plain", status);
+        }
+        else
+        {
+            await call.JsonAsync(write, status);
+        }
     }
 
     private static void Write(Utf8JsonWriter json, ClientNode node, CatalogService service)
@@ -160,15 +263,25 @@ internal sealed class AgentServiceEndpoint(ConsulReads reads, ClientNodes nodes)
         json.WritePropertyName("Service");
         json.OwnService(service);
         json.WritePropertyName("Checks");
-        json.List(ChecksOf(node, service), check => json.PlainCheck(check, check.Record.ServiceId.Length > 0 ? service.Tags : []));
+        json.List(ChecksOf(node, service), check =>
+            json.PlainCheck(check, check.Record.ServiceId.Length > 0 ? service.Tags : [])
+        );
         json.WriteEndObject();
     }
 
     private static (CatalogService Service, string Hash) Find(ClientNode node, string id)
     {
-        if (node.Service(id) is not { } service) throw new ConsulException(StatusCodes.Status404NotFound, $"unknown service ID: {id}");
+        if (node.Service(id) is not { } service)
+        {
+            throw new ConsulException(StatusCodes.Status404NotFound, $"unknown service ID: {id}");
+        }
+
         using var bytes = new MemoryStream();
-        using (var json = new Utf8JsonWriter(bytes)) json.OwnService(service);
+        using (var json = new Utf8JsonWriter(bytes))
+        {
+            json.OwnService(service);
+        }
+
         return (service, Convert.ToHexStringLower(SHA256.HashData(bytes.ToArray()).AsSpan(0, sizeof(long))));
     }
 }

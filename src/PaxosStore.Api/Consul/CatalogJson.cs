@@ -4,7 +4,10 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Api.Consul;
 
-/// <summary>Nodes, services and checks in Consul's JSON. An empty field is <c>null</c>, empty or absent, depending on the reply: typed clients notice.</summary>
+/// <summary>
+/// Nodes, services and checks in Consul's JSON. An empty field is <c>null</c>, empty or absent, depending on the reply:
+/// typed clients notice.
+/// </summary>
 internal static class CatalogJson
 {
     private const string NoDefinition =
@@ -25,7 +28,11 @@ internal static class CatalogJson
     }
 
     /// <summary>An instance as the catalog lists it: a service and its node in one object.</summary>
-    internal static void Instance(this Utf8JsonWriter json, Recorded<CatalogNode> node, Recorded<CatalogService> instance)
+    internal static void Instance(
+        this Utf8JsonWriter json,
+        Recorded<CatalogNode> node,
+        Recorded<CatalogService> instance
+    )
     {
         var service = instance.Record;
         json.WriteStartObject();
@@ -46,10 +53,12 @@ internal static class CatalogJson
     }
 
     /// <summary>A service as the catalog's nodes and health queries show it.</summary>
-    internal static void Service(this Utf8JsonWriter json, Recorded<CatalogService> recorded) => json.Service(recorded, Empty.Shown);
+    internal static void Service(this Utf8JsonWriter json, Recorded<CatalogService> recorded) =>
+        json.Service(recorded, Empty.Shown);
 
     /// <summary>A service as a transaction shows it.</summary>
-    internal static void TxnService(this Utf8JsonWriter json, Recorded<CatalogService> recorded) => json.Service(recorded, Empty.Null);
+    internal static void TxnService(this Utf8JsonWriter json, Recorded<CatalogService> recorded) =>
+        json.Service(recorded, Empty.Null);
 
     private static void Service(this Utf8JsonWriter json, Recorded<CatalogService> recorded, Empty noTags)
     {
@@ -57,8 +66,15 @@ internal static class CatalogJson
         json.WriteStartObject();
         json.WriteString("ID", service.Id);
         json.WriteString("Service", service.Name);
-        if (service.Tags.IsEmpty && noTags == Empty.Null) json.WriteNull("Tags");
-        else json.Texts("Tags", service.Tags);
+        if (service.Tags.IsEmpty && noTags == Empty.Null)
+        {
+            json.WriteNull("Tags");
+        }
+        else
+        {
+            json.Texts("Tags", service.Tags);
+        }
+
         json.WriteString("Address", service.Address);
         json.Addresses("TaggedAddresses", service.TaggedAddresses);
         json.Map("Meta", service.Meta, Empty.Null);
@@ -83,7 +99,11 @@ internal static class CatalogJson
         json.Addresses("TaggedAddresses", service.TaggedAddresses);
         json.Weights("Weights", service);
         json.WriteBoolean("EnableTagOverride", service.EnableTagOverride);
-        if (hash is not null) json.WriteString("ContentHash", hash);
+        if (hash is not null)
+        {
+            json.WriteString("ContentHash", hash);
+        }
+
         json.WriteEndObject();
     }
 
@@ -102,8 +122,14 @@ internal static class CatalogJson
         json.WriteString("Output", check.Output);
         json.WriteString("ServiceID", check.ServiceId);
         json.WriteString("ServiceName", check.ServiceName);
-        if (tags is null) json.WriteNull("ServiceTags");
-        else json.Texts("ServiceTags", tags);
+        if (tags is null)
+        {
+            json.WriteNull("ServiceTags");
+        }
+        else
+        {
+            json.Texts("ServiceTags", tags);
+        }
 
         // Checks of the catalog have no kind, since no server runs them. Their definition is shown as it was given.
         json.WriteString("Type", check.Kind.Length > 0 ? check.Kind : CheckDefinition.KindOf(check.Definition));
@@ -113,27 +139,33 @@ internal static class CatalogJson
         json.WriteEndObject();
     }
 
-    /// <summary>A check as an agent shows it beside a service: without its kind, and with a definition whose fields are all empty.</summary>
+    /// <summary>
+    /// A check as an agent shows it beside a service: without its kind, and with a definition whose fields are all
+    /// empty.
+    /// </summary>
     internal static void PlainCheck(this Utf8JsonWriter json, Recorded<CatalogCheck> check, IEnumerable<string> tags) =>
         json.Check(check with { Record = check.Record with { Kind = "", Definition = NoDefinition } }, tags);
 
     /// <summary>Network coordinates of a node that has not been measured: the store measures no distances.</summary>
-    internal static void Coordinates(this Utf8JsonWriter json) => json.WriteRawValue("""{"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001}""");
+    internal static void Coordinates(this Utf8JsonWriter json) =>
+        json.WriteRawValue("""{"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001}""");
 
-    internal static string Word(CheckStatus status) => status switch
-    {
-        CheckStatus.Passing => "passing",
-        CheckStatus.Warning => "warning",
-        _ => "critical",
-    };
+    internal static string Word(CheckStatus status) =>
+        status switch
+        {
+            CheckStatus.Passing => "passing",
+            CheckStatus.Warning => "warning",
+            _ => "critical",
+        };
 
-    internal static CheckStatus? Status(string word) => word switch
-    {
-        "passing" => CheckStatus.Passing,
-        "warning" => CheckStatus.Warning,
-        "critical" => CheckStatus.Critical,
-        _ => null,
-    };
+    internal static CheckStatus? Status(string word) =>
+        word switch
+        {
+            "passing" => CheckStatus.Passing,
+            "warning" => CheckStatus.Warning,
+            "critical" => CheckStatus.Critical,
+            _ => null,
+        };
 
     private static void NodeFields(this Utf8JsonWriter json, CatalogNode node, string meta)
     {
@@ -161,7 +193,11 @@ internal static class CatalogJson
 
     private static void Addresses(this Utf8JsonWriter json, string name, Texts addresses)
     {
-        if (addresses.IsEmpty) return;
+        if (addresses.IsEmpty)
+        {
+            return;
+        }
+
         json.WriteStartObject(name);
         foreach (var (purpose, place) in addresses)
         {
@@ -185,7 +221,11 @@ internal static class CatalogJson
         }
 
         json.WriteStartObject(name);
-        foreach (var (key, value) in texts) json.WriteString(key, value);
+        foreach (var (key, value) in texts)
+        {
+            json.WriteString(key, value);
+        }
+
         json.WriteEndObject();
     }
 

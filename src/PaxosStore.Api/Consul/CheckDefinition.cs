@@ -3,10 +3,15 @@ using System.Text.Json;
 
 namespace PaxosStore.Api.Consul;
 
-/// <summary>How a check is run, as canonical JSON: equal definitions are equal texts, so that registering again changes nothing.</summary>
+/// <summary>
+/// How a check is run, as canonical JSON: equal definitions are equal texts, so that registering again changes nothing.
+/// </summary>
 internal static class CheckDefinition
 {
-    /// <summary>The fields of a check that say how it is run; those that are empty are left out. No field at all gives an empty text.</summary>
+    /// <summary>
+    /// The fields of a check that say how it is run; those that are empty are left out. No field at all gives an empty
+    /// text.
+    /// </summary>
     /// <exception cref="ConsulException">A field has the wrong type.</exception>
     internal static string Of(JsonElement check)
     {
@@ -39,7 +44,11 @@ internal static class CheckDefinition
     /// <summary>What kind of probe a definition describes; empty for none.</summary>
     internal static string KindOf(string definition)
     {
-        if (definition.Length == 0) return "";
+        if (definition.Length == 0)
+        {
+            return "";
+        }
+
         using var json = JsonDocument.Parse(definition);
         var kind = KindOf(json.RootElement);
         return kind == "alias" || json.RootElement.Field("Interval") is not null ? kind : "";
@@ -48,40 +57,80 @@ internal static class CheckDefinition
     /// <summary>What kind of probe the fields of a check name; empty for none.</summary>
     internal static string KindOf(JsonElement check)
     {
-        if (check.Text("GRPC").Length > 0) return "grpc";
-        if (check.Text("HTTP").Length > 0) return "http";
-        if (check.Text("TCP").Length > 0) return "tcp";
+        if (check.Text("GRPC").Length > 0)
+        {
+            return "grpc";
+        }
+
+        if (check.Text("HTTP").Length > 0)
+        {
+            return "http";
+        }
+
+        if (check.Text("TCP").Length > 0)
+        {
+            return "tcp";
+        }
+
         return check.Text("AliasService").Length > 0 || check.Text("AliasNode").Length > 0 ? "alias" : "";
     }
 
     private static void Text(Utf8JsonWriter json, JsonElement check, string name)
     {
-        if (check.Text(name) is { Length: > 0 } text) json.WriteString(name, text);
+        if (check.Text(name) is { Length: > 0 } text)
+        {
+            json.WriteString(name, text);
+        }
     }
 
     private static void Flag(Utf8JsonWriter json, JsonElement check, string name)
     {
-        if (check.Flag(name)) json.WriteBoolean(name, true);
+        if (check.Flag(name))
+        {
+            json.WriteBoolean(name, true);
+        }
     }
 
     private static void Number(Utf8JsonWriter json, JsonElement check, string name)
     {
-        if (check.Signed(name) is not 0 and var number) json.WriteNumber(name, number);
+        if (check.Signed(name) is not 0 and var number)
+        {
+            json.WriteNumber(name, number);
+        }
     }
 
     private static void Duration(Utf8JsonWriter json, JsonElement check, string name)
     {
-        if (check.Duration(name) is var duration && duration != TimeSpan.Zero) json.WriteString(name, Durations.Format(duration));
+        if (check.Duration(name) is var duration && duration != TimeSpan.Zero)
+        {
+            json.WriteString(name, Durations.Format(duration));
+        }
     }
 
     private static void Header(Utf8JsonWriter json, JsonElement check)
     {
-        if (check.Field("Header") is not { } header) return;
-        if (header.ValueKind != JsonValueKind.Object) throw ConsulJson.WrongType("Header");
+        if (check.Field("Header") is not { } header)
+        {
+            return;
+        }
+
+        if (header.ValueKind != JsonValueKind.Object)
+        {
+            throw ConsulJson.WrongType("Header");
+        }
+
         var lines = header.EnumerateObject().OrderBy(line => line.Name, StringComparer.Ordinal).ToList();
-        if (lines.Count == 0) return;
+        if (lines.Count == 0)
+        {
+            return;
+        }
+
         json.WriteStartObject("Header");
-        foreach (var line in lines) json.Texts(line.Name, ConsulJson.TextList(line.Value, line.Name));
+        foreach (var line in lines)
+        {
+            json.Texts(line.Name, ConsulJson.TextList(line.Value, line.Name));
+        }
+
         json.WriteEndObject();
     }
 }

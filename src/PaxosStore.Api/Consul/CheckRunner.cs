@@ -7,10 +7,17 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>
-/// Runs this server's share of the health checks. The server holds a lease in the replicated state while there are checks; when it dies or loses the quorum,
-/// the lease ends and its checks move to the others. They inherit each status, and need the full number of results in a row to change it.
+/// Runs this server's share of the health checks. The server holds a lease in the replicated state while there are
+/// checks; when it dies or loses the quorum, the lease ends and its checks move to the others. They inherit each
+/// status, and need the full number of results in a row to change it.
 /// </summary>
-internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider time, IMeterFactory meters, ILogger<CheckRunner> logger) : BackgroundService
+internal sealed class CheckRunner(
+    IKvStore store,
+    CheckProbe probe,
+    TimeProvider time,
+    IMeterFactory meters,
+    ILogger<CheckRunner> logger
+) : BackgroundService
 {
     private const int MaxProbes = 1024;
 
@@ -30,8 +37,15 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
     private static readonly TimeSpan LatestAfterTimeout = TimeSpan.FromSeconds(2);
 
     private readonly List<Task> _running = [];
-    private readonly Counter<long> _probes = meters.CreateApiMeter().Counter("paxosstore_consul_probes_total", "Probes that this server has made.");
-    private readonly Counter<long> _overruled = meters.CreateApiMeter().Counter("paxosstore_consul_probes_overruled_total", "Probes that succeeded here while another server's failed.");
+    private readonly Counter<long> _probes = meters
+        .CreateApiMeter()
+        .Counter("paxosstore_consul_probes_total", "Probes that this server has made.");
+    private readonly Counter<long> _overruled = meters
+        .CreateApiMeter()
+        .Counter(
+            "paxosstore_consul_probes_overruled_total",
+            "Probes that succeeded here while another server's failed."
+        );
     private readonly long _start = time.GetTimestamp();
     private volatile Dictionary<(string Node, string Id), Run> _runs = [];
     private volatile CatalogRunner[] _runners = [];
@@ -46,8 +60,14 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
     {
         public Run(CatalogCheck check, CatalogRunner runner, CheckRole role, TimeSpan now)
         {
-            (Check, Runner, Definition) = (check, runner, JsonElement.Parse(check.Definition));
-            Duty = new CheckDuty(role, Definition.Signed("SuccessBeforePassing"), Definition.Signed("FailuresBeforeCritical"));
+            Check = check;
+            Runner = runner;
+            Definition = JsonElement.Parse(check.Definition);
+            Duty = new CheckDuty(
+                role,
+                Definition.Signed("SuccessBeforePassing"),
+                Definition.Signed("FailuresBeforeCritical")
+            );
 
             // A random start keeps the checks of a dead server from running all at once. A doubt does not wait.
             DueAt = role == CheckRole.Second ? now : now + (Interval * Random.Shared.NextDouble());
@@ -61,7 +81,8 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
 
         public CheckDuty Duty { get; }
 
-        public TimeSpan Interval => Definition.Duration("Interval") is var given && given > ShortestInterval ? given : ShortestInterval;
+        public TimeSpan Interval =>
+            Definition.Duration("Interval") is var given && given > ShortestInterval ? given : ShortestInterval;
 
         public Task Probing { get; set; } = Task.CompletedTask;
 
@@ -86,7 +107,13 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
             var renews = _hasChecks && store.Status.LeaderId != 0;
             try
             {
-                if (renews) await store.ExecuteAsync(new RunnerAliveCommand(store.Status.MemberId, Lifetime) { Caller = Caller.Node }, stopping);
+                if (renews)
+                {
+                    await store.ExecuteAsync(
+                        new RunnerAliveCommand(store.Status.MemberId, Lifetime) { Caller = Caller.Node },
+                        stopping
+                    );
+                }
             }
             catch (KvException e)
             {
@@ -102,22 +129,35 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
         using var timer = new PeriodicTimer(Turn, time);
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            if (!store.HasState || store.Status.LeaderId == 0) continue;
+            if (!store.HasState || store.Status.LeaderId == 0)
+            {
+                continue;
+            }
+
             Refresh();
             _running.RemoveAll(probing => probing.IsCompleted);
 
             // The longest wait goes first, so that slow targets starve no other check.
             var now = Now;
             var due = _runs.Values.Where(run => run.Probing.IsCompleted && run.DueAt <= now).OrderBy(run => run.DueAt);
-            foreach (var run in due.Take(MaxProbes - _running.Count)) _running.Add(run.Probing = RunAsync(run, stopping));
+            foreach (var run in due.Take(MaxProbes - _running.Count))
+            {
+                _running.Add(run.Probing = RunAsync(run, stopping));
+            }
         }
     }
 
     /// <summary>Finds this server's share in the newest state.</summary>
     private void Refresh()
     {
-        var (catalog, begun, member) = (new CatalogView(store.View), Now, store.Status.MemberId);
-        if (begun < _refreshAt || catalog.LastChangeOfDuties == _seen) return;
+        var catalog = new CatalogView(store.View);
+        var begun = Now;
+        var member = store.Status.MemberId;
+        if (begun < _refreshAt || catalog.LastChangeOfDuties == _seen)
+        {
+            return;
+        }
+
         var runners = catalog.Runners.ToArray();
         var self = Array.Find(runners, runner => runner.Member == member);
         var checks = catalog.Checks.Select(check => check.Record).Where(IsProbed).ToList();
@@ -125,13 +165,21 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
         foreach (var check in checks)
         {
             var role = CheckDuty.RoleOf(member, runners, check, catalog.Doubter(check.Node, check.Id));
-            if (role == CheckRole.None) continue;
-            var stays = _runs.TryGetValue((check.Node, check.Id), out var run)
+            if (role == CheckRole.None)
+            {
+                continue;
+            }
+
+            var stays =
+                _runs.TryGetValue((check.Node, check.Id), out var run)
                 && (run.Check.Definition, run.Runner, run.Duty.Role) == (check.Definition, self, role);
             runs[(check.Node, check.Id)] = stays ? run! : new Run(check, self, role, begun);
         }
 
-        (_runs, _runners, _hasChecks, _seen) = (runs, runners, checks.Count > 0, catalog.LastChangeOfDuties);
+        _runs = runs;
+        _runners = runners;
+        _hasChecks = checks.Count > 0;
+        _seen = catalog.LastChangeOfDuties;
         _refreshAt = begun + new TimeSpan(Math.Min((Now - begun).Ticks * RefreshShare, LongestRefreshPause.Ticks));
     }
 
@@ -141,13 +189,24 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
     {
         try
         {
-            var (catalog, begun) = (new CatalogView(store.View), Now);
+            var catalog = new CatalogView(store.View);
+            var begun = Now;
             var probed = catalog.Check(run.Check.Node, run.Check.Id);
-            if (probed is null || !IsProbed(probed.Record) || probed.Record.Definition != run.Check.Definition) return;
+            if (probed is null || !IsProbed(probed.Record) || probed.Record.Definition != run.Check.Definition)
+            {
+                return;
+            }
+
             var address = catalog.Node(run.Check.Node)!.Record.Address;
-            var result = run.Check.Kind == "alias" ? Alias(run) : await probe.RunAsync(run.Check.Kind, run.Definition, address, stopping);
+            var result =
+                run.Check.Kind == "alias"
+                    ? Alias(run)
+                    : await probe.RunAsync(run.Check.Kind, run.Definition, address, stopping);
             _probes.Add(1);
-            if (Now - begun <= CheckProbe.TimeoutOf(run.Definition) + LatestAfterTimeout) await ReportAsync(run, probed, result, stopping);
+            if (Now - begun <= CheckProbe.TimeoutOf(run.Definition) + LatestAfterTimeout)
+            {
+                await ReportAsync(run, probed, result, stopping);
+            }
         }
         catch (KvException e)
         {
@@ -165,17 +224,43 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
         }
     }
 
-    private async Task ReportAsync(Run run, Recorded<CatalogCheck> probed, ProbeResult result, CancellationToken stopping)
+    private async Task ReportAsync(
+        Run run,
+        Recorded<CatalogCheck> probed,
+        ProbeResult result,
+        CancellationToken stopping
+    )
     {
-        var (check, catalog) = (probed.Record, new CatalogView(store.View));
+        var check = probed.Record;
+        var catalog = new CatalogView(store.View);
         var doubter = catalog.Doubter(check.Node, check.Id);
-        if (CheckDuty.RoleOf(run.Runner.Member, [.. catalog.Runners], check, doubter) != run.Duty.Role) return;
-        if (run.Duty.Take(check, result) is not var (verdict, shown)) return;
-        if (verdict == ProbeVerdict.Second && shown.Status != CheckStatus.Critical && check.Status != CheckStatus.Critical) _overruled.Add(1);
+        if (CheckDuty.RoleOf(run.Runner.Member, [.. catalog.Runners], check, doubter) != run.Duty.Role)
+        {
+            return;
+        }
 
-        var movesDoubt = verdict != ProbeVerdict.Second && doubter != (verdict == ProbeVerdict.Doubt ? run.Runner.Member : 0);
+        if (run.Duty.Take(check, result) is not var (verdict, shown))
+        {
+            return;
+        }
+
+        if (
+            verdict == ProbeVerdict.Second
+            && shown.Status != CheckStatus.Critical
+            && check.Status != CheckStatus.Critical
+        )
+        {
+            _overruled.Add(1);
+        }
+
+        var movesDoubt =
+            verdict != ProbeVerdict.Second && doubter != (verdict == ProbeVerdict.Doubt ? run.Runner.Member : 0);
         var isOutputDue = shown.Output != check.Output && (check.Output.Length == 0 || Now >= run.OutputAt);
-        if (shown.Status == check.Status && !movesDoubt && !isOutputDue) return;
+        if (shown.Status == check.Status && !movesDoubt && !isOutputDue)
+        {
+            return;
+        }
+
         run.OutputAt = Now + OutputPause;
         var status = new CheckStatusCommand(check.Node, check.Id, shown.Status, shown.Output, probed.ModRevision);
         await store.ExecuteAsync(new ProbeCommand(run.Runner, verdict, status) { Caller = Caller.Node }, stopping);
@@ -186,10 +271,24 @@ internal sealed class CheckRunner(IKvStore store, CheckProbe probe, TimeProvider
         var catalog = new CatalogView(store.View);
         var node = run.Definition.Text("AliasNode") is { Length: > 0 } given ? given : run.Check.Node;
         var service = run.Definition.Text("AliasService");
-        if (service.Length > 0 && catalog.Service(node, service) is null) return new ProbeResult(CheckStatus.Critical, $"Service {service} could not be found on node {node}");
-        var worst = catalog.ChecksOf(node).Select(check => check.Record)
-            .Where(check => check.Id != run.Check.Id && (check.ServiceId.Length == 0 || string.Equals(check.ServiceId, service, StringComparison.OrdinalIgnoreCase)))
-            .Select(check => check.Status).DefaultIfEmpty(CheckStatus.Passing).Max();
+        if (service.Length > 0 && catalog.Service(node, service) is null)
+        {
+            return new ProbeResult(CheckStatus.Critical, $"Service {service} could not be found on node {node}");
+        }
+
+        var worst = catalog
+            .ChecksOf(node)
+            .Select(check => check.Record)
+            .Where(check =>
+                check.Id != run.Check.Id
+                && (
+                    check.ServiceId.Length == 0
+                    || string.Equals(check.ServiceId, service, StringComparison.OrdinalIgnoreCase)
+                )
+            )
+            .Select(check => check.Status)
+            .DefaultIfEmpty(CheckStatus.Passing)
+            .Max();
         return new ProbeResult(worst, worst == CheckStatus.Passing ? "All checks passing." : "Aliased check failing.");
     }
 }

@@ -23,8 +23,7 @@ public static class ConsulApi
         services.TryAddSingleton(server);
         services.TryAddSingleton<ClientNodes>();
         services.TryAddSingleton<ConsulReads>();
-        services.TryAddEnumerable(
-        [
+        services.TryAddEnumerable([
             ServiceDescriptor.Singleton<IConsulEndpoint, KvEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, TxnEndpoint>(),
             ServiceDescriptor.Singleton<IConsulEndpoint, SessionEndpoint>(),
@@ -46,14 +45,22 @@ public static class ConsulApi
         return services;
     }
 
-    /// <summary>Runs this member's share of the health checks. They may connect to <paramref name="networks"/> only, unless that is empty.</summary>
-    public static IServiceCollection AddConsulChecks(this IServiceCollection services, IReadOnlyList<IPNetwork> networks) => services
-        .AddSingleton(new CheckGuard(networks)).AddSingleton<CheckProbe>().AddHostedService<CheckRunner>();
+    /// <summary>
+    /// Runs this member's share of the health checks. They may connect to <paramref name="networks"/> only, unless that
+    /// is empty.
+    /// </summary>
+    public static IServiceCollection AddConsulChecks(
+        this IServiceCollection services,
+        IReadOnlyList<IPNetwork> networks
+    ) => services.AddSingleton(new CheckGuard(networks)).AddSingleton<CheckProbe>().AddHostedService<CheckRunner>();
 
     /// <summary>Serves Consul's DNS interface on an address, over UDP and TCP.</summary>
     public static IServiceCollection AddConsulDns(this IServiceCollection services, IPEndPoint address) =>
-        services.AddSingleton<IHostedService>(
-            provider => new ConsulDns(provider.GetRequiredService<IKvStore>(), address, provider.GetRequiredService<ILogger<ConsulDns>>()));
+        services.AddSingleton<IHostedService>(provider => new ConsulDns(
+            provider.GetRequiredService<IKvStore>(),
+            address,
+            provider.GetRequiredService<ILogger<ConsulDns>>()
+        ));
 
     /// <summary>Serves the API on some ports, and nothing else there.</summary>
     public static void MapConsulApi(this IApplicationBuilder app, IReadOnlyCollection<int> ports)
@@ -77,7 +84,9 @@ internal interface IConsulEndpoint
 /// <param name="Handler">Answers the request.</param>
 internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, Task> Handler)
 {
-    /// <summary>Whether GET works too, as python-consul 0.7 sends it. A browser's does not: any web page could cause it.</summary>
+    /// <summary>
+    /// Whether GET works too, as python-consul 0.7 sends it. A browser's does not: any web page could cause it.
+    /// </summary>
     public bool TakesGet { get; init; }
 }
 
@@ -92,9 +101,20 @@ internal sealed class ConsulRoutes
     public ConsulRoutes(IEnumerable<IConsulEndpoint> endpoints, IMeterFactory meters, ILogger<ConsulRoutes> logger)
     {
         _logger = logger;
-        _requests = meters.CreateApiMeter().CreateCounter<long>("paxosstore_consul_requests_total", description: "Completed requests of the Consul API, by route and status.");
-        _routes = endpoints.SelectMany(endpoint => endpoint.Routes).GroupBy(route => route.Path)
-            .ToDictionary(path => path.Key, path => path.DistinctBy(route => route.Method).ToArray(), StringComparer.Ordinal);
+        _requests = meters
+            .CreateApiMeter()
+            .CreateCounter<long>(
+                "paxosstore_consul_requests_total",
+                description: "Completed requests of the Consul API, by route and status."
+            );
+        _routes = endpoints
+            .SelectMany(endpoint => endpoint.Routes)
+            .GroupBy(route => route.Path)
+            .ToDictionary(
+                path => path.Key,
+                path => path.DistinctBy(route => route.Method).ToArray(),
+                StringComparer.Ordinal
+            );
     }
 
     internal async Task ServeAsync(HttpContext http)
@@ -118,7 +138,11 @@ internal sealed class ConsulRoutes
         {
             // Nobody waits for the answer.
         }
-        catch (Exception e) when (e is ConnectionResetException or OperationCanceledException { InnerException: ConnectionAbortedException })
+        catch (Exception e)
+            when (e
+                    is ConnectionResetException
+                        or OperationCanceledException { InnerException: ConnectionAbortedException }
+            )
         {
             // The client left while it sent the body. RequestAborted reports that only later.
             http.Abort();
@@ -143,10 +167,17 @@ internal sealed class ConsulRoutes
 
     private async Task ServeAsync(ConsulCall call)
     {
-        if (call.Path.Any(char.IsControl)) throw ConsulException.BadRequest("");
+        if (call.Path.Any(char.IsControl))
+        {
+            throw ConsulException.BadRequest("");
+        }
+
         if (Clean(call.Path) is var clean && clean != call.Path)
         {
-            await call.RedirectAsync(string.Concat(clean.Split('/').Select(part => "/" + Uri.EscapeDataString(part)))[1..] + (call.Query.Length > 0 ? "?" + call.Query : ""));
+            await call.RedirectAsync(
+                string.Concat(clean.Split('/').Select(part => "/" + Uri.EscapeDataString(part)))[1..]
+                    + (call.Query.Length > 0 ? "?" + call.Query : "")
+            );
             return;
         }
 
@@ -156,34 +187,65 @@ internal sealed class ConsulRoutes
             return;
         }
 
-        if (Array.Find(handlers, route => route.Method == call.Method || (route.TakesGet && call.Method == "GET" && !call.IsFromBrowser)) is { } found)
+        if (
+            Array.Find(handlers, route =>
+                route.Method == call.Method || (route.TakesGet && call.Method == "GET" && !call.IsFromBrowser)
+            ) is
+            { } found
+        )
         {
             call.Route = found;
             DemandThisDatacenter(call);
             if (call.Namespace is not ("" or "default"))
-                throw ConsulException.BadRequest("Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature");
+            {
+                throw ConsulException.BadRequest(
+                    "Bad request: Invalid query parameter: \"ns\" - Namespaces are a Consul Enterprise feature"
+                );
+            }
+
             await found.Handler(call);
             return;
         }
 
         call.Header("Allow", "OPTIONS," + string.Join(',', handlers.Select(handler => handler.Method)));
-        if (call.Method == HttpMethods.Options) await call.EmptyAsync();
-        else await call.TextAsync(StatusCodes.Status405MethodNotAllowed, $"method {call.Method} not allowed");
+        if (call.Method == HttpMethods.Options)
+        {
+            await call.EmptyAsync();
+        }
+        else
+        {
+            await call.TextAsync(StatusCodes.Status405MethodNotAllowed, $"method {call.Method} not allowed");
+        }
     }
 
     /// <summary>Requests to an agent concern this datacenter, whatever they say.</summary>
     private static void DemandThisDatacenter(ConsulCall call)
     {
-        if (call.First("dc") is null or "" or ConsulCatalog.Datacenter || call.Path.StartsWith("/v1/agent/", StringComparison.Ordinal)) return;
+        if (
+            call.First("dc") is null or "" or ConsulCatalog.Datacenter
+            || call.Path.StartsWith("/v1/agent/", StringComparison.Ordinal)
+        )
+        {
+            return;
+        }
+
         throw ConsulException.Fault("No path to datacenter");
     }
 
     private ConsulRoute[]? Find(ConsulCall call)
     {
-        if (_routes.TryGetValue(call.Path, out var exact)) return exact;
+        if (_routes.TryGetValue(call.Path, out var exact))
+        {
+            return exact;
+        }
+
         for (var slash = call.Path.LastIndexOf('/'); slash > 0; slash = call.Path.LastIndexOf('/', slash - 1))
         {
-            if (!_routes.TryGetValue(call.Path[..(slash + 1)], out var found)) continue;
+            if (!_routes.TryGetValue(call.Path[..(slash + 1)], out var found))
+            {
+                continue;
+            }
+
             call.Rest = Encoding.Latin1.GetBytes(call.Path[(slash + 1)..]);
             return found;
         }
@@ -194,13 +256,27 @@ internal sealed class ConsulRoutes
     /// <summary>The path without empty parts and dots, as Go's web server redirects to it.</summary>
     private static string Clean(string path)
     {
-        if (!path.Contains("//", StringComparison.Ordinal) && !path.Contains("/.", StringComparison.Ordinal)) return path;
+        if (!path.Contains("//", StringComparison.Ordinal) && !path.Contains("/.", StringComparison.Ordinal))
+        {
+            return path;
+        }
+
         var parts = new List<string>();
         foreach (var part in path.Split('/'))
         {
-            if (part is "" or ".") continue;
-            if (part != "..") parts.Add(part);
-            else if (parts.Count > 0) parts.RemoveAt(parts.Count - 1);
+            if (part is "" or ".")
+            {
+                continue;
+            }
+
+            if (part != "..")
+            {
+                parts.Add(part);
+            }
+            else if (parts.Count > 0)
+            {
+                parts.RemoveAt(parts.Count - 1);
+            }
         }
 
         var clean = "/" + string.Join('/', parts);
@@ -209,10 +285,18 @@ internal sealed class ConsulRoutes
 
     private static Task AnswerAsync(HttpContext http, ConsulException error)
     {
-        if (http.Response.HasStarted) return Task.CompletedTask;
+        if (http.Response.HasStarted)
+        {
+            return Task.CompletedTask;
+        }
+
         http.Response.Clear();
         http.Response.StatusCode = error.Status;
-        if (error.Message.Length == 0) return Task.CompletedTask;
+        if (error.Message.Length == 0)
+        {
+            return Task.CompletedTask;
+        }
+
         http.Response.ContentType = "text/plain; charset=utf-8";
         return http.Response.WriteAsync(error.Message);
     }

@@ -7,8 +7,12 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Consul;
 
-/// <summary>Serves Consul's DNS interface over UDP and TCP, from this member's own state: it answers without a quorum too.</summary>
-internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<ConsulDns> logger) : IHostedService, IDisposable
+/// <summary>
+/// Serves Consul's DNS interface over UDP and TCP, from this member's own state: it answers without a quorum too.
+/// </summary>
+internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<ConsulDns> logger)
+    : IHostedService,
+        IDisposable
 {
     private const int RequestTimeoutMs = 10_000;
 
@@ -26,7 +30,9 @@ internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<Cons
         _server = new DnsServer(_udp, _tcp);
         _server.QueryReceived += (_, query) =>
         {
-            query.Response = query.Query is DnsMessage { Questions: [var question] } message ? Answer(message, question, query.TransportProtocol == TransportProtocol.Udp) : null;
+            query.Response = query.Query is DnsMessage { Questions: [var question] } message
+                ? Answer(message, question, query.TransportProtocol == TransportProtocol.Udp)
+                : null;
             return Task.CompletedTask;
         };
         _server.ExceptionThrown += (_, error) =>
@@ -64,21 +70,33 @@ internal sealed class ConsulDns(IKvStore store, IPEndPoint address, ILogger<Cons
         var answers = new DnsAnswers(new ConsulCatalog(CallerView.Anonymous(store.View), store.Status.Members));
         if (question.Name.IsEqualOrSubDomainOf(Arpa))
         {
-            if (answers.Reverse(question) is { } pointer) answer.AnswerRecords.Add(pointer);
-            else answer.ReturnCode = ReturnCode.ServerFailure;
+            if (answers.Reverse(question) is { } pointer)
+            {
+                answer.AnswerRecords.Add(pointer);
+            }
+            else
+            {
+                answer.ReturnCode = ReturnCode.ServerFailure;
+            }
+
             return answer;
         }
 
         if (!question.Name.IsEqualOrSubDomainOf(DnsAnswers.Zone))
         {
-            (answer.ReturnCode, answer.IsAuthoritiveAnswer) = (ReturnCode.Refused, false);
+            answer.ReturnCode = ReturnCode.Refused;
+            answer.IsAuthoritiveAnswer = false;
             return answer;
         }
 
         var found = answers.Answer(question);
         if (found.Records is not { Count: > 0 } records)
         {
-            if (!found.Exists) answer.ReturnCode = ReturnCode.NxDomain;
+            if (!found.Exists)
+            {
+                answer.ReturnCode = ReturnCode.NxDomain;
+            }
+
             answer.AuthorityRecords.Add(DnsAnswers.Soa());
             return answer;
         }

@@ -13,16 +13,22 @@ internal sealed class ConsulException(int status, string text) : Exception(text)
     internal static ConsulException Fault(string text) => new(500, text);
 
     /// <summary>Errors of the store in Consul's words.</summary>
-    internal static ConsulException Of(KvException error) => error.Code switch
-    {
-        KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => new ConsulException(403, "Permission denied"),
-        KvErrorCode.AuthNotEnabled => new ConsulException(401, "ACL support disabled"),
-        KvErrorCode.AuthFailed => new ConsulException(403, "ACL not found"),
-        KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged => Fault("No cluster leader"),
-        KvErrorCode.TooCostly => new(413, "Request reads too many records: split it"),
-        KvErrorCode.NoSpace => Fault("The store is full: delete data or raise --quota-backend-bytes"),
-        KvErrorCode.Overloaded => Fault("The store is overloaded: try again"),
-        KvErrorCode.Stopped => Fault("The server stops"),
-        _ => Fault(error.Message),
-    };
+    internal static ConsulException Of(KvException error) =>
+        error.Code switch
+        {
+            KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => new ConsulException(
+                403,
+                "Permission denied"
+            ),
+            KvErrorCode.AuthNotEnabled => new ConsulException(401, "ACL support disabled"),
+            KvErrorCode.AuthFailed => new ConsulException(403, "ACL not found"),
+            KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged => Fault(
+                "No cluster leader"
+            ),
+            KvErrorCode.TooCostly => new(413, "Request reads too many records: split it"),
+            KvErrorCode.NoSpace => Fault("The store is full: delete data or raise --quota-backend-bytes"),
+            KvErrorCode.Overloaded => Fault("The store is overloaded: try again"),
+            KvErrorCode.Stopped => Fault("The server stops"),
+            _ => Fault(error.Message),
+        };
 }

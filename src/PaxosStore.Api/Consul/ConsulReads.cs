@@ -5,7 +5,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>What a query found.</summary>
-/// <param name="Index">Revision of the newest change that concerns it: the client hands it back to wait for the next.</param>
+/// <param name="Index">
+/// Revision of the newest change that concerns it: the client hands it back to wait for the next.
+/// </param>
 /// <param name="Watch">The keys whose change changes the answer.</param>
 /// <param name="Send">Writes the body.</param>
 internal readonly record struct ConsulAnswer(long Index, KeyRange Watch, Func<Task> Send);
@@ -18,7 +20,8 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     private static readonly TimeSpan LongestWait = TimeSpan.FromMinutes(10);
 
     /// <summary>The store as the client of one request uses it.</summary>
-    internal CallerStore For(ConsulCall call) => guarded.For(() => call.Credentials, isLong: false, call.Features, call.Gone);
+    internal CallerStore For(ConsulCall call) =>
+        guarded.For(() => call.Credentials, isLong: false, call.Features, call.Gone);
 
     /// <summary>The part of the catalog that the client may read.</summary>
     /// <exception cref="KvException">The client may not read it.</exception>
@@ -30,31 +33,44 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
 
     /// <summary>The catalog as this member knows it, without a quorum.</summary>
     /// <exception cref="KvException">The client may not read it.</exception>
-    internal async ValueTask<ConsulCatalog> LocalCatalogAsync(ConsulCall call) => Catalog(await For(call).ReadAsync(ReadConsistency.Serializable, call.Gone));
+    internal async ValueTask<ConsulCatalog> LocalCatalogAsync(ConsulCall call) =>
+        Catalog(await For(call).ReadAsync(ReadConsistency.Serializable, call.Gone));
 
     /// <summary>Answers a query of the catalog, which waits for changes of <paramref name="topic"/>.</summary>
     internal Task AnswerAsync(ConsulCall call, CatalogTopic topic, Func<ConsulCatalog, Action<Utf8JsonWriter>> ask)
     {
-        call.Header("X-Consul-Effective-Consistency", Consistency(call) == ReadConsistency.Serializable ? "stale" : call.Has("consistent") ? "consistent" : "leader");
+        call.Header(
+            "X-Consul-Effective-Consistency",
+            Consistency(call) == ReadConsistency.Serializable ? "stale"
+                : call.Has("consistent") ? "consistent"
+                : "leader"
+        );
         return AnswerAsync(call, seen =>
         {
             var write = ask(Catalog(seen));
-            return new ConsulAnswer(new CatalogView(seen.View).LastChange(topic), topic.Range, () => call.JsonAsync(write));
+            return new ConsulAnswer(new CatalogView(seen.View).LastChange(topic), topic.Range, () =>
+                call.JsonAsync(write)
+            );
         });
     }
 
     /// <summary>
-    /// Answers at once, or when the answer changes after <c>?index=</c>. It does not compare numbers: the history of the keys tells whether something has changed, also
-    /// where the key is gone.
+    /// Answers at once, or when the answer changes after <c>?index=</c>. It does not compare numbers: the history of
+    /// the keys tells whether something has changed, also where the key is gone.
     /// </summary>
     internal async Task AnswerAsync(ConsulCall call, Func<CallerView, ConsulAnswer> ask)
     {
-        var (index, wait) = (call.Number("index", _ => ConsulException.BadRequest("Invalid index")) ?? 0, Wait(call));
+        var index = call.Number("index", _ => ConsulException.BadRequest("Invalid index")) ?? 0;
+        var wait = Wait(call);
         var client = For(call);
         var seen = await client.ReadAsync(Consistency(call), call.Gone);
 
         // The client has seen a newer state on another server. Its index must not fall.
-        if (index > (ulong)seen.View.Revision && store.Status.LeaderId != 0) seen = await client.ReadAsync(ReadConsistency.Linearizable, call.Gone);
+        if (index > (ulong)seen.View.Revision && store.Status.LeaderId != 0)
+        {
+            seen = await client.ReadAsync(ReadConsistency.Linearizable, call.Gone);
+        }
+
         var answer = ask(seen);
 
         // If the last change is not newer, the wait begins here: a compaction may have cut the history at the index.
@@ -71,7 +87,9 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
         await answer.Send();
     }
 
-    /// <summary>Waits for a change of <paramref name="keys"/> from a revision on; false when the time was up first.</summary>
+    /// <summary>
+    /// Waits for a change of <paramref name="keys"/> from a revision on; false when the time was up first.
+    /// </summary>
     internal async ValueTask<bool> HasChangedAsync(ConsulCall call, KeyRange keys, long from, TimeSpan wait)
     {
         using var watcher = store.Watch(new WatchSpec(keys, from));
@@ -96,9 +114,16 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     private static ReadConsistency Consistency(ConsulCall call)
     {
         var isStale = call.Has("stale") || call.Has("max_stale");
-        if (isStale && call.Has("consistent")) throw ConsulException.BadRequest("Cannot specify ?stale with ?consistent, conflicting semantics.");
+        if (isStale && call.Has("consistent"))
+        {
+            throw ConsulException.BadRequest("Cannot specify ?stale with ?consistent, conflicting semantics.");
+        }
+
         if (call.Has("cached") && call.Has("consistent"))
+        {
             throw ConsulException.BadRequest("Cannot specify ?cached with ?consistent, conflicting semantics.");
+        }
+
         return isStale ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
     }
 
@@ -106,9 +131,21 @@ internal sealed class ConsulReads(IKvStore store, GuardedStore guarded, StreamEn
     internal static TimeSpan Wait(ConsulCall call)
     {
         var wait = UsualWait;
-        if (call.First("wait") is { Length: > 0 } text) wait = Durations.Parse(text) ?? throw ConsulException.BadRequest("Invalid wait time");
-        if (wait <= TimeSpan.Zero) wait = UsualWait;
-        if (wait > LongestWait) wait = LongestWait;
+        if (call.First("wait") is { Length: > 0 } text)
+        {
+            wait = Durations.Parse(text) ?? throw ConsulException.BadRequest("Invalid wait time");
+        }
+
+        if (wait <= TimeSpan.Zero)
+        {
+            wait = UsualWait;
+        }
+
+        if (wait > LongestWait)
+        {
+            wait = LongestWait;
+        }
+
         return wait + (wait * Random.Shared.NextDouble() / JitterShare);
     }
 }

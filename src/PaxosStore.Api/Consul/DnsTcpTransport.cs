@@ -23,7 +23,11 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
 
     public void Bind()
     {
-        if (address.Address.Equals(IPAddress.IPv6Any)) _listener.Server.DualMode = true;
+        if (address.Address.Equals(IPAddress.IPv6Any))
+        {
+            _listener.Server.DualMode = true;
+        }
+
         _listener.Start();
     }
 
@@ -45,7 +49,8 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
 
             socket.Dispose();
         }
-        catch (Exception e) when (e is SocketException or IOException or ObjectDisposedException || token.IsCancellationRequested)
+        catch (Exception e)
+            when (e is SocketException or IOException or ObjectDisposedException || token.IsCancellationRequested)
         {
             // The server calls again unless it is stopping. The pause keeps a lasting error from spinning.
             await Task.Delay(AcceptRetryMs, CancellationToken.None);
@@ -78,7 +83,11 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
             try
             {
                 // One query at a time, so that a client that does not read cannot pile up answers.
-                if (_answered is not null) await _answered.Task.WaitAsync(limit.Token);
+                if (_answered is not null)
+                {
+                    await _answered.Task.WaitAsync(limit.Token);
+                }
+
                 var bytes = new byte[sizeof(ushort)];
                 await _stream.ReadExactlyAsync(bytes, limit.Token);
                 Array.Resize(ref bytes, sizeof(ushort) + BinaryPrimitives.ReadUInt16BigEndian(bytes));
@@ -86,7 +95,11 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
                 await _stream.ReadExactlyAsync(message, limit.Token);
 
                 // The server sends no answer to what it cannot parse, so the connection must end here.
-                if (DnsMessage.Parse(message).OperationCode != OperationCode.Query) return null;
+                if (DnsMessage.Parse(message).OperationCode != OperationCode.Query)
+                {
+                    return null;
+                }
+
                 _answered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
                 query = new DnsReceivedRawPackage(bytes, RemoteEndPoint, LocalEndPoint);
                 return query;
@@ -97,7 +110,10 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
             }
             finally
             {
-                if (query is null) Dispose();
+                if (query is null)
+                {
+                    Dispose();
+                }
             }
         }
 
@@ -120,7 +136,11 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs) : IServ
 
         public void Dispose()
         {
-            if (Interlocked.Exchange(ref _isClosed, 1) == 0) Interlocked.Decrement(ref transport._connections);
+            if (Interlocked.Exchange(ref _isClosed, 1) == 0)
+            {
+                Interlocked.Decrement(ref transport._connections);
+            }
+
             _stream.Dispose();
         }
 

@@ -6,14 +6,17 @@ namespace PaxosStore.Api.Consul;
 internal static class GoText
 {
     /// <summary>A truth value; null when the text is none.</summary>
-    internal static bool? Flag(string text) => text switch
-    {
-        "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
-        "0" or "f" or "F" or "false" or "FALSE" or "False" => false,
-        _ => null,
-    };
+    internal static bool? Flag(string text) =>
+        text switch
+        {
+            "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
+            "0" or "f" or "F" or "false" or "FALSE" or "False" => false,
+            _ => null,
+        };
 
-    /// <summary>A pattern. It is matched without backtracking, as in Go: a client must not be able to keep a processor busy.</summary>
+    /// <summary>
+    /// A pattern. It is matched without backtracking, as in Go: a client must not be able to keep a processor busy.
+    /// </summary>
     /// <exception cref="ConsulException">The text is no pattern.</exception>
     internal static Regex Pattern(string text, string otherwise)
     {

@@ -9,14 +9,27 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
 {
     private const int MaxValueBytes = 512 * 1024;
 
-    public IEnumerable<ConsulRoute> Routes => [new("GET", "/v1/kv/", GetAsync), new("PUT", "/v1/kv/", PutAsync), new("DELETE", "/v1/kv/", DeleteAsync)];
+    public IEnumerable<ConsulRoute> Routes =>
+        [new("GET", "/v1/kv/", GetAsync), new("PUT", "/v1/kv/", PutAsync), new("DELETE", "/v1/kv/", DeleteAsync)];
 
     private Task GetAsync(ConsulCall call)
     {
         var key = call.Rest;
-        if (call.Has("keys")) return reads.AnswerAsync(call, seen => Names(call, seen, key));
-        if (call.Has("recurse")) return reads.AnswerAsync(call, seen => Tree(call, seen, key));
-        if (key.Length == 0) throw ConsulException.BadRequest("Missing key name");
+        if (call.Has("keys"))
+        {
+            return reads.AnswerAsync(call, seen => Names(call, seen, key));
+        }
+
+        if (call.Has("recurse"))
+        {
+            return reads.AnswerAsync(call, seen => Tree(call, seen, key));
+        }
+
+        if (key.Length == 0)
+        {
+            throw ConsulException.BadRequest("Missing key name");
+        }
+
         return reads.AnswerAsync(call, seen => Single(call, seen, key));
     }
 
@@ -27,18 +40,40 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
         var flags = call.Number("flags", NoNumber) ?? 0;
         var value = await call.BodyAsync(MaxValueBytes);
         var op = new ConsulKvOp(ConsulVerb.Set, key, value, flags);
-        if (call.Has("cas")) op = op with { Verb = ConsulVerb.Cas, Index = (long)(call.Number("cas", NoNumber) ?? 0) };
-        else if (call.Has("acquire")) op = op with { Verb = ConsulVerb.Lock, Session = Session(call, "acquire") };
-        else if (call.Has("release")) op = op with { Verb = ConsulVerb.Unlock, Session = Session(call, "release") };
+        if (call.Has("cas"))
+        {
+            op = op with { Verb = ConsulVerb.Cas, Index = (long)(call.Number("cas", NoNumber) ?? 0) };
+        }
+        else if (call.Has("acquire"))
+        {
+            op = op with { Verb = ConsulVerb.Lock, Session = Session(call, "acquire") };
+        }
+        else if (call.Has("release"))
+        {
+            op = op with { Verb = ConsulVerb.Unlock, Session = Session(call, "release") };
+        }
+
         await ChangeAsync(call, op);
     }
 
     private async Task DeleteAsync(ConsulCall call)
     {
         DemandOne(call, "cas", "recurse");
-        if (call.Has("recurse")) await ChangeAsync(call, new ConsulKvOp(ConsulVerb.DeleteTree, call.Rest));
-        else if (call.Has("cas")) await ChangeAsync(call, new ConsulKvOp(ConsulVerb.DeleteCas, Key(call), Index: (long)(call.Number("cas", NoNumber) ?? 0)));
-        else await ChangeAsync(call, new ConsulKvOp(ConsulVerb.Delete, Key(call)));
+        if (call.Has("recurse"))
+        {
+            await ChangeAsync(call, new ConsulKvOp(ConsulVerb.DeleteTree, call.Rest));
+        }
+        else if (call.Has("cas"))
+        {
+            await ChangeAsync(
+                call,
+                new ConsulKvOp(ConsulVerb.DeleteCas, Key(call), Index: (long)(call.Number("cas", NoNumber) ?? 0))
+            );
+        }
+        else
+        {
+            await ChangeAsync(call, new ConsulKvOp(ConsulVerb.Delete, Key(call)));
+        }
     }
 
     private async Task ChangeAsync(ConsulCall call, ConsulKvOp op)
@@ -46,8 +81,10 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
         var result = (ConsulTxnResult)await reads.For(call).ExecuteAsync(new ConsulTxnCommand([op]), call.Gone);
         switch (result.Failures)
         {
-            case [{ Error: ConsulError.PermissionDenied }]: throw new ConsulException(StatusCodes.Status403Forbidden, "Permission denied");
-            case [{ Error: ConsulError.InvalidSession }]: throw ConsulException.Fault($"invalid session \"{call.First("acquire")}\"");
+            case [{ Error: ConsulError.PermissionDenied }]:
+                throw new ConsulException(StatusCodes.Status403Forbidden, "Permission denied");
+            case [{ Error: ConsulError.InvalidSession }]:
+                throw ConsulException.Fault($"invalid session \"{call.First("acquire")}\"");
         }
 
         await call.JsonAsync(json => json.WriteBooleanValue(result.Failures.IsEmpty));
@@ -57,8 +94,16 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
     {
         var range = KeyRange.SingleKey(key);
         GuardedStore.Demand(seen.Check(range));
-        if (new CatalogView(seen.View).Key(key) is not { } entry) return new ConsulAnswer(seen.View.LastChange(EveryKey), range, () => call.EmptyAsync(StatusCodes.Status404NotFound));
-        return new ConsulAnswer(entry.ModRevision, range, () => call.Has("raw") ? RawAsync(call, entry) : call.JsonAsync(json => json.List([entry], json.Write)));
+        if (new CatalogView(seen.View).Key(key) is not { } entry)
+        {
+            return new ConsulAnswer(seen.View.LastChange(EveryKey), range, () =>
+                call.EmptyAsync(StatusCodes.Status404NotFound)
+            );
+        }
+
+        return new ConsulAnswer(entry.ModRevision, range, () =>
+            call.Has("raw") ? RawAsync(call, entry) : call.JsonAsync(json => json.List([entry], json.Write))
+        );
     }
 
     private static KeyRange EveryKey => KeyRange.Prefix(default);
@@ -66,9 +111,11 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
     private static ConsulAnswer Tree(ConsulCall call, CallerView seen, byte[] prefix)
     {
         var entries = Visible(seen, prefix);
-        return new ConsulAnswer(
-            LastChange(seen, prefix), KeyRange.Prefix(prefix),
-            () => entries.Count == 0 ? call.EmptyAsync(StatusCodes.Status404NotFound) : call.JsonAsync(json => json.List(entries, json.Write)));
+        return new ConsulAnswer(LastChange(seen, prefix), KeyRange.Prefix(prefix), () =>
+            entries.Count == 0
+                ? call.EmptyAsync(StatusCodes.Status404NotFound)
+                : call.JsonAsync(json => json.List(entries, json.Write))
+        );
     }
 
     /// <summary>Names only, cut behind the first separator after the prefix, each once.</summary>
@@ -81,16 +128,25 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
             var key = entry.Key.Span;
             var cut = separator.Length == 0 ? -1 : key[prefix.Length..].IndexOf(separator);
             var name = Encoding.UTF8.GetString(cut < 0 ? key : key[..(prefix.Length + cut + separator.Length)]);
-            if (names.Count == 0 || names[^1] != name) names.Add(name);
+            if (names.Count == 0 || names[^1] != name)
+            {
+                names.Add(name);
+            }
         }
 
-        return new ConsulAnswer(
-            LastChange(seen, prefix), KeyRange.Prefix(prefix),
-            () => names.Count == 0 && prefix.Length > 0 ? call.EmptyAsync(StatusCodes.Status404NotFound) : call.JsonAsync(json => json.List(names, json.WriteStringValue)));
+        return new ConsulAnswer(LastChange(seen, prefix), KeyRange.Prefix(prefix), () =>
+            names.Count == 0 && prefix.Length > 0
+                ? call.EmptyAsync(StatusCodes.Status404NotFound)
+                : call.JsonAsync(json => json.List(names, json.WriteStringValue))
+        );
     }
 
     private static List<ConsulEntry> Visible(CallerView seen, byte[] prefix) =>
-        [.. new CatalogView(seen.View).Keys(prefix).Where(entry => seen.Check(KeyRange.SingleKey(entry.Key)) == KvErrorCode.None)];
+        [
+            .. new CatalogView(seen.View)
+                .Keys(prefix)
+                .Where(entry => seen.Check(KeyRange.SingleKey(entry.Key)) == KvErrorCode.None),
+        ];
 
     /// <summary>Nothing was ever written there: the last change anywhere.</summary>
     private static long LastChange(CallerView seen, byte[] prefix) =>
@@ -103,7 +159,8 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
         return call.BytesAsync(entry.Value ?? default, "text/plain");
     }
 
-    private static byte[] Key(ConsulCall call) => call.Rest.Length > 0 ? call.Rest : throw ConsulException.BadRequest("Missing key name");
+    private static byte[] Key(ConsulCall call) =>
+        call.Rest.Length > 0 ? call.Rest : throw ConsulException.BadRequest("Missing key name");
 
     private static long Session(ConsulCall call, string name)
     {
@@ -114,9 +171,19 @@ internal sealed class KvEndpoint(ConsulReads reads) : IConsulEndpoint
     private static void DemandOne(ConsulCall call, params ReadOnlySpan<string> names)
     {
         var given = 0;
-        foreach (var name in names) given += call.Has(name) ? 1 : 0;
-        if (given > 1) throw ConsulException.BadRequest("Conflicting flags: " + string.Join('&', call.Query.Split('&').Order(StringComparer.Ordinal)));
+        foreach (var name in names)
+        {
+            given += call.Has(name) ? 1 : 0;
+        }
+
+        if (given > 1)
+        {
+            throw ConsulException.BadRequest(
+                "Conflicting flags: " + string.Join('&', call.Query.Split('&').Order(StringComparer.Ordinal))
+            );
+        }
     }
 
-    private static ConsulException NoNumber(string text) => ConsulException.Fault($"strconv.ParseUint: parsing \"{text}\": invalid syntax");
+    private static ConsulException NoNumber(string text) =>
+        ConsulException.Fault($"strconv.ParseUint: parsing \"{text}\": invalid syntax");
 }

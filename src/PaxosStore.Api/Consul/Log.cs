@@ -14,7 +14,10 @@ internal static partial class Log
     [LoggerMessage(LogLevel.Error, "check {check} on node {node} could not be run")]
     internal static partial void CheckFailed(this ILogger logger, Exception reason, string check, string node);
 
-    [LoggerMessage(LogLevel.Warning, "this server could not renew its share of the health checks, which may move to others: {code}")]
+    [LoggerMessage(
+        LogLevel.Warning,
+        "this server could not renew its share of the health checks, which may move to others: {code}"
+    )]
     internal static partial void RunnerNotRenewed(this ILogger logger, KvErrorCode code);
 
     [LoggerMessage(LogLevel.Warning, "a DNS query could not be answered")]

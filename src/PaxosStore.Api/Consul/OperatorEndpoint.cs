@@ -8,13 +8,15 @@ namespace PaxosStore.Api.Consul;
 internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
-    [
-        new("GET", "/v1/operator/raft/configuration", ConfigurationAsync),
-        new("GET", "/v1/operator/autopilot/health", HealthAsync),
-        new("GET", "/v1/coordinate/datacenters", DatacentersAsync),
-        new("GET", "/v1/coordinate/nodes", call => CoordinatesAsync(call, _ => true)),
-        new("GET", "/v1/coordinate/node/", call => CoordinatesAsync(call, node => ConsulCatalog.IsSame(node.Name, call.RestText))),
-    ];
+        [
+            new("GET", "/v1/operator/raft/configuration", ConfigurationAsync),
+            new("GET", "/v1/operator/autopilot/health", HealthAsync),
+            new("GET", "/v1/coordinate/datacenters", DatacentersAsync),
+            new("GET", "/v1/coordinate/nodes", call => CoordinatesAsync(call, _ => true)),
+            new("GET", "/v1/coordinate/node/", call =>
+                CoordinatesAsync(call, node => ConsulCatalog.IsSame(node.Name, call.RestText))
+            ),
+        ];
 
     private async Task ConfigurationAsync(ConsulCall call)
     {
@@ -41,7 +43,10 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
         json.WriteEndObject();
     }
 
-    /// <summary>The cluster counts as healthy while it has a quorum and no alarm, and all members are reachable and have disk space.</summary>
+    /// <summary>
+    /// The cluster counts as healthy while it has a quorum and no alarm, and all members are reachable and have disk
+    /// space.
+    /// </summary>
     private async Task HealthAsync(ConsulCall call)
     {
         (await reads.LocalCatalogAsync(call)).Demand(AclResource.Operator);
@@ -61,7 +66,8 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
                 json.List(status.Members, member => Write(json, member, status, acceptsWrites));
                 json.WriteEndObject();
             },
-            isHealthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests);
+            isHealthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests
+        );
     }
 
     private async ValueTask<bool> AnswersAsync(ConsulCall call)
@@ -95,18 +101,23 @@ internal sealed class OperatorEndpoint(IKvStore store, ConsulReads reads) : ICon
         json.WriteEndObject();
     }
 
-    private Task DatacentersAsync(ConsulCall call) => call.JsonAsync(json => json.List([ConsulCatalog.Datacenter], name =>
-    {
-        json.WriteStartObject();
-        json.WriteString("Datacenter", name);
-        json.WriteString("AreaID", "wan");
-        json.WritePropertyName("Coordinates");
-        json.List(store.Status.Members.Where(member => member.Name.Length > 0), member => Write(json, member.Name));
-        json.WriteEndObject();
-    }));
+    private Task DatacentersAsync(ConsulCall call) =>
+        call.JsonAsync(json => json.List([ConsulCatalog.Datacenter], name =>
+            {
+                json.WriteStartObject();
+                json.WriteString("Datacenter", name);
+                json.WriteString("AreaID", "wan");
+                json.WritePropertyName("Coordinates");
+                json.List(store.Status.Members.Where(member => member.Name.Length > 0), member =>
+                    Write(json, member.Name)
+                );
+                json.WriteEndObject();
+            }));
 
-    private Task CoordinatesAsync(ConsulCall call, Predicate<CatalogNode> selects) => reads.AnswerAsync(
-        call, CatalogTopic.Nodes, catalog => json => json.List(catalog.Nodes.Where(node => selects(node.Record)), node => Write(json, node.Record.Name)));
+    private Task CoordinatesAsync(ConsulCall call, Predicate<CatalogNode> selects) =>
+        reads.AnswerAsync(call, CatalogTopic.Nodes, catalog =>
+            json => json.List(catalog.Nodes.Where(node => selects(node.Record)), node => Write(json, node.Record.Name))
+        );
 
     private static void Write(Utf8JsonWriter json, string node)
     {

@@ -17,7 +17,19 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
     // As clients name them, by verb.
     private static readonly string[] Verbs =
     [
-        "set", "cas", "lock", "unlock", "get", "get-or-empty", "get-tree", "check-index", "check-session", "check-not-exists", "delete", "delete-cas", "delete-tree",
+        "set",
+        "cas",
+        "lock",
+        "unlock",
+        "get",
+        "get-or-empty",
+        "get-tree",
+        "check-index",
+        "check-session",
+        "check-not-exists",
+        "delete",
+        "delete-cas",
+        "delete-tree",
     ];
 
     public IEnumerable<ConsulRoute> Routes => [new("PUT", "/v1/txn", RunAsync)];
@@ -25,10 +37,21 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
     private async Task RunAsync(ConsulCall call)
     {
         if (await call.JsonAsync(MaxBodyBytes, "Failed to parse body: ") is not { ValueKind: JsonValueKind.Array } body)
+        {
             throw ConsulException.BadRequest("Failed to parse body: a list of operations is expected");
+        }
+
         var count = body.GetArrayLength();
-        if (count > MaxOps) throw new ConsulException(StatusCodes.Status413PayloadTooLarge, $"Transaction contains too many operations ({count} > {MaxOps})");
-        var (ops, errors) = (new List<ConsulOp>(), new List<(long Op, string What)>());
+        if (count > MaxOps)
+        {
+            throw new ConsulException(
+                StatusCodes.Status413PayloadTooLarge,
+                $"Transaction contains too many operations ({count} > {MaxOps})"
+            );
+        }
+
+        var ops = new List<ConsulOp>();
+        var errors = new List<(long Op, string What)>();
         foreach (var (index, item) in body.EnumerateArray().Index())
         {
             try
@@ -59,40 +82,64 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
         errors.AddRange(result.Failures.Select(failure => (failure.Op, Text(ops[(int)failure.Op], failure))));
         await call.JsonAsync(
             json => Write(json, result.Entries, errors, isReadOnly, new CatalogView(client.View)),
-            errors.Count == 0 ? StatusCodes.Status200OK : StatusCodes.Status409Conflict);
+            errors.Count == 0 ? StatusCodes.Status200OK : StatusCodes.Status409Conflict
+        );
     }
 
     private static (string Kind, JsonElement Fields, ConsulVerb? Verb) Parts(JsonElement item)
     {
         var kind = Array.Find(Kinds, kind => item.Field(kind) is not null)
-            ?? throw ConsulException.BadRequest("Failed to parse body: an operation on KV, Node, Service or Check is expected");
+            ?? throw ConsulException.BadRequest(
+                "Failed to parse body: an operation on KV, Node, Service or Check is expected"
+            );
         var fields = item.Field(kind)!.Value;
         var verb = Array.IndexOf(Verbs, fields.Text("Verb"));
         var isKnown = verb >= 0 && (kind == "KV" || Verbs[verb] is "set" or "cas" or "get" or "delete" or "delete-cas");
         return (kind, fields, isKnown ? (ConsulVerb)verb : null);
     }
 
-    private static bool Writes(JsonElement item) => Parts(item) is (not "KV", _, null) or (_, _, < ConsulVerb.Get or > ConsulVerb.CheckNotExists);
+    private static bool Writes(JsonElement item) =>
+        Parts(item) is (not "KV", _, null) or (_, _, < ConsulVerb.Get or > ConsulVerb.CheckNotExists);
 
     private static ConsulOp Op(JsonElement item)
     {
         var (kind, fields, known) = Parts(item);
         var verb = known ?? throw ConsulException.Fault($"unknown {kind} verb \"{fields.Text("Verb")}\"");
-        if (kind == "KV") return KeyOp(verb, fields);
-        var (record, puts) = (fields.Field(kind) ?? default, verb is ConsulVerb.Set or ConsulVerb.Cas);
-        return new CatalogOp(verb, (long)record.Unsigned("ModifyIndex"), kind switch
+        if (kind == "KV")
         {
-            "Node" => CatalogBodies.Node(record, "Meta", needsAddress: false),
-            "Service" => CatalogBodies.Service(record, fields.Text("Node"), needsName: puts),
-            _ => CatalogBodies.Check(record, record.Text("Node")),
-        });
+            return KeyOp(verb, fields);
+        }
+
+        var record = fields.Field(kind) ?? default;
+        var puts = verb is ConsulVerb.Set or ConsulVerb.Cas;
+        return new CatalogOp(
+            verb,
+            (long)record.Unsigned("ModifyIndex"),
+            kind switch
+            {
+                "Node" => CatalogBodies.Node(record, "Meta", needsAddress: false),
+                "Service" => CatalogBodies.Service(record, fields.Text("Node"), needsName: puts),
+                _ => CatalogBodies.Check(record, record.Text("Node")),
+            }
+        );
     }
 
     private static ConsulKvOp KeyOp(ConsulVerb verb, JsonElement kv)
     {
-        if (kv.Text("Key") is not { Length: > 0 } key) throw ConsulException.Fault("Must provide key");
+        if (kv.Text("Key") is not { Length: > 0 } key)
+        {
+            throw ConsulException.Fault("Must provide key");
+        }
+
         var session = kv.Text("Session") is { Length: > 0 } id ? ConsulJson.Session(id) : 0;
-        return new ConsulKvOp(verb, Encoding.UTF8.GetBytes(key), Value(kv), kv.Unsigned("Flags"), (long)kv.Unsigned("Index"), session);
+        return new ConsulKvOp(
+            verb,
+            Encoding.UTF8.GetBytes(key),
+            Value(kv),
+            kv.Unsigned("Flags"),
+            (long)kv.Unsigned("Index"),
+            session
+        );
     }
 
     private static byte[] Value(JsonElement kv)
@@ -107,14 +154,30 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
         }
     }
 
-    private static void Write(Utf8JsonWriter json, ImmutableArray<TxnEntry> entries, List<(long Op, string What)> errors, bool isReadOnly, CatalogView catalog)
+    private static void Write(
+        Utf8JsonWriter json,
+        ImmutableArray<TxnEntry> entries,
+        List<(long Op, string What)> errors,
+        bool isReadOnly,
+        CatalogView catalog
+    )
     {
         json.WriteStartObject();
         json.WritePropertyName("Results");
-        if (errors.Count > 0) json.WriteNullValue();
-        else json.List(entries, entry => Write(json, entry, catalog));
+        if (errors.Count > 0)
+        {
+            json.WriteNullValue();
+        }
+        else
+        {
+            json.List(entries, entry => Write(json, entry, catalog));
+        }
+
         json.WritePropertyName("Errors");
-        if (errors.Count == 0) json.WriteNullValue();
+        if (errors.Count == 0)
+        {
+            json.WriteNullValue();
+        }
         else
         {
             json.List(errors, failure =>
@@ -156,7 +219,10 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
                 break;
             case CatalogEntry(var create, var mod, CatalogCheck check):
                 json.WritePropertyName("Check");
-                json.Check(new(check, create, mod), catalog.Service(check.Node, check.ServiceId)?.Record.Tags is { IsEmpty: false } tags ? tags : null);
+                json.Check(
+                    new(check, create, mod),
+                    catalog.Service(check.Node, check.ServiceId)?.Record.Tags is { IsEmpty: false } tags ? tags : null
+                );
                 break;
         }
 
@@ -166,7 +232,11 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
     /// <summary>In the words by which clients know the error.</summary>
     private static string Text(ConsulOp op, ConsulFailure failure)
     {
-        if (op is ConsulKvOp key) return Text(key, failure);
+        if (op is ConsulKvOp key)
+        {
+            return Text(key, failure);
+        }
+
         var what = ((CatalogOp)op).Item switch
         {
             CatalogService service => $"service \"{service.Id}\" on node \"{service.Node}\"",
@@ -178,7 +248,8 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
             ConsulError.PermissionDenied => "Permission denied",
             ConsulError.NodeMissing => "Missing node registration",
             ConsulError.ServiceMissing => "Missing service registration",
-            ConsulError.StaleIndex => $"failed to {(op.Verb == ConsulVerb.Cas ? "set" : "delete")} {what}, index is stale",
+            ConsulError.StaleIndex =>
+                $"failed to {(op.Verb == ConsulVerb.Cas ? "set" : "delete")} {what}, index is stale",
             _ => $"{what} doesn't exist",
         };
     }
@@ -186,7 +257,13 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
     private static string Text(ConsulKvOp op, ConsulFailure failure)
     {
         var key = Encoding.UTF8.GetString(op.Key.Span);
-        var verb = op.Verb switch { ConsulVerb.Lock => "lock", ConsulVerb.Unlock => "unlock", ConsulVerb.DeleteCas => "delete", _ => "set" };
+        var verb = op.Verb switch
+        {
+            ConsulVerb.Lock => "lock",
+            ConsulVerb.Unlock => "unlock",
+            ConsulVerb.DeleteCas => "delete",
+            _ => "set",
+        };
         return failure.Error switch
         {
             ConsulError.PermissionDenied => "Permission denied",
@@ -197,9 +274,12 @@ internal sealed class TxnEndpoint(ConsulReads reads) : IConsulEndpoint
                 _ => $"key \"{key}\" doesn't exist",
             },
             ConsulError.KeyExists => $"key \"{key}\" exists",
-            ConsulError.StaleIndex when op.Verb == ConsulVerb.CheckIndex => $"failed index check for key \"{key}\", current modify index {failure.Found} != {op.Index}",
+            ConsulError.StaleIndex when op.Verb == ConsulVerb.CheckIndex =>
+                $"failed index check for key \"{key}\", current modify index {failure.Found} != {op.Index}",
             ConsulError.StaleIndex => $"failed to {verb} key \"{key}\", index is stale",
-            ConsulError.OtherSession => $"failed session check for key \"{key}\", current session \"{Session(failure.Found)}\" != \"{Session(op.Session)}\"",
+            ConsulError.OtherSession =>
+                $"failed session check for key \"{key}\", current session \"{Session(failure.Found)}\" != "
+                    + $"\"{Session(op.Session)}\"",
             ConsulError.LockHeld => $"failed to lock key \"{key}\", lock is already held",
             ConsulError.NotHolder => $"failed to unlock key \"{key}\", lock isn't held, or is held by another session",
             _ => $"invalid session \"{Session(op.Session)}\"",

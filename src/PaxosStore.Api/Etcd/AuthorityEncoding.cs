@@ -4,9 +4,10 @@ using System.Text.RegularExpressions;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// Reads the headers <c>:authority</c> and <c>Host</c>. Go clients write the operator's text there: <c>:2379</c>, <c>http://host:2379</c>, a list of endpoints,
-/// the path of a socket. etcd ignores it, but the web server resets a stream whose authority is no host. Only <c>--host-whitelist</c> needs the name, so this
-/// encoding reads any other text as an empty name, which the web server accepts.
+/// Reads the headers <c>:authority</c> and <c>Host</c>. Go clients write the operator's text there: <c>:2379</c>,
+/// <c>http://host:2379</c>, a list of endpoints, the path of a socket. etcd ignores it, but the web server resets a
+/// stream whose authority is no host. Only <c>--host-whitelist</c> needs the name, so this encoding reads any other
+/// text as an empty name, which the web server accepts.
 /// </summary>
 internal sealed partial class AuthorityEncoding : Encoding
 {
@@ -19,7 +20,8 @@ internal sealed partial class AuthorityEncoding : Encoding
     internal static Encoding? Select(string header) => header is ":authority" or "Host" ? Instance : null;
 
     /// <inheritdoc/>
-    public override int GetCharCount(byte[] bytes, int index, int count) => IsHost(bytes.AsSpan(index, count)) ? count : 0;
+    public override int GetCharCount(byte[] bytes, int index, int count) =>
+        IsHost(bytes.AsSpan(index, count)) ? count : 0;
 
     /// <inheritdoc/>
     public override int GetChars(byte[] bytes, int byteIndex, int byteCount, char[] chars, int charIndex)
@@ -43,7 +45,11 @@ internal sealed partial class AuthorityEncoding : Encoding
 
     private static bool IsHost(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length > LongestHost) return false;
+        if (bytes.Length > LongestHost)
+        {
+            return false;
+        }
+
         Span<char> text = stackalloc char[LongestHost];
         return Host().IsMatch(text[..Latin1.GetChars(bytes, text)]);
     }

@@ -21,7 +21,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// The etcd API: etcd's v3 gRPC API and its JSON form. The service container must have an <see cref="IKvStore"/> and an <see cref="IStoreAdmin"/>.
+/// The etcd API: etcd's v3 gRPC API and its JSON form. The service container must have an <see cref="IKvStore"/> and an
+/// <see cref="IStoreAdmin"/>.
 /// </summary>
 public static class EtcdApi
 {
@@ -32,25 +33,42 @@ public static class EtcdApi
     private const int MaxHeaderBytes = 1 << 20;
 
     /// <summary>Registers the API's services.</summary>
-    public static IServiceCollection AddEtcdApi(this IServiceCollection services, Action<EtcdApiOptions>? configure = null)
+    public static IServiceCollection AddEtcdApi(
+        this IServiceCollection services,
+        Action<EtcdApiOptions>? configure = null
+    )
     {
         services.AddOptions<EtcdApiOptions>();
-        if (configure is not null) services.Configure(configure);
+        if (configure is not null)
+        {
+            services.Configure(configure);
+        }
+
         services.AddGrpc(grpc =>
         {
             grpc.MaxSendMessageSize = null;
 
-            // The interceptor translates every failure after a message was parsed. The errors that remain tell clients what is wrong with their bytes.
+            // The interceptor translates every failure after a message was parsed. The errors that remain tell clients
+            // what is wrong with their bytes.
             grpc.EnableDetailedErrors = true;
             grpc.Interceptors.Add<TelemetryInterceptor>();
             grpc.Interceptors.Add<CallInterceptor>();
         });
         services.AddSingleton<IConfigureOptions<GrpcServiceOptions>>(
-            provider => new ConfigureOptions<GrpcServiceOptions>(
-                grpc => grpc.MaxReceiveMessageSize = provider.GetRequiredService<IOptions<EtcdApiOptions>>().Value.MaxReceiveBytes));
+            provider => new ConfigureOptions<GrpcServiceOptions>(grpc =>
+                grpc.MaxReceiveMessageSize = provider
+                    .GetRequiredService<IOptions<EtcdApiOptions>>()
+                    .Value.MaxReceiveBytes
+            )
+        );
 
-        // The gRPC server would log refused requests and malformed messages, which are errors of clients. The interceptor logs the server's own errors.
-        services.AddLogging(logging => logging.AddFilter("Grpc", LogLevel.Warning).AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None));
+        // The gRPC server would log refused requests and malformed messages, which are errors of clients. The
+        // interceptor logs the server's own errors.
+        services.AddLogging(logging =>
+            logging
+                .AddFilter("Grpc", LogLevel.Warning)
+                .AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None)
+        );
         services.AddCommon();
         services.TryAddSingleton<GrpcMetrics>();
         services.TryAddSingleton<TelemetryInterceptor>();
@@ -69,7 +87,9 @@ public static class EtcdApi
         AddService<MaintenanceService>(services, Maintenance.BindService);
         AddService<AuthService>(services, Auth.BindService);
         AddService<HealthService>(services, Health.BindService);
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>());
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
+        );
         return services;
     }
 
@@ -78,8 +98,13 @@ public static class EtcdApi
     {
         services.TryAddSingleton<TService>();
         services.TryAddSingleton(provider => new BoundService<TService>(
-            provider.GetRequiredService<TService>(), bind, provider.GetRequiredService<GrpcMetrics>()));
-        services.TryAddSingleton<IServiceMethodProvider<BoundService<TService>>>(provider => provider.GetRequiredService<BoundService<TService>>());
+            provider.GetRequiredService<TService>(),
+            bind,
+            provider.GetRequiredService<GrpcMetrics>()
+        ));
+        services.TryAddSingleton<IServiceMethodProvider<BoundService<TService>>>(provider =>
+            provider.GetRequiredService<BoundService<TService>>()
+        );
         services.AddSingleton<IBoundService>(provider => provider.GetRequiredService<BoundService<TService>>());
     }
 
@@ -92,13 +117,20 @@ public static class EtcdApi
         MapPages(endpoints);
         MapGateway(endpoints, "/v3");
         MapGateway(endpoints, "/v3beta");
-        endpoints.MapFallback("{**path}", http => PlainText.WriteAsync(http, StatusCodes.Status404NotFound, "404 page not found"));
+        endpoints.MapFallback("{**path}", http =>
+            PlainText.WriteAsync(http, StatusCodes.Status404NotFound, "404 page not found")
+        );
         return endpoints;
     }
 
     private static void MapMetrics(IEndpointRouteBuilder endpoints)
     {
-        endpoints.MapPrometheusScrapingEndpoint("/metrics", meterProvider: null, pipeline => pipeline.Use(OnlyGetAsync).Use(PrometheusExport.RemoveEmptyLabelsAsync), optionsName: null);
+        endpoints.MapPrometheusScrapingEndpoint(
+            "/metrics",
+            meterProvider: null,
+            pipeline => pipeline.Use(OnlyGetAsync).Use(PrometheusExport.RemoveEmptyLabelsAsync),
+            optionsName: null
+        );
         var services = endpoints.ServiceProvider;
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
@@ -106,7 +138,10 @@ public static class EtcdApi
 
         static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)
         {
-            if (!await EtcdHttp.RefusedAsync(http)) await next(http);
+            if (!await EtcdHttp.RefusedAsync(http))
+            {
+                await next(http);
+            }
         }
     }
 
@@ -126,9 +161,11 @@ public static class EtcdApi
     private static void MapPages(IEndpointRouteBuilder endpoints)
     {
         var services = endpoints.ServiceProvider;
-        var (store, options) = (services.GetRequiredService<IKvStore>(), services.GetRequiredService<IOptions<EtcdApiOptions>>().Value);
+        var store = services.GetRequiredService<IKvStore>();
+        var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
 
-        // Every handler takes only the HttpContext. To bind other parameters, ASP.NET would load several libraries and compile code at every start.
+        // Every handler takes only the HttpContext. To bind other parameters, ASP.NET would load several libraries and
+        // compile code at every start.
         endpoints.Map("/version", http => EtcdHttp.VersionAsync(http, options));
         endpoints.Map("/health", http => EtcdHttp.HealthAsync(http, store, options));
         endpoints.Map("/livez/{check?}", http => Probes.LivezAsync(http, store, options));
@@ -146,8 +183,9 @@ public static class EtcdApi
     }
 
     /// <summary>
-    /// Widens the web server's limits for etcd's clients: many streams per connection, pings that detect dead connections, and any text in place of a host name.
-    /// The web server has no limits per port, so these hold for the clients of every API.
+    /// Widens the web server's limits for etcd's clients: many streams per connection, pings that detect dead
+    /// connections, and any text in place of a host name. The web server has no limits per port, so these hold for the
+    /// clients of every API.
     /// </summary>
     public static void WidenLimitsForEtcd(this KestrelServerOptions kestrel)
     {

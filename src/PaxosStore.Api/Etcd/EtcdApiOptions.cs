@@ -3,7 +3,9 @@ namespace PaxosStore.Api.Etcd;
 /// <summary>Options of the etcd API. The defaults are etcd's.</summary>
 public sealed class EtcdApiOptions
 {
-    /// <summary>Most comparisons or operations of one transaction level, nested levels included (etcd: <c>--max-txn-ops</c>).</summary>
+    /// <summary>
+    /// Most comparisons or operations of one transaction level, nested levels included (etcd: <c>--max-txn-ops</c>).
+    /// </summary>
     public int MaxTxnOps { get; set; } = 128;
 
     /// <summary>Largest encoded write in bytes (etcd: <c>--max-request-bytes</c>).</summary>
@@ -15,16 +17,24 @@ public sealed class EtcdApiOptions
     /// <summary>Longest TTL of a lease. Longer requests are refused.</summary>
     public long MaxLeaseTtlSeconds { get; set; } = 9_000_000_000;
 
-    /// <summary>The version of etcd that clients see. Three plain numbers: clients parse them and choose features by them.</summary>
+    /// <summary>
+    /// The version of etcd that clients see. Three plain numbers: clients parse them and choose features by them.
+    /// </summary>
     public string ReportedVersion { get; set; } = "3.5.21";
 
-    /// <summary>Time between progress notifications to an idle watcher that asked for them (etcd: <c>--watch-progress-notify-interval</c>).</summary>
+    /// <summary>
+    /// Time between progress notifications to an idle watcher that asked for them (etcd:
+    /// <c>--watch-progress-notify-interval</c>).
+    /// </summary>
     public TimeSpan WatchProgressInterval { get; set; } = TimeSpan.FromMinutes(10);
 
     /// <summary>How long <c>/health</c> waits for a linearizable read.</summary>
     public TimeSpan HealthTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Checks a value for <see cref="CommonOptions.AuthToken"/> (etcd: <c>--auth-token</c>) and the key files that it names.</summary>
+    /// <summary>
+    /// Checks a value for <see cref="CommonOptions.AuthToken"/> (etcd: <c>--auth-token</c>) and the key files that it
+    /// names.
+    /// </summary>
     /// <exception cref="FormatException">The value is not usable; the message says what is expected.</exception>
     public static void CheckAuthToken(string value) => JwtTokens.Parse(value, TimeProvider.System);
 
@@ -34,6 +44,8 @@ public sealed class EtcdApiOptions
     /// <summary>The cluster version that belongs to <see cref="ReportedVersion"/>: the same with patch 0.</summary>
     internal string ClusterVersion => ReportedVersion[..ReportedVersion.LastIndexOf('.')] + ".0";
 
-    /// <summary>Largest message from a client in bytes: the largest write and an allowance for the rest of the message.</summary>
+    /// <summary>
+    /// Largest message from a client in bytes: the largest write and an allowance for the rest of the message.
+    /// </summary>
     internal int MaxReceiveBytes => MaxRequestBytes + (512 * 1024);
 }

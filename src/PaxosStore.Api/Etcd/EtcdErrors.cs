@@ -6,7 +6,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// All errors of this API. Clients recognise an error by its exact text, and decide by its code whether to try again. Both must be etcd's.
+/// All errors of this API. Clients recognise an error by its exact text, and decide by its code whether to try again.
+/// Both must be etcd's.
 /// </summary>
 internal static class EtcdErrors
 {
@@ -16,21 +17,26 @@ internal static class EtcdErrors
     internal static RpcException ValueProvided => Error(StatusCode.InvalidArgument, "value is provided");
     internal static RpcException LeaseProvided => Error(StatusCode.InvalidArgument, "lease is provided");
     internal static RpcException TooManyOps => Error(StatusCode.InvalidArgument, "too many operations in txn request");
-    internal static RpcException DuplicateKey => Error(StatusCode.InvalidArgument, "duplicate key given in txn request");
+    internal static RpcException DuplicateKey =>
+        Error(StatusCode.InvalidArgument, "duplicate key given in txn request");
     internal static RpcException InvalidSort => Error(StatusCode.InvalidArgument, "invalid sort option");
     internal static RpcException InvalidCompare => Error(StatusCode.InvalidArgument, "invalid compare option");
     internal static RpcException RequestTooLarge => Error(StatusCode.InvalidArgument, "request is too large");
     internal static RpcException LeaseTtlTooLarge => Error(StatusCode.OutOfRange, "too large lease TTL");
-    internal static RpcException BadMessage => new(new Status(StatusCode.Internal, "grpc: error unmarshalling request"));
+    internal static RpcException BadMessage =>
+        new(new Status(StatusCode.Internal, "grpc: error unmarshalling request"));
 
     // Go's gRPC library also names the format; .NET's does not reveal it.
-    private static RpcException BadFrame => new(new Status(StatusCode.Internal, "grpc: received unexpected payload format"));
+    private static RpcException BadFrame =>
+        new(new Status(StatusCode.Internal, "grpc: received unexpected payload format"));
 
     internal static RpcException Unexpected => new(new Status(StatusCode.Internal, "etcdserver: internal error"));
 
     // The state.
-    internal static RpcException Compacted => Error(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
-    internal static RpcException FutureRevision => Error(StatusCode.OutOfRange, "mvcc: required revision is a future revision");
+    internal static RpcException Compacted =>
+        Error(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
+    internal static RpcException FutureRevision =>
+        Error(StatusCode.OutOfRange, "mvcc: required revision is a future revision");
     internal static RpcException LeaseNotFound => Error(StatusCode.NotFound, "requested lease not found");
     internal static RpcException LeaseExists => Error(StatusCode.FailedPrecondition, "lease already exists");
 
@@ -38,47 +44,60 @@ internal static class EtcdErrors
     internal static RpcException MemberBadUrls => Error(StatusCode.InvalidArgument, "given member URLs are invalid");
     internal static RpcException MemberNotFound => Error(StatusCode.NotFound, "member not found");
     internal static RpcException PeerUrlExists => Error(StatusCode.FailedPrecondition, "Peer URLs already exists");
-    internal static RpcException TooManyLearners => Error(StatusCode.FailedPrecondition, "too many learner members in cluster");
-    internal static RpcException MemberNotLearner => Error(StatusCode.FailedPrecondition, "can only promote a learner member");
-    internal static RpcException LearnerNotReady => Error(StatusCode.FailedPrecondition, "can only promote a learner member which is in sync with leader");
+    internal static RpcException TooManyLearners =>
+        Error(StatusCode.FailedPrecondition, "too many learner members in cluster");
+    internal static RpcException MemberNotLearner =>
+        Error(StatusCode.FailedPrecondition, "can only promote a learner member");
+    internal static RpcException LearnerNotReady =>
+        Error(StatusCode.FailedPrecondition, "can only promote a learner member which is in sync with leader");
     internal static RpcException NotLeader => Error(StatusCode.FailedPrecondition, "not leader");
     internal static RpcException BadLeaderTransferee => Error(StatusCode.FailedPrecondition, "bad leader transferee");
 
     // etcd, too, answers this one with the code Unknown.
-    internal static RpcException MemberNotEnoughStarted => Error(StatusCode.Unknown, "re-configuration failed due to not enough started members");
+    internal static RpcException MemberNotEnoughStarted =>
+        Error(StatusCode.Unknown, "re-configuration failed due to not enough started members");
 
     // etcd has no error for this case.
-    internal static RpcException Reconfiguring => Error(StatusCode.Unavailable, "another change of the members is under way, try again shortly");
+    internal static RpcException Reconfiguring =>
+        Error(StatusCode.Unavailable, "another change of the members is under way, try again shortly");
 
     // Users, roles and callers.
     internal static RpcException UserEmpty => Error(StatusCode.InvalidArgument, "user name is empty");
     internal static RpcException RoleEmpty => Error(StatusCode.InvalidArgument, "role name is empty");
-    internal static RpcException AuthFailed => Error(StatusCode.InvalidArgument, "authentication failed, invalid user ID or password");
+    internal static RpcException AuthFailed =>
+        Error(StatusCode.InvalidArgument, "authentication failed, invalid user ID or password");
     internal static RpcException PermissionNotGiven => Error(StatusCode.InvalidArgument, "permission not given");
     internal static RpcException InvalidAuthManagement => Error(StatusCode.InvalidArgument, "invalid auth management");
     internal static RpcException AuthOldRevision => Error(StatusCode.InvalidArgument, "revision of auth store is old");
     internal static RpcException RootUserNotExist => Error(StatusCode.FailedPrecondition, "root user does not exist");
-    internal static RpcException RootRoleNotExist => Error(StatusCode.FailedPrecondition, "root user does not have root role");
+    internal static RpcException RootRoleNotExist =>
+        Error(StatusCode.FailedPrecondition, "root user does not have root role");
     internal static RpcException UserExists => Error(StatusCode.FailedPrecondition, "user name already exists");
     internal static RpcException UserNotFound => Error(StatusCode.FailedPrecondition, "user name not found");
     internal static RpcException RoleExists => Error(StatusCode.FailedPrecondition, "role name already exists");
     internal static RpcException RoleNotFound => Error(StatusCode.FailedPrecondition, "role name not found");
-    internal static RpcException RoleNotGranted => Error(StatusCode.FailedPrecondition, "role is not granted to the user");
-    internal static RpcException PermissionNotGranted => Error(StatusCode.FailedPrecondition, "permission is not granted to the role");
-    internal static RpcException AuthNotEnabled => Error(StatusCode.FailedPrecondition, "authentication is not enabled");
+    internal static RpcException RoleNotGranted =>
+        Error(StatusCode.FailedPrecondition, "role is not granted to the user");
+    internal static RpcException PermissionNotGranted =>
+        Error(StatusCode.FailedPrecondition, "permission is not granted to the role");
+    internal static RpcException AuthNotEnabled =>
+        Error(StatusCode.FailedPrecondition, "authentication is not enabled");
     internal static RpcException PermissionDenied => Error(StatusCode.PermissionDenied, "permission denied");
     internal static RpcException InvalidAuthToken => Error(StatusCode.Unauthenticated, "invalid auth token");
 
     // bcrypt ignores the bytes after these, so the password would be valid without them.
-    internal static RpcException PasswordTooLong => Error(StatusCode.InvalidArgument, "password is longer than 72 bytes");
+    internal static RpcException PasswordTooLong =>
+        Error(StatusCode.InvalidArgument, "password is longer than 72 bytes");
 
     // etcd's own table of errors lacks this one, so etcd sends it without code and prefix.
     internal static RpcException NoPasswordUser =>
         new(new Status(StatusCode.Unknown, "auth: authentication failed, password was given for no password user"));
 
     // Downgrades.
-    internal static RpcException DowngradeVersionFormat => Error(StatusCode.InvalidArgument, "wrong downgrade target version format");
-    internal static RpcException DowngradeVersion => Error(StatusCode.InvalidArgument, "invalid downgrade target version");
+    internal static RpcException DowngradeVersionFormat =>
+        Error(StatusCode.InvalidArgument, "wrong downgrade target version format");
+    internal static RpcException DowngradeVersion =>
+        Error(StatusCode.InvalidArgument, "invalid downgrade target version");
     internal static RpcException NoDowngrade => Error(StatusCode.FailedPrecondition, "no inflight downgrade job");
 
     // The store.
@@ -94,7 +113,8 @@ internal static class EtcdErrors
     // The client itself.
     internal static RpcException RequestCanceled => Error(StatusCode.Cancelled, "request canceled");
     internal static RpcException WatchCanceled => Error(StatusCode.Cancelled, "watch canceled");
-    internal static RpcException DeadlineExceeded => new(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+    internal static RpcException DeadlineExceeded =>
+        new(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
 
     // Locks and elections. etcd answers these without the server's prefix.
     internal static RpcException LockExpired => Plain("mutex: session is expired");
@@ -104,101 +124,121 @@ internal static class EtcdErrors
     internal static RpcException MissingLeaderKey => Plain("\"leader\" field must be provided");
 
     // Ranges in pieces.
-    internal static RpcException StreamSort => new(new Status(StatusCode.Unimplemented, "RangeStream does not support custom sort orders"));
-    internal static RpcException StreamFilter => new(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
+    internal static RpcException StreamSort =>
+        new(new Status(StatusCode.Unimplemented, "RangeStream does not support custom sort orders"));
+    internal static RpcException StreamFilter =>
+        new(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
 
     // Reasons to refuse a watcher. They travel inside the stream, as plain text.
     internal const string WatchCompacted = "etcdserver: mvcc: required revision has been compacted";
     internal const string WatchDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
     internal const string WatchEmptyRange = "mvcc: watcher range is empty";
 
-    /// <summary>Returns the reason for a watcher without permission: the error as Go prints it, which clients parse.</summary>
-    internal static string WatchRefused(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
+    /// <summary>
+    /// Returns the reason for a watcher without permission: the error as Go prints it, which clients parse.
+    /// </summary>
+    internal static string WatchRefused(RpcException error) =>
+        $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
     // An error that a member reports in its status.
     internal const string StatusNoLeader = "etcdserver: no leader";
 
-    /// <summary>Returns the error for requests that a member without a vote does not serve. Clients expect the code that belongs to the version they see.</summary>
+    /// <summary>
+    /// Returns the error for requests that a member without a vote does not serve. Clients expect the code that belongs
+    /// to the version they see.
+    /// </summary>
     internal static RpcException NotForLearner(bool atLeast36) =>
         Error(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner");
 
-    /// <summary>Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.</summary>
-    internal static RpcException? Map(Exception exception, ServerCallContext context) => exception switch
-    {
-        KvException refused => FromStore(refused.Code),
-        OperationCanceledException or IOException when context.CancellationToken.IsCancellationRequested => Cancelled(context),
-        OperationCanceledException => context.EndReason() is { } reason ? FromStore(reason.Code) : RequestTimedOut,
-        InvalidProtocolBufferException => BadMessage,
+    /// <summary>
+    /// Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.
+    /// </summary>
+    internal static RpcException? Map(Exception exception, ServerCallContext context) =>
+        exception switch
+        {
+            KvException refused => FromStore(refused.Code),
+            OperationCanceledException or IOException when context.CancellationToken.IsCancellationRequested =>
+                Cancelled(context),
+            OperationCanceledException => context.EndReason() is { } reason ? FromStore(reason.Code) : RequestTimedOut,
+            InvalidProtocolBufferException => BadMessage,
 
-        // The gRPC library throws this when it reads a malformed frame. This store never throws it.
-        InvalidDataException { Source: "Grpc.AspNetCore.Server" } => BadFrame,
-        _ => null,
-    };
+            // The gRPC library throws this when it reads a malformed frame. This store never throws it.
+            InvalidDataException { Source: "Grpc.AspNetCore.Server" } => BadFrame,
+            _ => null,
+        };
 
     private static RpcException Cancelled(ServerCallContext context) =>
         context.Deadline <= DateTime.UtcNow ? DeadlineExceeded : RequestCanceled;
 
-    internal static RpcException FromStore(KvErrorCode code) => code switch
-    {
-        KvErrorCode.KeyNotFound => KeyNotFound,
-        KvErrorCode.Compacted => Compacted,
-        KvErrorCode.FutureRevision => FutureRevision,
-        KvErrorCode.LeaseNotFound => LeaseNotFound,
-        KvErrorCode.LeaseExists => LeaseExists,
-        KvErrorCode.TooCostly => Error(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
-        KvErrorCode.RequestTooLarge => RequestTooLarge,
-        KvErrorCode.ClientSessionExpired => RequestTimedOut,
-        KvErrorCode.NoSpace => NoSpace,
-        KvErrorCode.NotReady => NoLeader,
-        KvErrorCode.FeatureLevelTooLow => Error(StatusCode.FailedPrecondition, "not capable"),
-        KvErrorCode.MemberNotFound => MemberNotFound,
-        KvErrorCode.PeerUrlExists => PeerUrlExists,
-        KvErrorCode.TooManyNonVoting => TooManyLearners,
-        KvErrorCode.MemberVotesAlready => MemberNotLearner,
-        KvErrorCode.NonVotingNotReady => LearnerNotReady,
-        KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,
-        KvErrorCode.NotLeader => NotLeader,
-        KvErrorCode.BadLeaderTarget => BadLeaderTransferee,
-        KvErrorCode.ReconfigurationInProgress => Reconfiguring,
-        KvErrorCode.InvalidPeerUrl => MemberBadUrls,
-        KvErrorCode.WrongIncarnation => Unexpected,
-        KvErrorCode.UserEmpty => UserEmpty,
-        KvErrorCode.PermissionDenied => PermissionDenied,
-        KvErrorCode.AuthOldRevision => AuthOldRevision,
+    internal static RpcException FromStore(KvErrorCode code) =>
+        code switch
+        {
+            KvErrorCode.KeyNotFound => KeyNotFound,
+            KvErrorCode.Compacted => Compacted,
+            KvErrorCode.FutureRevision => FutureRevision,
+            KvErrorCode.LeaseNotFound => LeaseNotFound,
+            KvErrorCode.LeaseExists => LeaseExists,
+            KvErrorCode.TooCostly => Error(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
+            KvErrorCode.RequestTooLarge => RequestTooLarge,
+            KvErrorCode.ClientSessionExpired => RequestTimedOut,
+            KvErrorCode.NoSpace => NoSpace,
+            KvErrorCode.NotReady => NoLeader,
+            KvErrorCode.FeatureLevelTooLow => Error(StatusCode.FailedPrecondition, "not capable"),
+            KvErrorCode.MemberNotFound => MemberNotFound,
+            KvErrorCode.PeerUrlExists => PeerUrlExists,
+            KvErrorCode.TooManyNonVoting => TooManyLearners,
+            KvErrorCode.MemberVotesAlready => MemberNotLearner,
+            KvErrorCode.NonVotingNotReady => LearnerNotReady,
+            KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,
+            KvErrorCode.NotLeader => NotLeader,
+            KvErrorCode.BadLeaderTarget => BadLeaderTransferee,
+            KvErrorCode.ReconfigurationInProgress => Reconfiguring,
+            KvErrorCode.InvalidPeerUrl => MemberBadUrls,
+            KvErrorCode.WrongIncarnation => Unexpected,
+            KvErrorCode.UserEmpty => UserEmpty,
+            KvErrorCode.PermissionDenied => PermissionDenied,
+            KvErrorCode.AuthOldRevision => AuthOldRevision,
 
-        // Authenticate answers a wrong password with an error of its own. In all other calls, the token was invalid.
-        KvErrorCode.AuthFailed => InvalidAuthToken,
-        KvErrorCode.AuthNotEnabled => AuthNotEnabled,
-        KvErrorCode.RootUserNotExist => RootUserNotExist,
-        KvErrorCode.RootRoleNotExist => RootRoleNotExist,
-        KvErrorCode.UserExists => UserExists,
-        KvErrorCode.UserNotFound => UserNotFound,
-        KvErrorCode.RoleEmpty => RoleEmpty,
-        KvErrorCode.RoleExists => RoleExists,
-        KvErrorCode.RoleNotFound => RoleNotFound,
-        KvErrorCode.RoleNotGranted => RoleNotGranted,
-        KvErrorCode.PermissionNotGranted => PermissionNotGranted,
-        KvErrorCode.InvalidAuthManagement => InvalidAuthManagement,
-        KvErrorCode.Overloaded => TooManyRequests,
-        KvErrorCode.NoLeader => NoLeader,
-        KvErrorCode.Timeout => RequestTimedOut,
-        KvErrorCode.LeaderChanged => LeaderChanged,
-        KvErrorCode.Stopped => ServerStopped,
-        KvErrorCode.Corrupt => CorruptCluster,
-        _ => new RpcException(new Status(StatusCode.Unknown, $"etcdserver: {code}")),
-    };
+            // Authenticate answers a wrong password with an error of its own. In all other calls, the token was
+            // invalid.
+            KvErrorCode.AuthFailed => InvalidAuthToken,
+            KvErrorCode.AuthNotEnabled => AuthNotEnabled,
+            KvErrorCode.RootUserNotExist => RootUserNotExist,
+            KvErrorCode.RootRoleNotExist => RootRoleNotExist,
+            KvErrorCode.UserExists => UserExists,
+            KvErrorCode.UserNotFound => UserNotFound,
+            KvErrorCode.RoleEmpty => RoleEmpty,
+            KvErrorCode.RoleExists => RoleExists,
+            KvErrorCode.RoleNotFound => RoleNotFound,
+            KvErrorCode.RoleNotGranted => RoleNotGranted,
+            KvErrorCode.PermissionNotGranted => PermissionNotGranted,
+            KvErrorCode.InvalidAuthManagement => InvalidAuthManagement,
+            KvErrorCode.Overloaded => TooManyRequests,
+            KvErrorCode.NoLeader => NoLeader,
+            KvErrorCode.Timeout => RequestTimedOut,
+            KvErrorCode.LeaderChanged => LeaderChanged,
+            KvErrorCode.Stopped => ServerStopped,
+            KvErrorCode.Corrupt => CorruptCluster,
+            _ => new RpcException(new Status(StatusCode.Unknown, $"etcdserver: {code}")),
+        };
 
     /// <summary>Whether a method belongs to the services of locks and elections.</summary>
     internal static bool IsRecipe(string method) =>
-        method.StartsWith("/v3lockpb.", StringComparison.Ordinal) || method.StartsWith("/v3electionpb.", StringComparison.Ordinal);
+        method.StartsWith("/v3lockpb.", StringComparison.Ordinal)
+        || method.StartsWith("/v3electionpb.", StringComparison.Ordinal);
 
     /// <summary>
-    /// Returns the error in the form of the lock and election services. etcd's services are clients of the server and lose all codes. Here errors keep the codes
-    /// that tell a client to try again, to sign in or to get a permission, or that it has cancelled the call.
+    /// Returns the error in the form of the lock and election services. etcd's services are clients of the server and
+    /// lose all codes. Here errors keep the codes that tell a client to try again, to sign in or to get a permission,
+    /// or that it has cancelled the call.
     /// </summary>
     internal static RpcException OfRecipe(RpcException error) =>
         error.StatusCode
-            is StatusCode.Unavailable or StatusCode.Cancelled or StatusCode.DeadlineExceeded or StatusCode.Unauthenticated or StatusCode.PermissionDenied
+            is StatusCode.Unavailable
+                or StatusCode.Cancelled
+                or StatusCode.DeadlineExceeded
+                or StatusCode.Unauthenticated
+                or StatusCode.PermissionDenied
             ? error
             : Plain(error.Status.Detail);
 

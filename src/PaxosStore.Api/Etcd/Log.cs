@@ -5,6 +5,10 @@ namespace PaxosStore.Api.Etcd;
 /// <summary>Log messages of the etcd API. Errors that clients cause go to the clients only.</summary>
 internal static partial class Log
 {
-    [LoggerMessage(EventId = 2001, Level = LogLevel.Error, Message = "unexpected failure of request {Method}; please report it with the lines below")]
+    [LoggerMessage(
+        EventId = 2001,
+        Level = LogLevel.Error,
+        Message = "unexpected failure of request {Method}; please report it with the lines below"
+    )]
     internal static partial void RequestFailed(this ILogger logger, string method, Exception exception);
 }

@@ -6,8 +6,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// <c>/livez</c> tells whether to restart this process, <c>/readyz</c> whether to send it requests. Each runs a list of checks. A subpath selects one check,
-/// <c>?exclude=</c> leaves one out. The reply names the checks when one fails, or with <c>?verbose</c>.
+/// <c>/livez</c> tells whether to restart this process, <c>/readyz</c> whether to send it requests. Each runs a list of
+/// checks. A subpath selects one check, <c>?exclude=</c> leaves one out. The reply names the checks when one fails, or
+/// with <c>?verbose</c>.
 /// </summary>
 internal static class Probes
 {
@@ -24,13 +25,20 @@ internal static class Probes
         new("vote", VoteAsync),
     ];
 
-    internal static Task LivezAsync(HttpContext http, IKvStore store, EtcdApiOptions options) => AnswerAsync(http, Live, store, options);
+    internal static Task LivezAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
+        AnswerAsync(http, Live, store, options);
 
-    internal static Task ReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) => AnswerAsync(http, Ready, store, options);
+    internal static Task ReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
+        AnswerAsync(http, Ready, store, options);
 
     /// <summary>Tries a read within the time that a probe may take.</summary>
     /// <returns>The error in etcd's words; null when the read worked.</returns>
-    internal static async Task<string?> ReadAsync(IKvStore store, ReadConsistency consistency, TimeSpan timeout, CancellationToken gone)
+    internal static async Task<string?> ReadAsync(
+        IKvStore store,
+        ReadConsistency consistency,
+        TimeSpan timeout,
+        CancellationToken gone
+    )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(gone);
         limit.CancelAfter(timeout);
@@ -51,7 +59,11 @@ internal static class Probes
 
     private static async Task AnswerAsync(HttpContext http, Check[] all, IKvStore store, EtcdApiOptions options)
     {
-        if (await EtcdHttp.RefusedAsync(http)) return;
+        if (await EtcdHttp.RefusedAsync(http))
+        {
+            return;
+        }
+
         var checks = all;
         if (http.Request.RouteValues["check"] is string one)
         {
@@ -79,15 +91,28 @@ internal static class Probes
     }
 
     /// <summary>Passes while the member waits for its state, because a restart would not help it.</summary>
-    private static Task<string?> SerializableReadAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        store.HasState ? ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, gone) : Task.FromResult<string?>(null);
+    private static Task<string?> SerializableReadAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken gone
+    ) =>
+        store.HasState
+            ? ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, gone)
+            : Task.FromResult<string?>(null);
 
-    private static Task<string?> LinearizableReadAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        ReadAsync(store, ReadConsistency.Linearizable, options.HealthTimeout, gone);
+    private static Task<string?> LinearizableReadAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken gone
+    ) => ReadAsync(store, ReadConsistency.Linearizable, options.HealthTimeout, gone);
 
     private static Task<string?> DataCorruptionAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone)
     {
-        if (!store.HasState) return Task.FromResult<string?>(NoState);
+        if (!store.HasState)
+        {
+            return Task.FromResult<string?>(NoState);
+        }
+
         return Task.FromResult(store.View.HasAlarm(AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
     }
 
@@ -98,7 +123,12 @@ internal static class Probes
         Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
 
     private static Task<string?> VoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        Task.FromResult(store.Status.LacksVote ? "this member's vote does not count until all other members have told it what its journal may have lost" : store.Status.DiskProblem);
+        Task.FromResult(
+            store.Status.LacksVote
+                ? "this member's vote does not count until all other members have told it what its journal may "
+                    + "have lost"
+                : store.Status.DiskProblem
+        );
 
     private sealed record Check(string Name, Func<IKvStore, EtcdApiOptions, CancellationToken, Task<string?>> RunAsync);
 }

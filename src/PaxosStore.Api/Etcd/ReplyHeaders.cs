@@ -3,7 +3,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd;
 
-/// <summary>Makes the header of replies: the ids of cluster and member, with the revision and term of the answer.</summary>
+/// <summary>
+/// Makes the header of replies: the ids of cluster and member, with the revision and term of the answer.
+/// </summary>
 internal sealed class ReplyHeaders(IKvStore store)
 {
     private StoreStatus? _identity;
@@ -17,9 +19,17 @@ internal sealed class ReplyHeaders(IKvStore store)
     {
         get
         {
-            if (_identity is { } known) return known;
+            if (_identity is { } known)
+            {
+                return known;
+            }
+
             var status = store.Status;
-            if (status.ClusterId != 0 && status.MemberId != 0) _identity = status;
+            if (status.ClusterId != 0 && status.MemberId != 0)
+            {
+                _identity = status;
+            }
+
             return status;
         }
     }
@@ -27,7 +37,13 @@ internal sealed class ReplyHeaders(IKvStore store)
     internal ResponseHeader At(long revision, ulong term)
     {
         var id = Identity;
-        return new ResponseHeader { ClusterId = id.ClusterId, MemberId = id.MemberId, Revision = revision, RaftTerm = term };
+        return new ResponseHeader
+        {
+            ClusterId = id.ClusterId,
+            MemberId = id.MemberId,
+            Revision = revision,
+            RaftTerm = term,
+        };
     }
 
     internal ResponseHeader At(KvView view) => At(view.Revision, view.Term);

@@ -10,17 +10,27 @@ internal static class SnapshotStream
 {
     private const int BlobBytes = 32 * 1024;
 
-    internal static async Task SendAsync(IStoreBackup backup, string version, IServerStreamWriter<SnapshotResponse> writer, CancellationToken cancellation)
+    internal static async Task SendAsync(
+        IStoreBackup backup,
+        string version,
+        IServerStreamWriter<SnapshotResponse> writer,
+        CancellationToken cancellation
+    )
     {
         var remaining = backup.Length;
         foreach (var piece in backup.Pieces())
         {
-            for (var rest = piece; !rest.IsEmpty;)
+            for (var rest = piece; !rest.IsEmpty; )
             {
                 var blob = rest[..Math.Min(rest.Length, BlobBytes)];
                 rest = rest[blob.Length..];
                 remaining -= blob.Length;
-                var message = new SnapshotResponse { RemainingBytes = (ulong)remaining, Blob = UnsafeByteOperations.UnsafeWrap(blob), Version = version };
+                var message = new SnapshotResponse
+                {
+                    RemainingBytes = (ulong)remaining,
+                    Blob = UnsafeByteOperations.UnsafeWrap(blob),
+                    Version = version,
+                };
                 await writer.WriteAsync(message, cancellation);
             }
         }

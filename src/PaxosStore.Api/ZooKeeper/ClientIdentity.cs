@@ -7,7 +7,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>What a connection has proved: identities for the ACLs of znodes, and credentials for the store's users.</summary>
+/// <summary>
+/// What a connection has proved: identities for the ACLs of znodes, and credentials for the store's users.
+/// </summary>
 internal sealed class ClientIdentity
 {
     /// <summary>Every write carries the identities into the log.</summary>
@@ -19,7 +21,11 @@ internal sealed class ClientIdentity
     {
         _superDigest = superDigest;
         Add(new AclId("ip", address.ToString()));
-        if (certificate is null) return;
+        if (certificate is null)
+        {
+            return;
+        }
+
         Add(new AclId("x509", JavaSubject.Of(certificate.SubjectName)));
         Credentials = new Credentials(CertifiedUser: Credentials.UserOf(certificate));
     }
@@ -34,25 +40,45 @@ internal sealed class ClientIdentity
     /// <summary>The user of a digest identity, without the hash of its password.</summary>
     public static string NameOf(AclId id) => id.Scheme == "digest" ? id.Id.Split(':')[0] : id.Id;
 
-    /// <summary>Adds the identity that a request proves; false when it proves none. A wrong password is just another identity.</summary>
+    /// <summary>
+    /// Adds the identity that a request proves; false when it proves none. A wrong password is just another identity.
+    /// </summary>
     public bool Authenticate(Request.Auth auth)
     {
-        if (auth is not { Scheme: "digest", Credential: { } credential }) return auth.Scheme is "ip" or "x509" && Ids.Any(id => id.Scheme == auth.Scheme);
+        if (auth is not { Scheme: "digest", Credential: { } credential })
+        {
+            return auth.Scheme is "ip" or "x509" && Ids.Any(id => id.Scheme == auth.Scheme);
+        }
+
         var parts = credential.Split(':', 2);
 #pragma warning disable CA5350 // The protocol fixes the hash function: clients compute it for their ACLs.
         var digest = $"{parts[0]}:{Convert.ToBase64String(SHA1.HashData(Encoding.UTF8.GetBytes(credential)))}";
 #pragma warning restore CA5350
-        if (digest == _superDigest) Add(AclId.Super);
+        if (digest == _superDigest)
+        {
+            Add(AclId.Super);
+        }
+
         Add(new AclId("digest", digest));
-        if (parts is [var user, var password]) Credentials = Credentials with { Login = new Login(user, password) };
+        if (parts is [var user, var password])
+        {
+            Credentials = Credentials with { Login = new Login(user, password) };
+        }
+
         return Bytes <= MaxBytes;
     }
 
-    /// <summary>Drops a password that the store has refused, so that it is not hashed again for every request.</summary>
+    /// <summary>
+    /// Drops a password that the store has refused, so that it is not hashed again for every request.
+    /// </summary>
     public void ForgetLogin() => Credentials = Credentials with { Login = null };
 
     private void Add(AclId id)
     {
-        if (!Ids.Contains(id)) (Ids, Bytes) = (Ids.Add(id), Bytes + id.Size);
+        if (!Ids.Contains(id))
+        {
+            Ids = Ids.Add(id);
+            Bytes = Bytes + id.Size;
+        }
     }
 }

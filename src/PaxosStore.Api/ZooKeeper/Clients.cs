@@ -5,7 +5,15 @@ namespace PaxosStore.Api.ZooKeeper;
 /// <summary>A connection that holds a session.</summary>
 /// <param name="Since">When it connected.</param>
 /// <param name="Abort">Ends the connection.</param>
-internal sealed record Client(IPEndPoint Address, bool IsTls, DateTimeOffset Since, ClientIdentity Identity, SessionLease Lease, Traffic Traffic, Action Abort);
+internal sealed record Client(
+    IPEndPoint Address,
+    bool IsTls,
+    DateTimeOffset Since,
+    ClientIdentity Identity,
+    SessionLease Lease,
+    Traffic Traffic,
+    Action Abort
+);
 
 /// <summary>The connections of this member, one for each session.</summary>
 internal sealed class Clients(TimeProvider time)
@@ -18,7 +26,10 @@ internal sealed class Clients(TimeProvider time)
 
     public Client[] All()
     {
-        lock (_gate) return [.. _bySession.Values];
+        lock (_gate)
+        {
+            return [.. _bySession.Values];
+        }
     }
 
     /// <summary>Adds a connection. Of two with the same session, it ends the one that took the session first.</summary>
@@ -28,8 +39,14 @@ internal sealed class Clients(TimeProvider time)
         Client? older;
         lock (_gate)
         {
-            if (_bySession.TryGetValue(id, out older) && older.Lease.Session.Epoch > epoch) older = client;
-            else _bySession[id] = client;
+            if (_bySession.TryGetValue(id, out older) && older.Lease.Session.Epoch > epoch)
+            {
+                older = client;
+            }
+            else
+            {
+                _bySession[id] = client;
+            }
         }
 
         older?.Abort();
@@ -39,7 +56,10 @@ internal sealed class Clients(TimeProvider time)
     {
         lock (_gate)
         {
-            if (ReferenceEquals(_bySession.GetValueOrDefault(client.Lease.Session.Id), client)) _bySession.Remove(client.Lease.Session.Id);
+            if (ReferenceEquals(_bySession.GetValueOrDefault(client.Lease.Session.Id), client))
+            {
+                _bySession.Remove(client.Lease.Session.Id);
+            }
         }
     }
 }
@@ -60,7 +80,10 @@ internal sealed class Traffic(TimeProvider time, Traffic? total = null)
     {
         get
         {
-            lock (_gate) return _figures;
+            lock (_gate)
+            {
+                return _figures;
+            }
         }
     }
 
@@ -80,17 +103,27 @@ internal sealed class Traffic(TimeProvider time, Traffic? total = null)
     public void Answer(int requests, long received)
     {
         Outstanding = 0;
-        if (requests > 0) Time(requests, time.GetElapsedTime(received).TotalMilliseconds);
+        if (requests > 0)
+        {
+            Time(requests, time.GetElapsedTime(received).TotalMilliseconds);
+        }
     }
 
     public void Reset()
     {
-        lock (_gate) _figures = default;
+        lock (_gate)
+        {
+            _figures = default;
+        }
     }
 
     private void Count(int received, int sent)
     {
-        lock (_gate) (_figures.Received, _figures.Sent) = (_figures.Received + received, _figures.Sent + sent);
+        lock (_gate)
+        {
+            (_figures.Received, _figures.Sent) = (_figures.Received + received, _figures.Sent + sent);
+        }
+
         total?.Count(received, sent);
     }
 

@@ -5,11 +5,20 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Serves the requests of one session in their order. One command is under way at a time, with all writes that have piled up, and a command that the store
-/// can't decide ends the connection. So no write overtakes another, and none is applied behind one that was lost.
+/// Serves the requests of one session in their order. One command is under way at a time, with all writes that have
+/// piled up, and a command that the store can't decide ends the connection. So no write overtakes another, and none is
+/// applied behind one that was lost.
 /// </summary>
 internal sealed class Connection(
-    IDuplexPipe transport, ConnectionAccount account, Client client, CallerStore store, Responder responder, JuteWriter output, ZooKeeperOptions options, CancellationToken end)
+    IDuplexPipe transport,
+    ConnectionAccount account,
+    Client client,
+    CallerStore store,
+    Responder responder,
+    JuteWriter output,
+    ZooKeeperOptions options,
+    CancellationToken end
+)
 {
     private const int BatchBytes = 512 << 10;
     private const int BatchCalls = 1_000;
@@ -21,28 +30,49 @@ internal sealed class Connection(
     private bool _isOver;
 
     /// <summary>Runs until the client leaves.</summary>
-    /// <exception cref="KvException">The store could not decide a request, or the session has ended or moved.</exception>
+    /// <exception cref="KvException">
+    /// The store could not decide a request, or the session has ended or moved.
+    /// </exception>
     public async Task RunAsync()
     {
         await FlushAsync();
         while (!_isOver)
         {
             var reading = transport.Input.ReadAsync(end);
-            var isLast = TakeCalls(responder.Watcher is { } watcher ? await SendEventsUntilAsync(reading.AsTask(), watcher) : await reading);
+            var isLast = TakeCalls(
+                responder.Watcher is { } watcher ? await SendEventsUntilAsync(reading.AsTask(), watcher) : await reading
+            );
             var begun = client.Traffic.Receive(_calls.Count);
-            if (_calls.Count > 0) account.BeginRequest();
-            for (var next = 0; next < _calls.Count && !_isOver;)
+            if (_calls.Count > 0)
+            {
+                account.BeginRequest();
+            }
+
+            for (var next = 0; next < _calls.Count && !_isOver; )
             {
                 var request = _calls[next].Request;
-                using var activity = request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
-                if (store.View.Auth.Enabled || !_isAdmitted) await AdmitAsync();
-                next += _isAdmitted && request is Request.Write ? await WriteAsync(next) : await AnswerAsync(_calls[next]);
-                if (output.Length >= FlushBytes) await FlushAsync();
+                using var activity =
+                    request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
+                if (store.View.Auth.Enabled || !_isAdmitted)
+                {
+                    await AdmitAsync();
+                }
+
+                next +=
+                    _isAdmitted && request is Request.Write ? await WriteAsync(next) : await AnswerAsync(_calls[next]);
+                if (output.Length >= FlushBytes)
+                {
+                    await FlushAsync();
+                }
             }
 
             await FlushAsync();
             client.Traffic.Answer(_calls.Count, begun);
-            if (_calls.Count > 0) account.EndRequest();
+            if (_calls.Count > 0)
+            {
+                account.EndRequest();
+            }
+
             _calls.Clear();
             _isOver |= isLast;
         }
@@ -65,7 +95,11 @@ internal sealed class Connection(
     private bool TakeCalls(ReadResult read)
     {
         var bytes = read.Buffer;
-        for (var size = 0; size < BatchBytes && _calls.Count < BatchCalls; size += _calls[^1].Bytes + client.Identity.Bytes)
+        for (
+            var size = 0;
+            size < BatchBytes && _calls.Count < BatchCalls;
+            size += _calls[^1].Bytes + client.Identity.Bytes
+        )
         {
             if (_frames.Take(ref bytes) is not { } call)
             {
@@ -80,7 +114,10 @@ internal sealed class Connection(
         return false;
     }
 
-    /// <summary>While the store checks callers, only its users reach the tree. A connection that loses its user ends, and its watches with it.</summary>
+    /// <summary>
+    /// While the store checks callers, only its users reach the tree. A connection that loses its user ends, and its
+    /// watches with it.
+    /// </summary>
     private async ValueTask AdmitAsync()
     {
         try
@@ -88,7 +125,10 @@ internal sealed class Connection(
             await store.AdmitAsync(AccessRule.User);
             _isAdmitted = true;
         }
-        catch (KvException e) when (!_isAdmitted && e.Code is KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.PermissionDenied)
+        catch (KvException e)
+            when (!_isAdmitted
+                && e.Code is KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.PermissionDenied
+            )
         {
             client.Identity.ForgetLogin();
         }
@@ -98,7 +138,10 @@ internal sealed class Connection(
     private async ValueTask<int> AnswerAsync(Call call)
     {
         var request = call.Request;
-        if (!_isAdmitted && request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession))
+        if (
+            !_isAdmitted
+            && request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession)
+        )
         {
             request = new Request.Refused(ZnodeError.NoAuth);
         }
@@ -128,25 +171,43 @@ internal sealed class Connection(
     }
 
     /// <summary>
-    /// Executes a run of writes as one command, and returns how many requests it has answered. Reads between the writes do not split the run: each sees the
-    /// tree at the revision of the write before it.
+    /// Executes a run of writes as one command, and returns how many requests it has answered. Reads between the writes
+    /// do not split the run: each sees the tree at the revision of the write before it.
     /// </summary>
     private async ValueTask<int> WriteAsync(int first)
     {
-        var (commands, last) = (new List<KvCommand>(), first);
+        var commands = new List<KvCommand>();
+        var last = first;
         HashSet<string>? copied = null;
         for (var i = first; i < _calls.Count; i++)
         {
-            if (Responder.OnlyReads(_calls[i].Request)) continue;
-            if (_calls[i].Request is not Request.Write write) break;
-            commands.Add(new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota));
+            if (Responder.OnlyReads(_calls[i].Request))
+            {
+                continue;
+            }
+
+            if (_calls[i].Request is not Request.Write write)
+            {
+                break;
+            }
+
+            commands.Add(
+                new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota)
+            );
             last = i;
 
-            // These requests of a few bytes copy the znode's data, and the store checks its quota only between commands.
-            if (write.Ops is [(ZnodeSetAcl or ZnodeRestore) and var op] && !(copied ??= []).Add(op.Path)) break;
+            // These requests of a few bytes copy the znode's data, and the store checks its quota only between
+            // commands.
+            if (write.Ops is [(ZnodeSetAcl or ZnodeRestore) and var op] && !(copied ??= []).Add(op.Path))
+            {
+                break;
+            }
 
             // Other clients get their turn between two long reads of the state machine.
-            if (write.Ops.Any(static op => op is ZnodeCreate create && create.CountsSubtree())) break;
+            if (write.Ops.Any(static op => op is ZnodeCreate create && create.CountsSubtree()))
+            {
+                break;
+            }
         }
 
         await FlushAsync();
@@ -156,10 +217,24 @@ internal sealed class Connection(
         {
             var (xid, request, _) = _calls[i];
             var result = results[request is Request.Write ? ++written : written];
-            if (request is Request.Write && result is RefusedResult { Code: KvErrorCode.NoSpace }) request = new Request.Refused(ZnodeError.ConnectionLoss);
-            if (request is Request.Write write) responder.Answer(xid, write, (ZnodeWriteResult)result.OrThrow(view));
-            else responder.Answer(xid, request, new ZnodeTree(view, result.Revision));
-            if (output.Length >= FlushBytes) await FlushAsync();
+            if (request is Request.Write && result is RefusedResult { Code: KvErrorCode.NoSpace })
+            {
+                request = new Request.Refused(ZnodeError.ConnectionLoss);
+            }
+
+            if (request is Request.Write write)
+            {
+                responder.Answer(xid, write, (ZnodeWriteResult)result.OrThrow(view));
+            }
+            else
+            {
+                responder.Answer(xid, request, new ZnodeTree(view, result.Revision));
+            }
+
+            if (output.Length >= FlushBytes)
+            {
+                await FlushAsync();
+            }
         }
 
         return last - first + 1;
@@ -169,30 +244,45 @@ internal sealed class Connection(
     {
         try
         {
-            var result = await store.ExecuteAsync(commands is [var only] ? only : new SequenceCommand([.. commands]), end);
+            var result = await store.ExecuteAsync(
+                commands is [var only] ? only : new SequenceCommand([.. commands]),
+                end
+            );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
         catch (KvException e) when (e.Code == KvErrorCode.NoSpace)
         {
-            // The connection lives on in a full store, so that its client can read and delete. A sequence is never refused as a whole.
+            // The connection lives on in a full store, so that its client can read and delete. A sequence is never
+            // refused as a whole.
             return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
         }
     }
 
     private async ValueTask FlushAsync()
     {
-        if (output.Length == 0) return;
-        if (!_isOver) await client.Lease.SecureAsync();
+        if (output.Length == 0)
+        {
+            return;
+        }
+
+        if (!_isOver)
+        {
+            await client.Lease.SecureAsync();
+        }
+
         await SendAsync();
     }
 
-    /// <summary>Waits while the client does not read. The lease is not renewed in that time, and so ends the connection.</summary>
+    /// <summary>
+    /// Waits while the client does not read. The lease is not renewed in that time, and so ends the connection.
+    /// </summary>
     private async ValueTask SendAsync()
     {
         client.Traffic.Send(output.Frames);
-        for (var rest = output.Written; !rest.IsEmpty;)
+        for (var rest = output.Written; !rest.IsEmpty; )
         {
-            // Each frame ends a TLS record. kazoo waits on the socket before every frame, and so misses one that its TLS library has decrypted already.
+            // Each frame ends a TLS record. kazoo waits on the socket before every frame, and so misses one that its
+            // TLS library has decrypted already.
             var length = client.IsTls ? 4 + BinaryPrimitives.ReadInt32BigEndian(rest.Span) : rest.Length;
             await transport.Output.WriteAsync(rest[..length], end);
             rest = rest[length..];

@@ -11,7 +11,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>Takes a new connection: answers its four-letter word, or gives it a session and runs a <see cref="Connection"/>.</summary>
+/// <summary>
+/// Takes a new connection: answers its four-letter word, or gives it a session and runs a <see cref="Connection"/>.
+/// </summary>
 internal sealed class Handshake(
     IKvStore store,
     GuardedStore guarded,
@@ -22,7 +24,8 @@ internal sealed class Handshake(
     AdminCommands commands,
     ZooKeeperOptions options,
     TimeProvider time,
-    ILogger<Handshake> logger)
+    ILogger<Handshake> logger
+)
 {
     private const int PasswordBytes = 16;
     private const int LargestConnect = 4096;
@@ -37,7 +40,11 @@ internal sealed class Handshake(
             var first = await ReadAsync(connection.Transport.Input, 4, end.Token);
             if (BinaryPrimitives.ReadUInt32BigEndian(first) is <= LargestConnect and var length)
             {
-                await ConnectAsync(connection, ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, end.Token)), end);
+                await ConnectAsync(
+                    connection,
+                    ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, end.Token)),
+                    end
+                );
             }
             else if (commands.Word(Encoding.Latin1.GetString(first)) is { } answer)
             {
@@ -46,9 +53,13 @@ internal sealed class Handshake(
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
-            // Clients take a closed connection for an outage and try another server. An error code would make them give up their locks.
+            // Clients take a closed connection for an outage and try another server. An error code would make them give
+            // up their locks.
             logger.ConnectionEnded(connection.RemoteEndPoint, e.Message);
-            if (end.IsCancellationRequested) connection.Abort();
+            if (end.IsCancellationRequested)
+            {
+                connection.Abort();
+            }
         }
         finally
         {
@@ -59,7 +70,11 @@ internal sealed class Handshake(
     private static async Task<byte[]> ReadAsync(PipeReader input, int length, CancellationToken end)
     {
         var buffer = length == 0 ? default : (await input.ReadAtLeastAsync(length, end)).Buffer;
-        if (buffer.IsEmpty || buffer.Length < length) throw new EndOfStreamException();
+        if (buffer.IsEmpty || buffer.Length < length)
+        {
+            throw new EndOfStreamException();
+        }
+
         var bytes = buffer.Slice(0, length).ToArray();
         input.AdvanceTo(buffer.GetPosition(length));
         return bytes;
@@ -67,13 +82,21 @@ internal sealed class Handshake(
 
     private async Task ConnectAsync(ConnectionContext connection, ConnectRequest request, CancellationTokenSource end)
     {
-        if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0) throw new KvException(KvErrorCode.NoLeader);
+        if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0)
+        {
+            throw new KvException(KvErrorCode.NoLeader);
+        }
+
         using var outage = ends.Begin(requiresLeader: true, CancellationToken.None);
         await using var _ = outage.Token.Register(end.Cancel);
 
-        var (lease, output) = (new SessionLease(store, options, time, end), new JuteWriter());
+        var lease = new SessionLease(store, options, time, end);
+        var output = new JuteWriter();
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
-        if (!await HasReachedAsync(request.LastZxid, connection, end.Token) || !await lease.ConnectAsync(request, password))
+        if (
+            !await HasReachedAsync(request.LastZxid, connection, end.Token)
+            || !await lease.ConnectAsync(request, password)
+        )
         {
             output.Connected(request, timeoutMs: 0, sessionId: 0, new byte[PasswordBytes]);
             await connection.Transport.Output.WriteAsync(output.Written, end.Token);
@@ -85,30 +108,61 @@ internal sealed class Handshake(
     }
 
     /// <summary>
-    /// Catches up with what the client has seen. A zxid that the whole cluster has not reached comes from another cluster. That client learns that its session
-    /// has expired, for it would try a closed connection again for ever (kazoo #42).
+    /// Catches up with what the client has seen. A zxid that the whole cluster has not reached comes from another
+    /// cluster. That client learns that its session has expired, for it would try a closed connection again for ever
+    /// (kazoo #42).
     /// </summary>
     private async ValueTask<bool> HasReachedAsync(long zxid, ConnectionContext connection, CancellationToken end)
     {
-        if (zxid <= store.View.Revision || zxid <= (await store.ReadAsync(ReadConsistency.Linearizable, end)).Revision) return true;
+        if (zxid <= store.View.Revision || zxid <= (await store.ReadAsync(ReadConsistency.Linearizable, end)).Revision)
+        {
+            return true;
+        }
+
         logger.ClientFromOtherCluster(connection.RemoteEndPoint, zxid);
         return false;
     }
 
-    private async Task ServeAsync(ConnectionContext connection, SessionLease lease, JuteWriter output, CancellationToken end)
+    private async Task ServeAsync(
+        ConnectionContext connection,
+        SessionLease lease,
+        JuteWriter output,
+        CancellationToken end
+    )
     {
         var address = (IPEndPoint)connection.RemoteEndPoint!;
-        if (address.Address.IsIPv4MappedToIPv6) address = new IPEndPoint(address.Address.MapToIPv4(), address.Port);
+        if (address.Address.IsIPv4MappedToIPv6)
+        {
+            address = new IPEndPoint(address.Address.MapToIPv4(), address.Port);
+        }
+
         var tls = connection.Features.Get<ITlsConnectionFeature>();
         var identity = new ClientIdentity(address.Address, tls?.ClientCertificate, options.SuperDigest);
-        var client = new Client(address, tls is not null, time.GetUtcNow(), identity, lease, new Traffic(time, clients.Total), connection.Abort);
+        var client = new Client(
+            address,
+            tls is not null,
+            time.GetUtcNow(),
+            identity,
+            lease,
+            new Traffic(time, clients.Total),
+            connection.Abort
+        );
         using var responder = new Responder(store, watches, lease.Session.Id, identity, output);
         clients.Add(client);
         try
         {
             var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, end);
             var account = connection.Features.GetRequiredFeature<ConnectionAccount>();
-            await new Connection(connection.Transport, account, client, caller, responder, output, options, end).RunAsync();
+            await new Connection(
+                connection.Transport,
+                account,
+                client,
+                caller,
+                responder,
+                output,
+                options,
+                end
+            ).RunAsync();
         }
         finally
         {

@@ -8,11 +8,14 @@ namespace PaxosStore.Api.ZooKeeper;
 internal static class JavaSubject
 {
     public static string Of(X500DistinguishedName subject) =>
-        string.Join(',', subject.EnumerateRelativeDistinguishedNames().Select(part => string.Join('+', Attributes(part))));
+        string.Join(
+            ',',
+            subject.EnumerateRelativeDistinguishedNames().Select(part => string.Join('+', Attributes(part)))
+        );
 
     private static IEnumerable<string> Attributes(X500RelativeDistinguishedName part)
     {
-        for (var set = new AsnReader(part.RawData, AsnEncodingRules.BER).ReadSetOf(); set.HasData;)
+        for (var set = new AsnReader(part.RawData, AsnEncodingRules.BER).ReadSetOf(); set.HasData; )
         {
             var attribute = set.ReadSequence();
             var oid = attribute.ReadObjectIdentifier();
@@ -20,35 +23,46 @@ internal static class JavaSubject
         }
     }
 
-    private static string? Keyword(string oid) => oid switch
-    {
-        "2.5.4.3" => "CN",
-        "2.5.4.6" => "C",
-        "2.5.4.7" => "L",
-        "2.5.4.8" => "ST",
-        "2.5.4.9" => "STREET",
-        "2.5.4.10" => "O",
-        "2.5.4.11" => "OU",
-        "0.9.2342.19200300.100.1.1" => "UID",
-        "0.9.2342.19200300.100.1.25" => "DC",
-        _ => null,
-    };
+    private static string? Keyword(string oid) =>
+        oid switch
+        {
+            "2.5.4.3" => "CN",
+            "2.5.4.6" => "C",
+            "2.5.4.7" => "L",
+            "2.5.4.8" => "ST",
+            "2.5.4.9" => "STREET",
+            "2.5.4.10" => "O",
+            "2.5.4.11" => "OU",
+            "0.9.2342.19200300.100.1.1" => "UID",
+            "0.9.2342.19200300.100.1.25" => "DC",
+            _ => null,
+        };
 
     private static string Hex(AsnReader value) => "#" + Convert.ToHexStringLower(value.PeekEncodedValue().Span);
 
-    /// <summary>Reads the bytes without a check of the string type's alphabet, which real certificates often break.</summary>
-    private static string Text(AsnReader value) => (UniversalTagNumber)value.PeekTag().TagValue switch
-    {
-        UniversalTagNumber.UTF8String or UniversalTagNumber.PrintableString or UniversalTagNumber.IA5String => Escaped(value, Encoding.UTF8),
-        UniversalTagNumber.T61String => Escaped(value, Encoding.Latin1),
-        UniversalTagNumber.BMPString => Escaped(value, Encoding.BigEndianUnicode),
-        _ => Hex(value),
-    };
+    /// <summary>
+    /// Reads the bytes without a check of the string type's alphabet, which real certificates often break.
+    /// </summary>
+    private static string Text(AsnReader value) =>
+        (UniversalTagNumber)value.PeekTag().TagValue switch
+        {
+            UniversalTagNumber.UTF8String or UniversalTagNumber.PrintableString or UniversalTagNumber.IA5String =>
+                Escaped(value, Encoding.UTF8),
+            UniversalTagNumber.T61String => Escaped(value, Encoding.Latin1),
+            UniversalTagNumber.BMPString => Escaped(value, Encoding.BigEndianUnicode),
+            _ => Hex(value),
+        };
 
     private static string Escaped(AsnReader value, Encoding encoding)
     {
         var text = encoding.GetString(value.PeekContentBytes().Span);
-        var (first, last) = (text.AsSpan().IndexOfAnyExcept(' '), text.AsSpan().LastIndexOfAnyExcept(' '));
-        return string.Concat(text.Select((c, i) => i < first || i > last || ",=+<>#;\"\\".Contains(c, StringComparison.Ordinal) ? $"\\{c}" : $"{c}"));
+        var first = text.AsSpan().IndexOfAnyExcept(' ');
+        var last = text.AsSpan().LastIndexOfAnyExcept(' ');
+        return string.Concat(
+            text.Select(
+                (c, i) =>
+                    i < first || i > last || ",=+<>#;\"\\".Contains(c, StringComparison.Ordinal) ? $"\\{c}" : $"{c}"
+            )
+        );
     }
 }

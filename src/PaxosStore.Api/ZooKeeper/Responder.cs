@@ -3,10 +3,17 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Writes the replies and events of one connection as one stream in the order of revisions. The events up to a reply's revision go before it, later ones after
-/// it: a client arms a watch only when the reply arrives, and after a reconnect it asks only for changes above the last reply.
+/// Writes the replies and events of one connection as one stream in the order of revisions. The events up to a reply's
+/// revision go before it, later ones after it: a client arms a watch only when the reply arrives, and after a reconnect
+/// it asks only for changes above the last reply.
 /// </summary>
-internal sealed class Responder(IKvStore store, WatchTable watches, long sessionId, ClientIdentity identity, JuteWriter output) : IDisposable
+internal sealed class Responder(
+    IKvStore store,
+    WatchTable watches,
+    long sessionId,
+    ClientIdentity identity,
+    JuteWriter output
+) : IDisposable
 {
     /// <summary>A short multiRead can ask for the same large znode thousands of times.</summary>
     private const int LargestMultiRead = 16 << 20;
@@ -17,26 +24,39 @@ internal sealed class Responder(IKvStore store, WatchTable watches, long session
     /// <summary>This member's newest view. The connection's events up to it are ready to be sent.</summary>
     public KvView View => Watcher is null ? store.View : watches.CatchUp();
 
-    /// <summary>Whether the reply depends on nothing but the tree, so that the tree of an earlier revision can give it.</summary>
-    public static bool OnlyReads(Request request) => request is Request.Read { Watches: false } or Request.MultiRead or Request.Ping or Request.Refused;
+    /// <summary>
+    /// Whether the reply depends on nothing but the tree, so that the tree of an earlier revision can give it.
+    /// </summary>
+    public static bool OnlyReads(Request request) =>
+        request is Request.Read { Watches: false } or Request.MultiRead or Request.Ping or Request.Refused;
 
     /// <summary>Answers a request that does not go through the log.</summary>
-    /// <param name="tree">The tree of <see cref="View"/>; an earlier one if the request <see cref="OnlyReads"/>.</param>
-    public void Answer(int xid, Request request, ZnodeTree tree) => (request switch
-    {
-        Request.Read read => Read(xid, read, read.Watches ? Arm(read) : tree),
-        Request.MultiRead multi => Read(xid, multi, tree),
-        Request.Ping or Request.CloseSession => Reply(xid, tree.Revision),
-        Request.Sync sync => Reply(xid, tree.Revision).Text(sync.Path),
-        Request.AddWatch add => Reply(xid, Arm(add).Revision).Int(0),
-        Request.CheckWatches check => Check(xid, check),
-        Request.SetWatches set => Restore(xid, set),
-        Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
-        Request.WhoAmI => Reply(xid, tree.Revision).Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
-        Request.Sasl => Reply(xid, 0).Buffer(null),
-        Request.Refused refused => Reply(xid, refused.Error == ZnodeError.Unimplemented ? -1 : tree.Revision, refused.Error),
-        _ => throw new ArgumentOutOfRangeException(nameof(request)),
-    }).End();
+    /// <param name="tree">
+    /// The tree of <see cref="View"/>; an earlier one if the request <see cref="OnlyReads"/>.
+    /// </param>
+    public void Answer(int xid, Request request, ZnodeTree tree) =>
+        (
+            request switch
+            {
+                Request.Read read => Read(xid, read, read.Watches ? Arm(read) : tree),
+                Request.MultiRead multi => Read(xid, multi, tree),
+                Request.Ping or Request.CloseSession => Reply(xid, tree.Revision),
+                Request.Sync sync => Reply(xid, tree.Revision).Text(sync.Path),
+                Request.AddWatch add => Reply(xid, Arm(add).Revision).Int(0),
+                Request.CheckWatches check => Check(xid, check),
+                Request.SetWatches set => Restore(xid, set),
+                Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
+                Request.WhoAmI => Reply(xid, tree.Revision)
+                    .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
+                Request.Sasl => Reply(xid, 0).Buffer(null),
+                Request.Refused refused => Reply(
+                    xid,
+                    refused.Error == ZnodeError.Unimplemented ? -1 : tree.Revision,
+                    refused.Error
+                ),
+                _ => throw new ArgumentOutOfRangeException(nameof(request)),
+            }
+        ).End();
 
     /// <summary>Answers a write. Get <see cref="View"/> first, so that the write's own events are ready.</summary>
     public void Answer(int xid, Request.Write write, ZnodeWriteResult result)
@@ -47,7 +67,10 @@ internal sealed class Responder(IKvStore store, WatchTable watches, long session
 
     public void Dispose()
     {
-        if (Watcher is not null) watches.RemoveAll(Watcher);
+        if (Watcher is not null)
+        {
+            watches.RemoveAll(Watcher);
+        }
     }
 
     private Watcher Watching() => Watcher ??= new Watcher(sessionId, identity);
@@ -58,14 +81,15 @@ internal sealed class Responder(IKvStore store, WatchTable watches, long session
         return output.Reply(xid, revision, error);
     }
 
-    private ZnodeError Refusal(Request.Read read, Znode? node) => read.Type switch
-    {
-        OpCode.Exists when read.Path.Contains('\0', StringComparison.Ordinal) => ZnodeError.BadArguments,
-        _ when node is null => ZnodeError.NoNode,
-        OpCode.Exists => ZnodeError.None,
-        OpCode.GetAcl when node.Acl.Allows(identity.Ids, ZnodeRights.Admin) => ZnodeError.None,
-        _ => node.Acl.Allows(identity.Ids, ZnodeRights.Read) ? ZnodeError.None : ZnodeError.NoAuth,
-    };
+    private ZnodeError Refusal(Request.Read read, Znode? node) =>
+        read.Type switch
+        {
+            OpCode.Exists when read.Path.Contains('\0', StringComparison.Ordinal) => ZnodeError.BadArguments,
+            _ when node is null => ZnodeError.NoNode,
+            OpCode.Exists => ZnodeError.None,
+            OpCode.GetAcl when node.Acl.Allows(identity.Ids, ZnodeRights.Admin) => ZnodeError.None,
+            _ => node.Acl.Allows(identity.Ids, ZnodeRights.Read) ? ZnodeError.None : ZnodeError.NoAuth,
+        };
 
     private JuteWriter Read(int xid, Request.Read read, ZnodeTree tree)
     {
@@ -80,42 +104,65 @@ internal sealed class Responder(IKvStore store, WatchTable watches, long session
         var start = Reply(xid, tree.Revision).Length;
         foreach (var read in multi.Reads)
         {
-            if (output.Length - start > LargestMultiRead) return output.Reply(xid, tree.Revision, ZnodeError.Marshalling);
+            if (output.Length - start > LargestMultiRead)
+            {
+                return output.Reply(xid, tree.Revision, ZnodeError.Marshalling);
+            }
+
             var node = tree.Find(read.Path);
-            if (Refusal(read, node) is not ZnodeError.None and var error) output.FailedItem(error);
-            else Body(output.Item(read.Type), read, node!, tree);
+            if (Refusal(read, node) is not ZnodeError.None and var error)
+            {
+                output.FailedItem(error);
+            }
+            else
+            {
+                Body(output.Item(read.Type), read, node!, tree);
+            }
         }
 
         return output.EndOfItems();
     }
 
-    private JuteWriter Body(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree) => read.Type switch
-    {
-        OpCode.GetData => writer.Buffer(node.Data).Stat(node.Stat),
-        OpCode.GetChildren => writer.Vector(tree.Children(read.Path), static (w, name) => w.Buffer(name)),
-        OpCode.GetChildren2 => writer.Vector(tree.Children(read.Path), static (w, name) => w.Buffer(name)).Stat(node.Stat),
-        OpCode.GetAllChildrenNumber => writer.Int((int)tree.CountDescendants(read.Path)),
-        OpCode.GetAcl => writer.Acl(node.Acl.Allows(identity.Ids, ZnodeRights.Admin) ? node.Acl : [.. node.Acl.Select(WithoutHash)]).Stat(node.Stat),
-        _ => writer.Stat(node.Stat),
-    };
+    private JuteWriter Body(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree) =>
+        read.Type switch
+        {
+            OpCode.GetData => writer.Buffer(node.Data).Stat(node.Stat),
+            OpCode.GetChildren => writer.Vector(tree.Children(read.Path), static (w, name) => w.Buffer(name)),
+            OpCode.GetChildren2 => writer
+                .Vector(tree.Children(read.Path), static (w, name) => w.Buffer(name))
+                .Stat(node.Stat),
+            OpCode.GetAllChildrenNumber => writer.Int((int)tree.CountDescendants(read.Path)),
+            OpCode.GetAcl => writer
+                .Acl(node.Acl.Allows(identity.Ids, ZnodeRights.Admin) ? node.Acl : [.. node.Acl.Select(WithoutHash)])
+                .Stat(node.Stat),
+            _ => writer.Stat(node.Stat),
+        };
 
     private static AclEntry WithoutHash(AclEntry entry) =>
-        entry.Id.Scheme == "digest" ? entry with { Id = entry.Id with { Id = ClientIdentity.NameOf(entry.Id) + ":x" } } : entry;
+        entry.Id.Scheme == "digest"
+            ? entry with
+            {
+                Id = entry.Id with { Id = ClientIdentity.NameOf(entry.Id) + ":x" },
+            }
+            : entry;
 
     private JuteWriter Ephemerals(int xid, string prefix)
     {
         var view = View;
-        var paths = ZnodeSession.Ephemerals(view, sessionId).Where(path => path.StartsWith(prefix, StringComparison.Ordinal));
+        var paths = ZnodeSession
+            .Ephemerals(view, sessionId)
+            .Where(path => path.StartsWith(prefix, StringComparison.Ordinal));
         return Reply(xid, view.Revision).Vector(paths.ToArray(), static (w, path) => w.Text(path));
     }
 
     /// <summary>A read that fails arms nothing, except <c>exists</c> on a missing znode.</summary>
-    private ZnodeTree Arm(Request.Read read) => watches.Arm(Watching(), tree => (read.Type, Refusal(read, tree.Find(read.Path))) switch
-    {
-        (OpCode.GetChildren or OpCode.GetChildren2, ZnodeError.None) => [(read.Path, WatchKinds.Children)],
-        (_, ZnodeError.None) or (OpCode.Exists, ZnodeError.NoNode) => [(read.Path, WatchKinds.Data)],
-        _ => [],
-    });
+    private ZnodeTree Arm(Request.Read read) =>
+        watches.Arm(Watching(), tree => (read.Type, Refusal(read, tree.Find(read.Path))) switch
+            {
+                (OpCode.GetChildren or OpCode.GetChildren2, ZnodeError.None) => [(read.Path, WatchKinds.Children)],
+                (_, ZnodeError.None) or (OpCode.Exists, ZnodeError.NoNode) => [(read.Path, WatchKinds.Data)],
+                _ => [],
+            });
 
     private ZnodeTree Arm(Request.AddWatch add) => watches.Arm(Watching(), _ => [(add.Path, add.Kind)]);
 
@@ -128,21 +175,43 @@ internal sealed class Responder(IKvStore store, WatchTable watches, long session
     /// <summary>Fires the watches whose znodes have changed while the client was away, and arms the others.</summary>
     private JuteWriter Restore(int xid, Request.SetWatches set)
     {
-        var (watcher, all) = (Watching(), new List<(string Path, WatchKinds Kind, ZnodeChange Missed)>());
-        var revision = watches.Arm(watcher, tree =>
-        {
-            all.AddRange(set.Data.Select(path => (path, WatchKinds.Data, Missed(tree.Find(path)?.Stat.Mzxid, ZnodeChange.Data))));
-            all.AddRange(set.Exist.Select(path => (path, WatchKinds.Data, tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created)));
-            all.AddRange(set.Children.Select(path => (path, WatchKinds.Children, Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children))));
-            all.AddRange(set.Persistent.Select(path => (path, WatchKinds.Persistent, ZnodeChange.None)));
-            all.AddRange(set.Recursive.Select(path => (path, WatchKinds.Recursive, ZnodeChange.None)));
-            return all.Where(watch => watch.Missed == ZnodeChange.None).Select(watch => (watch.Path, watch.Kind));
-        }).Revision;
+        var watcher = Watching();
+        var all = new List<(string Path, WatchKinds Kind, ZnodeChange Missed)>();
+        var revision = watches
+            .Arm(watcher, tree =>
+            {
+                all.AddRange(
+                    set.Data.Select(path =>
+                        (path, WatchKinds.Data, Missed(tree.Find(path)?.Stat.Mzxid, ZnodeChange.Data))
+                    )
+                );
+                all.AddRange(
+                    set.Exist.Select(path =>
+                        (path, WatchKinds.Data, tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created)
+                    )
+                );
+                all.AddRange(
+                    set.Children.Select(path =>
+                        (path, WatchKinds.Children, Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children))
+                    )
+                );
+                all.AddRange(set.Persistent.Select(path => (path, WatchKinds.Persistent, ZnodeChange.None)));
+                all.AddRange(set.Recursive.Select(path => (path, WatchKinds.Recursive, ZnodeChange.None)));
+                return all.Where(watch => watch.Missed == ZnodeChange.None).Select(watch => (watch.Path, watch.Kind));
+            })
+            .Revision;
 
         watcher.Send(output, revision);
-        foreach (var watch in all.Where(watch => watch.Missed != ZnodeChange.None)) output.Event(watch.Missed, watch.Path);
+        foreach (var watch in all.Where(watch => watch.Missed != ZnodeChange.None))
+        {
+            output.Event(watch.Missed, watch.Path);
+        }
+
         return Reply(xid, revision);
 
-        ZnodeChange Missed(long? changedAt, ZnodeChange change) => changedAt is null ? ZnodeChange.Deleted : changedAt > set.Zxid ? change : ZnodeChange.None;
+        ZnodeChange Missed(long? changedAt, ZnodeChange change) =>
+            changedAt is null ? ZnodeChange.Deleted
+            : changedAt > set.Zxid ? change
+            : ZnodeChange.None;
     }
 }

@@ -4,12 +4,18 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Keeps the session of one connection alive. A client takes every reply as proof that its session, and so its locks, will last for the time-out. So the lease
-/// runs for the time-out plus a tick, and the connection renews it before a reply whenever the last renewal is older than a tick. A member that is cut off or
-/// was paused can't renew, and so does not answer.
+/// Keeps the session of one connection alive. A client takes every reply as proof that its session, and so its locks,
+/// will last for the time-out. So the lease runs for the time-out plus a tick, and the connection renews it before a
+/// reply whenever the last renewal is older than a tick. A member that is cut off or was paused can't renew, and so
+/// does not answer.
 /// </summary>
 /// <param name="end">Ends the connection. The lease fires it no later than the session can expire.</param>
-internal sealed class SessionLease(IKvStore store, ZooKeeperOptions options, TimeProvider time, CancellationTokenSource end)
+internal sealed class SessionLease(
+    IKvStore store,
+    ZooKeeperOptions options,
+    TimeProvider time,
+    CancellationTokenSource end
+)
 {
     private long _renewed;
 
@@ -29,7 +35,12 @@ internal sealed class SessionLease(IKvStore store, ZooKeeperOptions options, Tim
         TimeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
         try
         {
-            Session = ((ZnodeConnectResult)await ExtendAsync(new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs))).Session;
+            Session = (
+                (ZnodeConnectResult)
+                    await ExtendAsync(
+                        new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs)
+                    )
+            ).Session;
             return true;
         }
         catch (KvException e) when (e.Code == KvErrorCode.SessionNotFound)
@@ -62,5 +73,6 @@ internal sealed class SessionLease(IKvStore store, ZooKeeperOptions options, Tim
     }
 
     /// <summary>A client has its session before it can authenticate, so the node acts for it.</summary>
-    private ValueTask<KvResult> ExecuteAsync(KvCommand command) => store.ExecuteAsync(command with { Caller = Caller.Node }, end.Token);
+    private ValueTask<KvResult> ExecuteAsync(KvCommand command) =>
+        store.ExecuteAsync(command with { Caller = Caller.Node }, end.Token);
 }

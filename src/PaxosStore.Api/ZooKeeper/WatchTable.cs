@@ -4,9 +4,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// The watches of all connections of this member, by path. The table follows the store's history and hands each event to its watchers. Invariant: the
-/// watchers have all events up to the table's view, and none above it. So a watch armed together with a read of that view misses nothing and
-/// fires for nothing old.
+/// The watches of all connections of this member, by path. The table follows the store's history and hands each event
+/// to its watchers. Invariant: the watchers have all events up to the table's view, and none above it. So a watch armed
+/// together with a read of that view misses nothing and fires for nothing old.
 /// </summary>
 internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifetime)
 {
@@ -22,31 +22,50 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     /// <summary>Returns this member's newest view, once the watchers have its events.</summary>
     public KvView CatchUp()
     {
-        lock (_gate) return MoveTo(store.View);
+        lock (_gate)
+        {
+            return MoveTo(store.View);
+        }
     }
 
-    /// <summary>Arms the watches that <paramref name="choose"/> picks from the newest tree, and returns that tree.</summary>
+    /// <summary>
+    /// Arms the watches that <paramref name="choose"/> picks from the newest tree, and returns that tree.
+    /// </summary>
     public ZnodeTree Arm(Watcher watcher, Func<ZnodeTree, IEnumerable<(string Path, WatchKinds Kind)>> choose)
     {
         lock (_gate)
         {
             _view = MoveTo(store.View);
             var tree = new ZnodeTree(_view);
-            foreach (var (path, kind) in choose(tree)) Set(watcher, path, Held(watcher, path) | kind);
-            if (!_isFollowing) _ = Task.Run(FollowAsync);
+            foreach (var (path, kind) in choose(tree))
+            {
+                Set(watcher, path, Held(watcher, path) | kind);
+            }
+
+            if (!_isFollowing)
+            {
+                _ = Task.Run(FollowAsync);
+            }
+
             _isFollowing = true;
             return tree;
         }
     }
 
-    /// <summary>Returns whether the watcher holds such a watch at the newest revision, and removes it on request.</summary>
+    /// <summary>
+    /// Returns whether the watcher holds such a watch at the newest revision, and removes it on request.
+    /// </summary>
     public (bool IsHeld, long Revision) Check(Watcher watcher, Request.CheckWatches request)
     {
         lock (_gate)
         {
             var revision = MoveTo(store.View).Revision;
             var held = Held(watcher, request.Path);
-            if (request.Removes) Set(watcher, request.Path, held & ~request.Kinds);
+            if (request.Removes)
+            {
+                Set(watcher, request.Path, held & ~request.Kinds);
+            }
+
             return ((held & request.Kinds) != 0, revision);
         }
     }
@@ -55,14 +74,26 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     {
         lock (_gate)
         {
-            foreach (var path in watcher.Paths.ToArray()) Set(watcher, path, WatchKinds.None);
+            foreach (var path in watcher.Paths.ToArray())
+            {
+                Set(watcher, path, WatchKinds.None);
+            }
         }
     }
 
     /// <summary>Each path that a session watches.</summary>
     public List<(string Path, long SessionId)> List()
     {
-        lock (_gate) return [.. _byPath.SelectMany(watched => watched.Value.Keys, (watched, watcher) => (watched.Key, watcher.SessionId))];
+        lock (_gate)
+        {
+            return
+            [
+                .. _byPath.SelectMany(
+                    watched => watched.Value.Keys,
+                    (watched, watcher) => (watched.Key, watcher.SessionId)
+                ),
+            ];
+        }
     }
 
     /// <summary>The length of <see cref="List"/>.</summary>
@@ -71,13 +102,16 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     /// <summary>Runs only while there are watches, so that writes wake no thread without need.</summary>
     private async Task FollowAsync()
     {
-        for (var view = store.View; !lifetime.ApplicationStopping.IsCancellationRequested;)
+        for (var view = store.View; !lifetime.ApplicationStopping.IsCancellationRequested; )
         {
             lock (_gate)
             {
                 view = MoveTo(view);
                 _isFollowing = Count > 0;
-                if (!_isFollowing) return;
+                if (!_isFollowing)
+                {
+                    return;
+                }
             }
 
             try
@@ -93,14 +127,24 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
 
     private KvView MoveTo(KvView view)
     {
-        if (_view?.Revision > view.Revision) return _view;
+        if (_view?.Revision > view.Revision)
+        {
+            return _view;
+        }
+
         try
         {
-            if (Count > 0 && _view!.Revision < view.Revision) ZnodeEvent.After(_view.Revision, view).ForEach(Fire);
+            if (Count > 0 && _view!.Revision < view.Revision)
+            {
+                ZnodeEvent.After(_view.Revision, view).ForEach(Fire);
+            }
         }
         catch (KvException e)
         {
-            foreach (var watcher in _byPath.Values.SelectMany(watchers => watchers.Keys)) watcher.Fail(e.Code);
+            foreach (var watcher in _byPath.Values.SelectMany(watchers => watchers.Keys))
+            {
+                watcher.Fail(e.Code);
+            }
         }
 
         // A table without watches stands still, and must not keep an old state in memory.
@@ -111,42 +155,73 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     /// <summary>A connection gets an event once, however many of its watches match.</summary>
     private void Fire(ZnodeEvent happened)
     {
-        Collect(happened.Path, WatchKinds.Persistent | happened.Change switch
-        {
-            ZnodeChange.Children => WatchKinds.Children,
-            ZnodeChange.Deleted => OneShot | WatchKinds.Recursive,
-            _ => WatchKinds.Data | WatchKinds.Recursive,
-        });
-        for (var above = happened.Path.AsSpan(); _recursive > 0 && happened.Change != ZnodeChange.Children && above.Length > 1;)
+        Collect(
+            happened.Path,
+            WatchKinds.Persistent
+                | happened.Change switch
+                {
+                    ZnodeChange.Children => WatchKinds.Children,
+                    ZnodeChange.Deleted => OneShot | WatchKinds.Recursive,
+                    _ => WatchKinds.Data | WatchKinds.Recursive,
+                }
+        );
+        for (
+            var above = happened.Path.AsSpan();
+            _recursive > 0 && happened.Change != ZnodeChange.Children && above.Length > 1;
+
+        )
         {
             above = above[..Math.Max(1, above.LastIndexOf('/'))];
             Collect(above, WatchKinds.Recursive);
         }
 
-        foreach (var watcher in _fired) watcher.Tell(happened);
+        foreach (var watcher in _fired)
+        {
+            watcher.Tell(happened);
+        }
+
         _fired.Clear();
     }
 
     private void Collect(ReadOnlySpan<char> watched, WatchKinds kinds)
     {
-        if (!_byPath.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(watched, out var path, out var watchers)) return;
+        if (!_byPath.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(watched, out var path, out var watchers))
+        {
+            return;
+        }
 
         // A dictionary allows removing and overwriting entries while it is enumerated.
         foreach (var (watcher, held) in watchers)
         {
-            if ((held & kinds) != 0) _fired.Add(watcher);
-            if ((held & kinds & OneShot) != 0) Set(watcher, path, held & ~(kinds & OneShot));
+            if ((held & kinds) != 0)
+            {
+                _fired.Add(watcher);
+            }
+
+            if ((held & kinds & OneShot) != 0)
+            {
+                Set(watcher, path, held & ~(kinds & OneShot));
+            }
         }
     }
 
-    private WatchKinds Held(Watcher watcher, string path) => _byPath.GetValueOrDefault(path)?.GetValueOrDefault(watcher) ?? WatchKinds.None;
+    private WatchKinds Held(Watcher watcher, string path) =>
+        _byPath.GetValueOrDefault(path)?.GetValueOrDefault(watcher) ?? WatchKinds.None;
 
     private void Set(Watcher watcher, string path, WatchKinds kinds)
     {
         var before = Held(watcher, path);
-        if (kinds == before) return;
+        if (kinds == before)
+        {
+            return;
+        }
+
         _recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
-        if (!_byPath.TryGetValue(path, out var watchers)) _byPath.Add(path, watchers = []);
+        if (!_byPath.TryGetValue(path, out var watchers))
+        {
+            _byPath.Add(path, watchers = []);
+        }
+
         watchers[watcher] = kinds;
         if (before == WatchKinds.None)
         {
@@ -158,7 +233,10 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             Count--;
             watcher.RemovePath(path);
             watchers.Remove(watcher);
-            if (watchers.Count == 0) _byPath.Remove(path);
+            if (watchers.Count == 0)
+            {
+                _byPath.Remove(path);
+            }
         }
     }
 }

@@ -2,7 +2,10 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>One connection as the <see cref="WatchTable"/> sees it: the paths that it watches, and the events that wait to be sent.</summary>
+/// <summary>
+/// One connection as the <see cref="WatchTable"/> sees it: the paths that it watches, and the events that wait to be
+/// sent.
+/// </summary>
 internal sealed class Watcher(long sessionId, ClientIdentity identity)
 {
     /// <summary>Bounds the memory of a connection's watches and waiting events together.</summary>
@@ -22,28 +25,50 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
 
     public void AddPath(string path)
     {
-        lock (_gate) if (_paths.Add(path)) Hold(path);
+        lock (_gate)
+        {
+            if (_paths.Add(path))
+            {
+                Hold(path);
+            }
+        }
     }
 
     public void RemovePath(string path)
     {
-        lock (_gate) if (_paths.Remove(path)) _bytes -= Size(path);
+        lock (_gate)
+        {
+            if (_paths.Remove(path))
+            {
+                _bytes -= Size(path);
+            }
+        }
     }
 
     /// <summary>Queues an event, unless the connection may not read its znode.</summary>
     public void Tell(in ZnodeEvent happened)
     {
-        if (!happened.Acl.Allows(identity.Ids, ZnodeRights.Read)) return;
+        if (!happened.Acl.Allows(identity.Ids, ZnodeRights.Read))
+        {
+            return;
+        }
+
         lock (_gate)
         {
-            if (_failure != KvErrorCode.None) return;
+            if (_failure != KvErrorCode.None)
+            {
+                return;
+            }
+
             _events.Enqueue(happened with { Acl = [] });
             Hold(happened.Path);
             _ready?.TrySetResult();
         }
     }
 
-    /// <summary>Ends the connection, because it would miss events. Its client connects again and finds out what has changed.</summary>
+    /// <summary>
+    /// Ends the connection, because it would miss events. Its client connects again and finds out what has changed.
+    /// </summary>
     public void Fail(KvErrorCode reason)
     {
         lock (_gate)
@@ -58,8 +83,16 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
     {
         lock (_gate)
         {
-            if (_events.Count > 0 || _failure != KvErrorCode.None) return Task.CompletedTask;
-            if (_ready is not { Task.IsCompleted: false }) _ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            if (_events.Count > 0 || _failure != KvErrorCode.None)
+            {
+                return Task.CompletedTask;
+            }
+
+            if (_ready is not { Task.IsCompleted: false })
+            {
+                _ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            }
+
             return _ready.Task;
         }
     }
@@ -70,7 +103,11 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
     {
         lock (_gate)
         {
-            if (_failure != KvErrorCode.None) throw new KvException(_failure);
+            if (_failure != KvErrorCode.None)
+            {
+                throw new KvException(_failure);
+            }
+
             while (_events.TryPeek(out var next) && next.Revision <= through)
             {
                 output.Event(next.Change, next.Path, next.Revision);
@@ -83,6 +120,9 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
 
     private void Hold(string path)
     {
-        if ((_bytes += Size(path)) > MaxBytes) Fail(KvErrorCode.Overloaded);
+        if ((_bytes += Size(path)) > MaxBytes)
+        {
+            Fail(KvErrorCode.Overloaded);
+        }
     }
 }

@@ -10,7 +10,9 @@ namespace PaxosStore.Api.ZooKeeper;
 /// <summary>Options of the ZooKeeper API.</summary>
 public sealed class ZooKeeperOptions
 {
-    /// <summary>The time-out of a session is 2 to 20 ticks. A silent session ends at most one tick after its time-out.</summary>
+    /// <summary>
+    /// The time-out of a session is 2 to 20 ticks. A silent session ends at most one tick after its time-out.
+    /// </summary>
     public TimeSpan TickTime { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Whether the hard limits of quotas refuse writes. Old clients do not survive that error.</summary>
@@ -36,12 +38,20 @@ public sealed class ZooKeeperOptions
 public static class ZooKeeperApi
 {
     /// <summary>Registers the API's services.</summary>
-    public static IServiceCollection AddZooKeeperApi(this IServiceCollection services, Action<ZooKeeperOptions>? configure = null)
+    public static IServiceCollection AddZooKeeperApi(
+        this IServiceCollection services,
+        Action<ZooKeeperOptions>? configure = null
+    )
     {
         var options = new ZooKeeperOptions();
         configure?.Invoke(options);
         services.AddCommon();
-        services.AddSingleton(options).AddSingleton<Clients>().AddSingleton<WatchTable>().AddSingleton<Reports>().AddSingleton<AdminCommands>();
+        services
+            .AddSingleton(options)
+            .AddSingleton<Clients>()
+            .AddSingleton<WatchTable>()
+            .AddSingleton<Reports>()
+            .AddSingleton<AdminCommands>();
         return services.AddSingleton<ZooKeeperMetrics>().AddSingleton<Handshake>();
     }
 

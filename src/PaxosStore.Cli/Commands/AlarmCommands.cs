@@ -10,9 +10,20 @@ internal static class AlarmCommands
         using var member = await Member.AnyAsync(session);
         var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.InTime);
         var table = new Table("member", "alarm");
-        foreach (var alarm in reply.Alarms) table.Add(Id(alarm), Name(alarm));
-        if (reply.Alarms.Count > 0 || session.Json) await session.Terminal.Output.WriteAsync(table.Render(session.Json));
-        else await session.SayAsync("no alarm is up");
+        foreach (var alarm in reply.Alarms)
+        {
+            table.Add(Id(alarm), Name(alarm));
+        }
+
+        if (reply.Alarms.Count > 0 || session.Json)
+        {
+            await session.Terminal.Output.WriteAsync(table.Render(session.Json));
+        }
+        else
+        {
+            await session.SayAsync("no alarm is up");
+        }
+
         return Ctl.Success;
     }
 
@@ -22,12 +33,21 @@ internal static class AlarmCommands
         var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.InTime);
         foreach (var alarm in reply.Alarms)
         {
-            var request = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
+            var request = new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = alarm.MemberID,
+                Alarm = alarm.Alarm,
+            };
             await member.Maintenance.AlarmAsync(request, member.InTime);
             await session.SayAsync($"disarmed {Name(alarm)} of {Id(alarm)}");
         }
 
-        if (reply.Alarms.Count == 0) await session.SayAsync("no alarm is up");
+        if (reply.Alarms.Count == 0)
+        {
+            await session.SayAsync("no alarm is up");
+        }
+
         return Ctl.Success;
     }
 

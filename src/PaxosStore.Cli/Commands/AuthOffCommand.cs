@@ -7,8 +7,14 @@ internal static class AuthOffCommand
 {
     internal static async Task<int> RunAsync(Session session)
     {
-        var directory = Path.GetFullPath(session.Option("data-dir") ?? throw session.Usage("--data-dir is needed: the directory of a member that is stopped"));
-        if (!Directory.Exists(directory)) throw new CtlException($"{directory} is not there: name the data directory of a member");
+        var directory = Path.GetFullPath(
+            session.Option("data-dir")
+                ?? throw session.Usage("--data-dir is needed: the directory of a member that is stopped")
+        );
+        if (!Directory.Exists(directory))
+        {
+            throw new CtlException($"{directory} is not there: name the data directory of a member");
+        }
 
         // Hold the lock to the end, so that no node starts in between.
         using var held = RecoverCommand.Hold(directory);
@@ -23,7 +29,8 @@ internal static class AuthOffCommand
               etcdctl auth enable
 
             To undo this before the node has started, delete {marker}.
-            """);
+            """
+        );
         return Ctl.Success;
     }
 }

@@ -5,7 +5,12 @@ namespace PaxosStore.Cli.Commands;
 /// <param name="Operands">The mandatory operands, in order.</param>
 /// <param name="Summary">Its effect, in one line.</param>
 /// <param name="Run">Runs the command and returns the exit code.</param>
-internal sealed record Command(string Words, IReadOnlyList<string> Operands, string Summary, Func<Session, Task<int>> Run)
+internal sealed record Command(
+    string Words,
+    IReadOnlyList<string> Operands,
+    string Summary,
+    Func<Session, Task<int>> Run
+)
 {
     /// <summary>Further help.</summary>
     public string Details { get; init; } = "";
@@ -18,7 +23,8 @@ internal sealed record Command(string Words, IReadOnlyList<string> Operands, str
 
     /// <summary>Whether the command accepts the option.</summary>
     internal bool Takes(CtlOption option) =>
-        Options.Contains(option.Name) || (Online && option.Name is "endpoints" or "timeout" or "user" or "cacert" or "cert" or "key");
+        Options.Contains(option.Name)
+        || (Online && option.Name is "endpoints" or "timeout" or "user" or "cacert" or "cert" or "key");
 }
 
 /// <summary>An option of <c>paxosctl</c>.</summary>

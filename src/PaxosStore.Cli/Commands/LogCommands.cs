@@ -25,12 +25,22 @@ internal static class LogCommands
     internal static async Task<int> ExportAsync(Session session)
     {
         var file = Path.GetFullPath(session.Operand(0));
-        if (Path.Exists(file)) throw new CtlException($"{file} exists: choose another name");
+        if (Path.Exists(file))
+        {
+            throw new CtlException($"{file} exists: choose another name");
+        }
+
         var log = await ReadAsync(session);
-        if (log.LastSlot == 0) throw new CtlException("there is no log entry to export: restore a backup instead");
+        if (log.LastSlot == 0)
+        {
+            throw new CtlException("there is no log entry to export: restore a backup instead");
+        }
+
         if (log.LastSlot < session.Number("slot", 0, 0, long.MaxValue))
         {
-            throw new CtlException($"the log ends at slot {log.LastSlot}: choose that slot or another member's directory");
+            throw new CtlException(
+                $"the log ends at slot {log.LastSlot}: choose that slot or another member's directory"
+            );
         }
 
         if (log.LastSlot > log.ChosenSlot)
@@ -44,7 +54,11 @@ internal static class LogCommands
         {
             await using (var target = Durable.Create(part))
             {
-                foreach (var piece in backup.Pieces()) await target.WriteAsync(piece, session.Cancellation);
+                foreach (var piece in backup.Pieces())
+                {
+                    await target.WriteAsync(piece, session.Cancellation);
+                }
+
                 Durable.Flush(target);
             }
 
@@ -63,10 +77,15 @@ internal static class LogCommands
 
     private static async Task<OfflineLog> ReadAsync(Session session)
     {
-        var directory = session.Option("data-dir") ?? throw session.Usage("--data-dir is needed: a stopped node's directory");
+        var directory = session.Option("data-dir")
+            ?? throw session.Usage("--data-dir is needed: a stopped node's directory");
         var through = session.Number("slot", long.MaxValue, 0, long.MaxValue);
         var log = Guard(() => OfflineLog.Read(Path.GetFullPath(directory), through));
-        if (log.Damage is { } damage) await session.WarnAsync($"warning: the log ends early: {damage}");
+        if (log.Damage is { } damage)
+        {
+            await session.WarnAsync($"warning: the log ends early: {damage}");
+        }
+
         return log;
     }
 

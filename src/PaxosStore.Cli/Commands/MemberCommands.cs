@@ -13,7 +13,14 @@ internal static class MemberCommands
         var table = new Table("id", "name", "peer urls", "client urls", "votes", "started");
         foreach (var m in reply.Members)
         {
-            table.Add(m.ID.ToString("x"), m.Name, string.Join(',', m.PeerURLs), string.Join(',', m.ClientURLs), !m.IsLearner, m.Name.Length > 0);
+            table.Add(
+                m.ID.ToString("x"),
+                m.Name,
+                string.Join(',', m.PeerURLs),
+                string.Join(',', m.ClientURLs),
+                !m.IsLearner,
+                m.Name.Length > 0
+            );
         }
 
         await session.Terminal.Output.WriteAsync(table.Render(session.Json));
@@ -25,8 +32,13 @@ internal static class MemberCommands
         var url = PeerUrl(session, 0);
         var learner = session.Has("learner");
         using var member = await Member.AnyAsync(session);
-        var reply = await member.Cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { url }, IsLearner = learner }, member.InTime);
-        var others = reply.Members.Where(m => m.ID != reply.Member.ID).Select(m => $"{(m.Name.Length > 0 ? m.Name : "<NAME>")}={m.PeerURLs[0]}");
+        var reply = await member.Cluster.MemberAddAsync(
+            new MemberAddRequest { PeerURLs = { url }, IsLearner = learner },
+            member.InTime
+        );
+        var others = reply
+            .Members.Where(m => m.ID != reply.Member.ID)
+            .Select(m => $"{(m.Name.Length > 0 ? m.Name : "<NAME>")}={m.PeerURLs[0]}");
         await session.SayAsync(
             $"""
             added member {reply.Member.ID:x} at {url}; it has no vote yet
@@ -40,7 +52,8 @@ internal static class MemberCommands
             {(learner
                 ? $"It stays without a vote until: paxosctl member promote {reply.Member.ID:x}"
                 : "It gets its vote by itself once it has caught up; 'paxosctl member list' shows when.")}
-            """);
+            """
+        );
         return Ctl.Success;
     }
 
@@ -55,7 +68,8 @@ internal static class MemberCommands
 
     internal static async Task<int> UpdateAsync(Session session)
     {
-        var (id, url) = (session.MemberId(0), PeerUrl(session, 1));
+        var id = session.MemberId(0);
+        var url = PeerUrl(session, 1);
         using var member = await Member.AnyAsync(session);
         await member.Cluster.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { url } }, member.InTime);
         await session.SayAsync($"member {id:x} is reached at {url}");
@@ -76,6 +90,9 @@ internal static class MemberCommands
         var text = session.Operand(index).TrimEnd('/');
         return OptionValue.Url(text) is not null
             ? text
-            : throw session.Usage($"PEER-URL: '{session.Operand(index)}' is not usable; expected an address such as http://10.0.0.4:2380 or https://10.0.0.4:2380");
+            : throw session.Usage(
+                $"PEER-URL: '{session.Operand(index)}' is not usable; expected an address such as "
+                    + "http://10.0.0.4:2380 or https://10.0.0.4:2380"
+            );
     }
 }

@@ -11,13 +11,24 @@ internal static class SnapshotCommands
 {
     private const long DefaultRevisionBump = 1_000_000_000;
     private const long LargestRevisionBump = long.MaxValue / 4;
-    private static readonly RangeOp AllKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty)) { CountOnly = true };
+    private static readonly RangeOp AllKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))
+    {
+        CountOnly = true,
+    };
 
     internal static async Task<int> SaveAsync(Session session)
     {
         var file = Path.GetFullPath(session.Operand(0));
-        if (Directory.Exists(file)) throw session.Usage($"FILE: {file} is a directory");
-        if (!Directory.Exists(Path.GetDirectoryName(file))) throw new CtlException($"{Path.GetDirectoryName(file)} is not there: create it first");
+        if (Directory.Exists(file))
+        {
+            throw session.Usage($"FILE: {file} is a directory");
+        }
+
+        if (!Directory.Exists(Path.GetDirectoryName(file)))
+        {
+            throw new CtlException($"{Path.GetDirectoryName(file)} is not there: create it first");
+        }
+
         using var member = await Member.AnyAsync(session);
         var part = file + ".part";
         try
@@ -25,8 +36,15 @@ internal static class SnapshotCommands
             await ReceiveAsync(member, part, session);
             using (var snapshot = SnapshotFile.Open(part))
             {
-                if (!snapshot.HasHash) throw new CtlException($"{member.Name} sent no whole backup: take it again");
-                await session.SayAsync($"{file}: revision {snapshot.Use(reader => reader.FindRevision())}, {Bytes(snapshot.Bytes)}, from {member.Name}");
+                if (!snapshot.HasHash)
+                {
+                    throw new CtlException($"{member.Name} sent no whole backup: take it again");
+                }
+
+                await session.SayAsync(
+                    $"{file}: revision {snapshot.Use(reader => reader.FindRevision())}, "
+                        + $"{Bytes(snapshot.Bytes)}, from {member.Name}"
+                );
             }
 
             Durable.Rename(part, file);
@@ -44,39 +62,82 @@ internal static class SnapshotCommands
         using var snapshot = SnapshotFile.Open(session.Operand(0));
         var view = snapshot.Load();
         var writer = snapshot.Use(reader => reader.EtcdMembers) > 0 ? "etcd" : "PaxosStore";
-        var table = new Table("written by", "revision", "compacted", "keys", "leases", "users", "log index", "size", "hash");
+        var table = new Table(
+            "written by",
+            "revision",
+            "compacted",
+            "keys",
+            "leases",
+            "users",
+            "log index",
+            "size",
+            "hash"
+        );
         table.Add(
-            writer, view.Revision, view.CompactRevision, view.Range(AllKeys).Count, (long)view.LeaseIds().Count, (long)view.Auth.Users.Count, view.AppliedSlot, snapshot.Bytes,
-            snapshot.HasHash ? "right" : "none");
+            writer,
+            view.Revision,
+            view.CompactRevision,
+            view.Range(AllKeys).Count,
+            (long)view.LeaseIds().Count,
+            (long)view.Auth.Users.Count,
+            view.AppliedSlot,
+            snapshot.Bytes,
+            snapshot.HasHash ? "right" : "none"
+        );
         await session.Terminal.Output.WriteAsync(table.Render(json, single: true));
         return Ctl.Success;
     }
 
     internal static async Task<int> RestoreAsync(Session session)
     {
-        var directory = Path.GetFullPath(session.Option("data-dir") ?? throw session.Usage("--data-dir is needed: the directory of the new node"));
+        var directory = Path.GetFullPath(
+            session.Option("data-dir") ?? throw session.Usage("--data-dir is needed: the directory of the new node")
+        );
         var members = Members(session);
         var given = session.Number("revision-bump", -1, 0, LargestRevisionBump);
         using var snapshot = SnapshotFile.Open(session.Operand(0));
-        if (!session.Has("ignore-log")) snapshot.CheckLog();
+        if (!session.Has("ignore-log"))
+        {
+            snapshot.CheckLog();
+        }
 
-        // Clients of an etcd stop writing before its data moves. A backup is restored after a loss, when clients may have seen later revisions.
+        // Clients of an etcd stop writing before its data moves. A backup is restored after a loss, when clients may
+        // have seen later revisions.
         var etcdMembers = snapshot.Use(reader => reader.EtcdMembers);
-        var bump = given >= 0 ? given : etcdMembers > 0 ? 0 : DefaultRevisionBump;
+        var bump =
+            given >= 0 ? given
+            : etcdMembers > 0 ? 0
+            : DefaultRevisionBump;
         var view = snapshot.Load();
-        if (view.Revision > long.MaxValue / 4) throw new CtlException($"the backup's revision {view.Revision} leaves no room for a jump ahead");
-        if (!snapshot.HasHash) await session.WarnAsync($"warning: {snapshot.Path} has no hash behind it, so damage to single values can't be noticed");
+        if (view.Revision > long.MaxValue / 4)
+        {
+            throw new CtlException($"the backup's revision {view.Revision} leaves no room for a jump ahead");
+        }
+
+        if (!snapshot.HasHash)
+        {
+            await session.WarnAsync(
+                $"warning: {snapshot.Path} has no hash behind it, so damage to single values can't be noticed"
+            );
+        }
+
         if (!snapshot.HasHash && etcdMembers > 1)
         {
             await session.WarnAsync(
-                $"warning: this was one of {etcdMembers} members, and the others may hold later writes: compare the revision below with what 'etcdctl endpoint status -w json' " +
-                "said last, or take a backup with 'etcdctl snapshot save' from a member that is up to date");
+                $"warning: this was one of {etcdMembers} members, and the others may hold later writes: "
+                    + "compare the revision below with what 'etcdctl endpoint status -w json' said last, or take a "
+                    + "backup with 'etcdctl snapshot save' from a member that is up to date"
+            );
         }
 
         var sha256 = await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
-        await session.SayAsync(bump > 0
-            ? $"{directory} holds the backup at revision {view.Revision}; the node that starts on it goes on above revision {view.Revision + bump}"
-            : $"{directory} holds revision {view.Revision} with its history; if clients wrote after it was saved, empty {directory} and add --revision-bump {DefaultRevisionBump}");
+        await session.SayAsync(
+            bump > 0
+                ? $"{directory} holds the backup at revision {view.Revision}; the node that starts on it goes "
+                    + $"on above revision {view.Revision + bump}"
+                : $"{directory} holds revision {view.Revision} with its history; if clients wrote after it was "
+                    + $"saved, empty {directory} and add --revision-bump {DefaultRevisionBump}"
+        );
         await session.SayAsync("");
         await session.SayAsync(StartingText(session, directory, members, $"restored-{sha256[..12]}"));
         return Ctl.Success;
@@ -99,31 +160,54 @@ internal static class SnapshotCommands
         Durable.Flush(target);
     }
 
-    /// <summary>The commands to run next. A new token keeps remaining members of the old cluster apart from the new one.</summary>
-    private static string StartingText(Session session, string directory, List<(string Name, string Url)> members, string token)
+    /// <summary>
+    /// The commands to run next. A new token keeps remaining members of the old cluster apart from the new one.
+    /// </summary>
+    private static string StartingText(
+        Session session,
+        string directory,
+        List<(string Name, string Url)> members,
+        string token
+    )
     {
         var cluster = string.Join(',', members.Select(m => $"{m.Name}={m.Url}"));
-        var starts = members.Select((m, i) =>
-            $"""
-              PaxosStore.Server --name {m.Name} --data-dir {(i == 0 ? Quoted(directory) : $"<DIRECTORY OF {m.Name}>")} --initial-cluster-token {token} \
-                --initial-cluster {cluster} --listen-client-urls http://{new Uri(m.Url).Host}:2379
-            """);
-        var single = members.Count == 1
-            ? "For more members, restore the same file into one empty directory per node, with --initial-cluster n1=URL,n2=URL,n3=URL."
-            : "Each node needs a directory of its own made from the same file:\n\n" +
-              $"  paxosctl snapshot restore {Quoted(session.Operand(0))} --data-dir <DIRECTORY>";
-        return $"{single}\n\nThen start {(members.Count == 1 ? "the node" : "the nodes")}:\n\n{string.Join("\n\n", starts)}";
+        var starts = members.Select(
+            (m, i) =>
+                $"""
+                      PaxosStore.Server --name {m.Name} --data-dir {(
+                        i == 0 ? Quoted(directory) : $"<DIRECTORY OF {m.Name}>"
+                    )} --initial-cluster-token {token} \
+                        --initial-cluster {cluster} --listen-client-urls http://{new Uri(m.Url).Host}:2379
+                    """
+        );
+        var single =
+            members.Count == 1
+                ? "For more members, restore the same file into one empty directory per node, with "
+                    + "--initial-cluster n1=URL,n2=URL,n3=URL."
+                : "Each node needs a directory of its own made from the same file:\n\n"
+                    + $"  paxosctl snapshot restore {Quoted(session.Operand(0))} --data-dir <DIRECTORY>";
+        return $"{single}\n\nThen start {(members.Count == 1 ? "the node" : "the nodes")}:\n\n"
+            + $"{string.Join("\n\n", starts)}";
     }
 
     private static List<(string Name, string Url)> Members(Session session)
     {
-        if (session.Option("initial-cluster") is not { } text) return [("n1", "http://127.0.0.1:2380")];
+        if (session.Option("initial-cluster") is not { } text)
+        {
+            return [("n1", "http://127.0.0.1:2380")];
+        }
+
         var members = new List<(string, string)>();
         foreach (var entry in OptionValue.Split(text))
         {
-            if (entry.Split('=', 2) is not [{ Length: > 0 } name, var address] || OptionValue.Url(address.TrimEnd('/')) is not { } url)
+            if (
+                entry.Split('=', 2) is not [{ Length: > 0 } name, var address]
+                || OptionValue.Url(address.TrimEnd('/')) is not { } url
+            )
             {
-                throw session.Usage($"--initial-cluster: '{entry}' is not usable; expected members as name=http://host:port,...");
+                throw session.Usage(
+                    $"--initial-cluster: '{entry}' is not usable; expected members as name=http://host:port,..."
+                );
             }
 
             members.Add((name, $"{url.Scheme}://{url.Authority}"));

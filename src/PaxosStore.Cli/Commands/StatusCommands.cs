@@ -8,7 +8,21 @@ internal static class StatusCommands
 {
     internal static async Task<int> StatusAsync(Session session)
     {
-        var table = new Table("endpoint", "id", "version", "role", "leader", "term", "revision", "chosen", "applied", "size", "in use", "quota", "errors");
+        var table = new Table(
+            "endpoint",
+            "id",
+            "version",
+            "role",
+            "leader",
+            "term",
+            "revision",
+            "chosen",
+            "applied",
+            "size",
+            "in use",
+            "quota",
+            "errors"
+        );
         var replies = await Task.WhenAll(session.Endpoints.Select(url => AskAsync(url, session)));
         var sound = true;
         foreach (var (url, status, failure) in replies)
@@ -23,9 +37,22 @@ internal static class StatusCommands
             sound &= status.Errors.Count == 0;
             var id = status.Header.MemberId;
             table.Add(
-                url.Authority, id.ToString("x"), status.Version, status.IsLearner ? "nonVoting" : status.Leader == id ? "leader" : "voter",
-                status.Leader == 0 ? "" : status.Leader.ToString("x"), status.RaftTerm, status.Header.Revision, status.RaftIndex, status.RaftAppliedIndex,
-                status.DbSize, status.DbSizeInUse, status.DbSizeQuota, string.Join("; ", status.Errors.Select(e => e.Trim())));
+                url.Authority,
+                id.ToString("x"),
+                status.Version,
+                status.IsLearner ? "nonVoting"
+                    : status.Leader == id ? "leader"
+                    : "voter",
+                status.Leader == 0 ? "" : status.Leader.ToString("x"),
+                status.RaftTerm,
+                status.Header.Revision,
+                status.RaftIndex,
+                status.RaftAppliedIndex,
+                status.DbSize,
+                status.DbSizeInUse,
+                status.DbSizeQuota,
+                string.Join("; ", status.Errors.Select(e => e.Trim()))
+            );
         }
 
         await session.Terminal.Output.WriteAsync(table.Render(session.Json));
@@ -37,7 +64,13 @@ internal static class StatusCommands
         var target = session.MemberId(0);
         using var any = await Member.AnyAsync(session);
         var status = await any.Maintenance.StatusAsync(new StatusRequest(), any.InTime);
-        if (status.Leader == 0) throw new CtlException($"{any.Name} knows no leader: a majority of the members must run and reach each other");
+        if (status.Leader == 0)
+        {
+            throw new CtlException(
+                $"{any.Name} knows no leader: a majority of the members must run and reach each other"
+            );
+        }
+
         if (status.Leader == target)
         {
             await session.SayAsync($"{target:x} leads already");
@@ -53,11 +86,17 @@ internal static class StatusCommands
     /// <summary>Connects to the leader at its client URL; null if this member leads.</summary>
     private static async Task<Member?> LeaderAsync(Member any, StatusResponse status, Session session)
     {
-        if (status.Leader == status.Header.MemberId) return null;
+        if (status.Leader == status.Header.MemberId)
+        {
+            return null;
+        }
+
         var list = await any.Cluster.MemberListAsync(new MemberListRequest(), any.InTime);
         var url = list.Members.FirstOrDefault(m => m.ID == status.Leader)?.ClientURLs.FirstOrDefault();
         return url is null
-            ? throw new CtlException($"the leader {status.Leader:x} has not told where clients reach it: name its address with --endpoints")
+            ? throw new CtlException(
+                $"the leader {status.Leader:x} has not told where clients reach it: name its address with --endpoints"
+            )
             : new Member(new Uri(url), session);
     }
 

@@ -42,7 +42,9 @@ internal static class StorageCommands
         var members = session.Endpoints.Select(url => new Member(url, session)).ToArray();
         try
         {
-            var revision = session.Option("rev") is null ? await LowestRevisionAsync(members) : session.Number("rev", 0, 1, long.MaxValue);
+            var revision = session.Option("rev") is null
+                ? await LowestRevisionAsync(members)
+                : session.Number("rev", 0, 1, long.MaxValue);
             var table = new Table("endpoint", "revision", "compacted", "hash", "error");
             var hashes = new HashSet<(long Compacted, uint Hash)>();
             var failed = false;
@@ -50,7 +52,10 @@ internal static class StorageCommands
             {
                 try
                 {
-                    var reply = await member.Maintenance.HashKVAsync(new HashKVRequest { Revision = revision }, member.InTime);
+                    var reply = await member.Maintenance.HashKVAsync(
+                        new HashKVRequest { Revision = revision },
+                        member.InTime
+                    );
                     table.Add(member.Name, revision, reply.CompactRevision, (long)reply.Hash, "");
                     hashes.Add((reply.CompactRevision, reply.Hash));
                 }
@@ -66,22 +71,34 @@ internal static class StorageCommands
         }
         finally
         {
-            foreach (var member in members) member.Dispose();
+            foreach (var member in members)
+            {
+                member.Dispose();
+            }
         }
     }
 
-    private static async Task<int> VerdictAsync(Session session, HashSet<(long Compacted, uint Hash)> hashes, bool failed)
+    private static async Task<int> VerdictAsync(
+        Session session,
+        HashSet<(long Compacted, uint Hash)> hashes,
+        bool failed
+    )
     {
         // Hashes over different parts of the history can't be compared.
         if (hashes.GroupBy(h => h.Compacted).Any(same => same.Count() > 1))
         {
-            await session.WarnAsync("error: members differ at the same revision: stop writing, keep all data directories, and see docs/operations.md");
+            await session.WarnAsync(
+                "error: members differ at the same revision: stop writing, keep all data directories, and "
+                    + "see docs/operations.md"
+            );
             return Ctl.Failure;
         }
 
         if (hashes.Count > 1)
         {
-            await session.WarnAsync("error: a compaction came between the answers, so they can't be compared: try again");
+            await session.WarnAsync(
+                "error: a compaction came between the answers, so they can't be compared: try again"
+            );
             return Ctl.Failure;
         }
 
@@ -97,7 +114,9 @@ internal static class StorageCommands
         {
             try
             {
-                var revision = (await member.Maintenance.StatusAsync(new StatusRequest(), member.InTime)).Header.Revision;
+                var revision = (await member.Maintenance.StatusAsync(new StatusRequest(), member.InTime))
+                    .Header
+                    .Revision;
                 lowest = Math.Min(lowest ?? revision, revision);
             }
             catch (RpcException e) when (e.StatusCode != StatusCode.Cancelled && Hints.IsUnreachable(e))

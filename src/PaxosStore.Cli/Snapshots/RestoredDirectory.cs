@@ -5,8 +5,8 @@ using PaxosStore.Storage;
 namespace PaxosStore.Cli.Snapshots;
 
 /// <summary>
-/// A data directory from which a node starts with the state of a backup. It holds the backup and a marker for the node. The marker is written last, so an
-/// incomplete directory has none.
+/// A data directory from which a node starts with the state of a backup. It holds the backup and a marker for the node.
+/// The marker is written last, so an incomplete directory has none.
 /// </summary>
 internal static class RestoredDirectory
 {
@@ -15,10 +15,22 @@ internal static class RestoredDirectory
 
     /// <summary>Creates the directory and returns the SHA-256 of the database in it.</summary>
     /// <exception cref="CtlException">The directory is not empty.</exception>
-    internal static async Task<string> WriteAsync(string directory, SnapshotFile snapshot, long revisionBump, CancellationToken cancellation)
+    internal static async Task<string> WriteAsync(
+        string directory,
+        SnapshotFile snapshot,
+        long revisionBump,
+        CancellationToken cancellation
+    )
     {
-        if (File.Exists(directory)) throw new CtlException($"{directory} is a file: choose another --data-dir");
-        if (Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory).Any(entry => Path.GetFileName(entry) != "lost+found"))
+        if (File.Exists(directory))
+        {
+            throw new CtlException($"{directory} is a file: choose another --data-dir");
+        }
+
+        if (
+            Directory.Exists(directory)
+            && Directory.EnumerateFileSystemEntries(directory).Any(entry => Path.GetFileName(entry) != "lost+found")
+        )
         {
             throw new CtlException($"{directory} is not empty: choose an empty or a new directory with --data-dir");
         }
@@ -34,7 +46,11 @@ internal static class RestoredDirectory
         catch
         {
             // Clean up, so that the same command works again once the disk has room.
-            foreach (var file in Directory.GetFiles(directory, "restore.*")) File.Delete(file);
+            foreach (var file in Directory.GetFiles(directory, "restore.*"))
+            {
+                File.Delete(file);
+            }
+
             throw;
         }
     }
@@ -45,7 +61,7 @@ internal static class RestoredDirectory
         await using var copy = Durable.Create(target);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[1 << 20];
-        for (long at = 0; at < snapshot.ImageBytes;)
+        for (long at = 0; at < snapshot.ImageBytes; )
         {
             var piece = buffer.AsMemory(0, (int)Math.Min(buffer.Length, snapshot.ImageBytes - at));
             snapshot.ReadAt(at, piece.Span);

@@ -3,14 +3,22 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Cli.Snapshots;
 
-/// <summary>A file in the format of etcd's database: a backup of PaxosStore, a snapshot of etcd, or the database in a stopped etcd's data directory.</summary>
+/// <summary>
+/// A file in the format of etcd's database: a backup of PaxosStore, a snapshot of etcd, or the database in a stopped
+/// etcd's data directory.
+/// </summary>
 internal sealed class SnapshotFile : IDisposable
 {
     private const string DatabaseInDirectory = "member/snap/db";
 
     private readonly FileStream _stream;
 
-    private SnapshotFile(string path, FileStream stream) => (Path, _stream, HasHash) = (path, stream, KvBackupReader.HasHash(stream.Length));
+    private SnapshotFile(string path, FileStream stream)
+    {
+        Path = path;
+        _stream = stream;
+        HasHash = KvBackupReader.HasHash(stream.Length);
+    }
 
     /// <summary>Path of the file.</summary>
     internal string Path { get; }
@@ -24,25 +32,39 @@ internal sealed class SnapshotFile : IDisposable
     /// <summary>Size of the database in bytes, without the hash.</summary>
     internal long ImageBytes => HasHash ? Bytes - SHA256.HashSizeInBytes : Bytes;
 
-    /// <summary>Opens a file, or the database in an etcd's data directory, and checks its hash and its length.</summary>
+    /// <summary>
+    /// Opens a file, or the database in an etcd's data directory, and checks its hash and its length.
+    /// </summary>
     /// <exception cref="CtlException">The file is missing, damaged or in use.</exception>
     internal static SnapshotFile Open(string path)
     {
         if (Directory.Exists(path))
         {
             var database = System.IO.Path.Combine(path, DatabaseInDirectory);
-            if (!File.Exists(database)) throw new CtlException($"{path} is no data directory of etcd: it has no {DatabaseInDirectory}");
+            if (!File.Exists(database))
+            {
+                throw new CtlException($"{path} is no data directory of etcd: it has no {DatabaseInDirectory}");
+            }
+
             path = database;
         }
 
-        if (!File.Exists(path)) throw new CtlException($"{path} is not there");
+        if (!File.Exists(path))
+        {
+            throw new CtlException($"{path} is not there");
+        }
+
         var file = new SnapshotFile(path, OpenStream(path));
         try
         {
             file.Use(_ => true);
 
             // A database file consists of whole pages. A longer file ends with a hash, or is cut off within it.
-            if (file.HasHash || file.Bytes % 512 != 0) file.Guard(() => KvBackupReader.CheckHash(file.ReadAt, file.Bytes));
+            if (file.HasHash || file.Bytes % 512 != 0)
+            {
+                file.Guard(() => KvBackupReader.CheckHash(file.ReadAt, file.Bytes));
+            }
+
             return file;
         }
         catch (CtlException)
@@ -63,35 +85,55 @@ internal sealed class SnapshotFile : IDisposable
 
     /// <summary>The state that a node gets when it restores the file.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
-    internal KvView Load() => Use(reader => 
-    {
-        var view = reader.Restore(new RestoreOptions(RevisionJump: 0)).View;
+    internal KvView Load() =>
+        Use(reader =>
+        {
+            var view = reader.Restore(new RestoreOptions(RevisionJump: 0)).View;
 
-        // The node stores this state as a snapshot, and must be able to load that.
-        KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
-        return view;
-    });
+            // The node stores this state as a snapshot, and must be able to load that.
+            KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
+            return view;
+        });
 
-    /// <summary>Checks that the log beside an etcd's database holds no writes that the database lacks. Snapshots need no log.</summary>
+    /// <summary>
+    /// Checks that the log beside an etcd's database holds no writes that the database lacks. Snapshots need no log.
+    /// </summary>
     /// <exception cref="CtlException">The log holds such writes, is missing, or can't be read.</exception>
     internal void CheckLog()
     {
-        var folder = System.IO.Path.Combine(System.IO.Path.GetDirectoryName(System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(Path))) ?? "", "wal");
-        if (HasHash) return;
+        var folder = System.IO.Path.Combine(
+            System.IO.Path.GetDirectoryName(System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(Path))) ?? "",
+            "wal"
+        );
+        if (HasHash)
+        {
+            return;
+        }
+
         var files = Directory.Exists(folder) ? Directory.GetFiles(folder, "*.wal") : [];
         if (files.Length == 0)
         {
             throw new CtlException(
-                $"{Path} is the database of an etcd without its log, which may hold its last writes: copy or link the log (etcd's --wal-dir) to {folder}, take a backup with " +
-                "'etcdctl snapshot save' instead, or go on without the log with --ignore-log");
+                $"{Path} is the database of an etcd without its log, which may hold its last writes: copy or "
+                    + $"link the log (etcd's --wal-dir) to {folder}, take a backup with 'etcdctl snapshot save' "
+                    + "instead, or go on without the log with --ignore-log"
+            );
         }
 
-        var segments = files.Order(StringComparer.Ordinal).Select(file => new ReadOnlyMemory<byte>(File.ReadAllBytes(file)));
+        var segments = files
+            .Order(StringComparer.Ordinal)
+            .Select(file => new ReadOnlyMemory<byte>(File.ReadAllBytes(file)));
         var missing = Use(reader => EtcdLog.Missing(segments, reader.LogIndex));
-        if (missing.Count == 0) return;
+        if (missing.Count == 0)
+        {
+            return;
+        }
+
         throw new CtlException(
-            $"{folder} holds {missing.Count} writes that are not in the database yet: this etcd was killed, or they changed nothing. Start it once more and take a backup with " +
-            "'etcdctl snapshot save', or go on without them with --ignore-log");
+            $"{folder} holds {missing.Count} writes that are not in the database yet: this etcd was killed, "
+                + "or they changed nothing. Start it once more and take a backup with 'etcdctl snapshot save', or "
+                + "go on without them with --ignore-log"
+        );
     }
 
     public void Dispose() => _stream.Dispose();
@@ -112,7 +154,10 @@ internal sealed class SnapshotFile : IDisposable
         catch (IOException e)
         {
             // A running etcd locks its database.
-            throw new CtlException($"{path} can't be read ({e.Message}): if an etcd runs on it, stop it first, or take a backup with 'snapshot save'");
+            throw new CtlException(
+                $"{path} can't be read ({e.Message}): if an etcd runs on it, stop it first, or take a backup "
+                    + "with 'snapshot save'"
+            );
         }
     }
 

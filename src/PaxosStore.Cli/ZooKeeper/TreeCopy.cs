@@ -5,7 +5,10 @@ using PaxosStore.Node.Options;
 
 namespace PaxosStore.Cli.ZooKeeper;
 
-/// <summary>Copies a tree of znodes. It reads and checks the whole tree before it writes, so a tree that it can't read leaves the store untouched.</summary>
+/// <summary>
+/// Copies a tree of znodes. It reads and checks the whole tree before it writes, so a tree that it can't read leaves
+/// the store untouched.
+/// </summary>
 internal sealed class TreeCopy(Session session, Progress progress, string? digest)
 {
     private const int Batch = 200;
@@ -23,15 +26,25 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         TreeCopy copy;
         using (var progress = new Progress(session.Terminal))
         {
-            copy = new TreeCopy(session, progress, await session.UserAsync() is var (user, password) ? $"{user}:{password}" : null);
+            copy = new TreeCopy(
+                session,
+                progress,
+                await session.UserAsync() is var (user, password) ? $"{user}:{password}" : null
+            );
             await copy.ReadAsync();
             await copy.WriteAsync();
         }
 
-        foreach (var warning in copy._warnings) await session.WarnAsync($"warning: {warning}");
+        foreach (var warning in copy._warnings)
+        {
+            await session.WarnAsync($"warning: {warning}");
+        }
+
         await session.SayAsync(
-            $"copied {copy._nodes.Count} znodes with {copy._nodes.Sum(node => (long)node.Stat.DataLength)} bytes from {copy._from} to {copy._to}; " +
-            $"left out {copy._ephemerals} ephemeral znodes, which their owners create again");
+            $"copied {copy._nodes.Count} znodes with {copy._nodes.Sum(node => (long)node.Stat.DataLength)} "
+                + $"bytes from {copy._from} to {copy._to}; left out {copy._ephemerals} ephemeral znodes, which "
+                + "their owners create again"
+        );
         return Ctl.Success;
     }
 
@@ -41,33 +54,64 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     {
         using var client = new ZooKeeperClient(session, _from.Server);
         await client.ConnectAsync(digest);
-        var before = await client.AskAsync(new ZnodeRequest(OpCode.Sync, "/"), Read(OpCode.GetChildren, "/zookeeper/quota"));
-        if (before[1].Error == ZnodeError.None && before[1].Body.Int() > 0) _warnings.Add("quotas are not copied; set them again with zkCli.sh setquota");
+        var before = await client.AskAsync(
+            new ZnodeRequest(OpCode.Sync, "/"),
+            Read(OpCode.GetChildren, "/zookeeper/quota")
+        );
+        if (before[1].Error == ZnodeError.None && before[1].Body.Int() > 0)
+        {
+            _warnings.Add("quotas are not copied; set them again with zkCli.sh setquota");
+        }
 
         List<string> found = [""];
         for (var done = 0; done < found.Count; progress.Report($"read {done} of at least {found.Count} znodes"))
         {
             var batch = found[done..Math.Min(done + Batch, found.Count)];
             var replies = await client.AskAsync(
-                batch.Select(_from.Path).SelectMany(path => new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path), Read(OpCode.GetChildren, path) }));
-            foreach (var (below, three) in batch.Zip(replies.Chunk(3))) found.AddRange(Keep(below, three));
+                batch
+                    .Select(_from.Path)
+                    .SelectMany(path =>
+                        new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path), Read(OpCode.GetChildren, path) }
+                    )
+            );
+            foreach (var (below, three) in batch.Zip(replies.Chunk(3)))
+            {
+                found.AddRange(Keep(below, three));
+            }
+
             done += batch.Count;
         }
 
-        if (_nodes.Count == 0) throw new CtlException($"{_from} does not exist or is ephemeral; name a persistent znode");
+        if (_nodes.Count == 0)
+        {
+            throw new CtlException($"{_from} does not exist or is ephemeral; name a persistent znode");
+        }
+
         if ((await client.AskAsync(Read(OpCode.Exists, "/")))[0].Zxid != before[1].Zxid)
         {
-            _warnings.Add($"{_from.Server.Authority} changed while it was read; if a program still writes to this tree, stop it, delete the copy and copy again");
+            _warnings.Add(
+                $"{_from.Server.Authority} changed while it was read; if a program still writes to this tree, "
+                    + "stop it, delete the copy and copy again"
+            );
         }
     }
 
     /// <summary>Takes the data, the ACL and the children of a znode, and returns the children to read.</summary>
     private IEnumerable<string> Keep(string below, ZnodeReply[] replies)
     {
-        const string needsRights = "give --user with an identity that has the rights READ and ADMIN there, such as ZooKeeper's super user";
-        var (path, error) = (_from.Path(below), Array.Find(replies, reply => reply.Error != ZnodeError.None).Error);
-        if (error == ZnodeError.NoNode) return [];
-        if (error != ZnodeError.None) throw new CtlException($"can't read {path} ({error}); {needsRights}");
+        const string needsRights =
+            "give --user with an identity that has the rights READ and ADMIN there, such as ZooKeeper's super user";
+        var path = _from.Path(below);
+        var error = Array.Find(replies, reply => reply.Error != ZnodeError.None).Error;
+        if (error == ZnodeError.NoNode)
+        {
+            return [];
+        }
+
+        if (error != ZnodeError.None)
+        {
+            throw new CtlException($"can't read {path} ({error}); {needsRights}");
+        }
 
         var node = new Original(below, replies[0].Body.Buffer(), replies[0].Body.Stat(), replies[1].Body.Acl());
         if (node.Stat.EphemeralOwner != 0)
@@ -78,12 +122,22 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
 
         foreach (var (_, (scheme, id)) in node.Acl)
         {
-            if (scheme == "digest" && id.EndsWith(":x", StringComparison.Ordinal)) throw new CtlException($"the ACL of {path} hides its hashes; {needsRights}");
-            if (scheme is not ("world" or "ip" or "digest" or "x509")) throw new CtlException($"the ACL of {path} uses {scheme}; change it to digest or x509 first");
+            if (scheme == "digest" && id.EndsWith(":x", StringComparison.Ordinal))
+            {
+                throw new CtlException($"the ACL of {path} hides its hashes; {needsRights}");
+            }
+
+            if (scheme is not ("world" or "ip" or "digest" or "x509"))
+            {
+                throw new CtlException($"the ACL of {path} uses {scheme}; change it to digest or x509 first");
+            }
         }
 
         _nodes.Add(node);
-        return replies[2].Body.Texts().Select(name => $"{below}/{name}").Where(child => _from.Path(child) != "/zookeeper");
+        return replies[2]
+            .Body.Texts()
+            .Select(name => $"{below}/{name}")
+            .Where(child => _from.Path(child) != "/zookeeper");
     }
 
     private async Task WriteAsync()
@@ -92,23 +146,36 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         await client.ConnectAsync(digest);
         await RequireRoomAsync(client);
 
-        // An ACL may forbid creating children, so each znode gets its own last. Until then it is open only if it could be read without credentials.
-        ImmutableArray<AclEntry> meanwhile = digest is null && !session.Has("cert") ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
+        // An ACL may forbid creating children, so each znode gets its own last. Until then it is open only if it could
+        // be read without credentials.
+        ImmutableArray<AclEntry> meanwhile =
+            digest is null && !session.Has("cert") ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
         try
         {
-            await SendAsync(client, "created", (node, path) =>
-                path != "/" ? [new(OpCode.Create, path, request => request.Buffer(node.Data).Acl(meanwhile).Int((int)CreateMode.Persistent))]
+            await SendAsync(client, "created", (node, path) => path != "/"
+                    ?
+                    [
+                        new(OpCode.Create, path, request =>
+                            request.Buffer(node.Data).Acl(meanwhile).Int((int)CreateMode.Persistent)
+                        ),
+                    ]
                 : node.Stat.DataLength > 0 ? [new(OpCode.SetData, path, request => request.Buffer(node.Data).Int(0))]
                 : []);
             await SendAsync(client, "finished", (node, path) =>
-            [
-                new(OpCode.Restore, path, request => request.Stat(node.Stat)),
-                .. node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : meanwhile) ? [] : new ZnodeRequest[] { new(OpCode.SetAcl, path, r => r.Acl(node.Acl).Int(0)) },
-            ]);
+                [
+                    new(OpCode.Restore, path, request => request.Stat(node.Stat)),
+                    .. node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : meanwhile)
+                        ? []
+                        : new ZnodeRequest[] { new(OpCode.SetAcl, path, r => r.Acl(node.Acl).Int(0)) },
+                ]
+            );
         }
         catch (CtlException e)
         {
-            throw new CtlException($"{e.Message}. The copy is incomplete: delete what it wrote to {_to} (zkCli.sh deleteall) before you copy again");
+            throw new CtlException(
+                $"{e.Message}. The copy is incomplete: delete what it wrote to {_to} (zkCli.sh deleteall) "
+                    + "before you copy again"
+            );
         }
     }
 
@@ -116,12 +183,25 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     {
         if ((await client.AskAsync(new ZnodeRequest(OpCode.Restore, "")))[0].Error == ZnodeError.Unimplemented)
         {
-            throw new CtlException($"{_to.Server.Authority} is no PaxosStore; name the ZooKeeper first and the store second");
+            throw new CtlException(
+                $"{_to.Server.Authority} is no PaxosStore; name the ZooKeeper first and the store second"
+            );
         }
 
-        string[] tops = _to.Root.Length > 0 ? [_to.Root] : [.. _nodes.Select(node => node.Below).Where(below => below.LastIndexOf('/') == 0)];
-        var taken = Array.FindIndex(await client.AskAsync(tops.Select(path => Read(OpCode.Exists, path))), reply => reply.Error == ZnodeError.None);
-        if (taken >= 0) throw new CtlException($"{tops[taken]} exists at {_to.Server.Authority} already, so nothing was copied; delete it, or copy to another path");
+        string[] tops =
+            _to.Root.Length > 0
+                ? [_to.Root]
+                : [.. _nodes.Select(node => node.Below).Where(below => below.LastIndexOf('/') == 0)];
+        var taken = Array.FindIndex(await client.AskAsync(tops.Select(path => Read(OpCode.Exists, path))), reply =>
+            reply.Error == ZnodeError.None
+        );
+        if (taken >= 0)
+        {
+            throw new CtlException(
+                $"{tops[taken]} exists at {_to.Server.Authority} already, so nothing was copied; delete it, "
+                    + "or copy to another path"
+            );
+        }
     }
 
     private async Task SendAsync(ZooKeeperClient client, string verb, Func<Original, string, ZnodeRequest[]> make)
@@ -132,24 +212,34 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             var requests = batch.SelectMany(node => make(node, _to.Path(node.Below))).ToArray();
             foreach (var (request, reply) in requests.Zip(await client.AskAsync(requests)))
             {
-                if (reply.Error != ZnodeError.None) throw new CtlException($"can't write {request.Path}: {Explain(reply.Error)}");
+                if (reply.Error != ZnodeError.None)
+                {
+                    throw new CtlException($"can't write {request.Path}: {Explain(reply.Error)}");
+                }
             }
 
             progress.Report($"{verb} {done += batch.Length} of {_nodes.Count} znodes");
         }
     }
 
-    private static string Explain(ZnodeError error) => error switch
-    {
-        ZnodeError.NoNode => "its parent is missing; create that first",
-        ZnodeError.NoAuth or ZnodeError.InvalidAcl => "give --user with an identity that may write there",
-        ZnodeError.BadVersion => "a client has changed it; copy to a path of its own",
-        ZnodeError.ConnectionLoss => "it is too large or the store is full; raise --zookeeper-max-request-bytes or --quota-backend-bytes",
-        _ => error.ToString(),
-    };
+    private static string Explain(ZnodeError error) =>
+        error switch
+        {
+            ZnodeError.NoNode => "its parent is missing; create that first",
+            ZnodeError.NoAuth or ZnodeError.InvalidAcl => "give --user with an identity that may write there",
+            ZnodeError.BadVersion => "a client has changed it; copy to a path of its own",
+            ZnodeError.ConnectionLoss =>
+                "it is too large or the store is full; raise --zookeeper-max-request-bytes or --quota-backend-bytes",
+            _ => error.ToString(),
+        };
 
     /// <param name="Below">The path below the top of the tree; empty for the top.</param>
-    private sealed record Original(string Below, ReadOnlyMemory<byte>? Data, ZnodeStat Stat, ImmutableArray<AclEntry> Acl);
+    private sealed record Original(
+        string Below,
+        ReadOnlyMemory<byte>? Data,
+        ZnodeStat Stat,
+        ImmutableArray<AclEntry> Acl
+    );
 
     /// <param name="Root">The top of the tree; empty for <c>/</c>.</param>
     private sealed record Place(Uri Server, string Root)
@@ -157,9 +247,15 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         public static Place Parse(Session session, int operand, string name)
         {
             var text = session.Operand(operand);
-            var (scheme, rest) = text.Split("://", 2) switch { ["tls", var after] => ("https", after), ["tcp", var after] => ("http", after), _ => ("http", text) };
+            var (scheme, rest) = text.Split("://", 2) switch
+            {
+                ["tls", var after] => ("https", after),
+                ["tcp", var after] => ("http", after),
+                _ => ("http", text),
+            };
             var address = rest.Split('/')[0];
-            var server = OptionValue.Url($"{scheme}://{address}") ?? throw session.Usage($"{name}: '{text}' is not usable; expected one server, such as zk1:2181/kafka");
+            var server = OptionValue.Url($"{scheme}://{address}")
+                ?? throw session.Usage($"{name}: '{text}' is not usable; expected one server, such as zk1:2181/kafka");
             return new Place(server, rest[address.Length..].TrimEnd('/'));
         }
 

@@ -12,7 +12,10 @@ internal readonly record struct ZnodeRequest(OpCode Type, string Path, Action<Ju
 /// <summary>The reply to a request. The body is empty after an error.</summary>
 internal readonly record struct ZnodeReply(long Zxid, ZnodeError Error, JuteReader Body);
 
-/// <summary>A session of ZooKeeper's protocol with one server. Its methods throw a <see cref="CtlException"/> when the server does not answer.</summary>
+/// <summary>
+/// A session of ZooKeeper's protocol with one server. Its methods throw a <see cref="CtlException"/> when the server
+/// does not answer.
+/// </summary>
 internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 {
     private const int LargestReply = 256 << 20;
@@ -23,38 +26,44 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
     private int _xid;
 
     /// <param name="digest">The digest credentials as <c>user:password</c>, or null.</param>
-    internal Task ConnectAsync(string? digest) => InTimeAsync(async limit =>
-    {
-        await _socket.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
-        _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
-        if (_stream is SslStream tls)
+    internal Task ConnectAsync(string? digest) =>
+        InTimeAsync(async limit =>
         {
-            session.Tls.TargetHost = server.DnsSafeHost;
-            await tls.AuthenticateAsClientAsync(session.Tls, limit.Token);
-        }
+            await _socket.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
+            _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
+            if (_stream is SslStream tls)
+            {
+                session.Tls.TargetHost = server.DnsSafeHost;
+                await tls.AuthenticateAsClientAsync(session.Tls, limit.Token);
+            }
 
-        _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
-        await ExchangeAsync(limit);
-        if (digest is not null) _output.Begin().Int(-4).Int((int)OpCode.Auth).Int(0).Text("digest").Text(digest).End();
-        return await ExchangeAsync(limit);
-    });
+            _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
+            await ExchangeAsync(limit);
+            if (digest is not null)
+            {
+                _output.Begin().Int(-4).Int((int)OpCode.Auth).Int(0).Text("digest").Text(digest).End();
+            }
+
+            return await ExchangeAsync(limit);
+        });
 
     /// <summary>Sends all requests at once, and returns their replies in the same order.</summary>
-    internal Task<ZnodeReply[]> AskAsync(params IEnumerable<ZnodeRequest> requests) => InTimeAsync(async limit =>
-    {
-        foreach (var (type, path, rest) in requests)
+    internal Task<ZnodeReply[]> AskAsync(params IEnumerable<ZnodeRequest> requests) =>
+        InTimeAsync(async limit =>
         {
-            _output.Begin().Int(++_xid).Int((int)type).Text(path);
-            rest?.Invoke(_output);
-            _output.End();
-        }
+            foreach (var (type, path, rest) in requests)
+            {
+                _output.Begin().Int(++_xid).Int((int)type).Text(path);
+                rest?.Invoke(_output);
+                _output.End();
+            }
 
-        return Array.ConvertAll(await ExchangeAsync(limit), frame =>
-        {
-            frame.Int();
-            return new ZnodeReply(frame.Long(), (ZnodeError)frame.Int(), frame);
+            return Array.ConvertAll(await ExchangeAsync(limit), frame =>
+            {
+                frame.Int();
+                return new ZnodeReply(frame.Long(), (ZnodeError)frame.Int(), frame);
+            });
         });
-    });
 
     public void Dispose()
     {
@@ -80,7 +89,9 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 
     private async Task<JuteReader> ReadAsync(int length, CancellationToken cancellation)
     {
-        var bytes = length is >= 0 and <= LargestReply ? new byte[length] : throw new FormatException("it speaks another protocol");
+        var bytes = length is >= 0 and <= LargestReply
+            ? new byte[length]
+            : throw new FormatException("it speaks another protocol");
         await _stream.ReadExactlyAsync(bytes, cancellation);
         return new JuteReader(bytes);
     }
@@ -93,11 +104,26 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         {
             return await step(limit);
         }
-        catch (Exception e) when (
-            !session.Cancellation.IsCancellationRequested && e is SocketException or IOException or AuthenticationException or FormatException or OperationCanceledException)
+        catch (Exception e)
+            when (!session.Cancellation.IsCancellationRequested
+                && e
+                    is SocketException
+                        or IOException
+                        or AuthenticationException
+                        or FormatException
+                        or OperationCanceledException
+            )
         {
-            var reason = e switch { OperationCanceledException => "time-out", EndOfStreamException => "it closed the connection", _ => e.Message };
-            throw new CtlException($"{server.Authority} does not answer ({reason}); check that it serves ZooKeeper's protocol there and has a quorum");
+            var reason = e switch
+            {
+                OperationCanceledException => "time-out",
+                EndOfStreamException => "it closed the connection",
+                _ => e.Message,
+            };
+            throw new CtlException(
+                $"{server.Authority} does not answer ({reason}); check that it serves ZooKeeper's protocol "
+                    + "there and has a quorum"
+            );
         }
     }
 }

@@ -37,8 +37,8 @@ public sealed record AuthUser(string Name, string? PasswordHash, ImmutableSorted
     public bool IsRoot => Roles.Contains(AuthState.Root);
 
     /// <summary>
-    /// Revision of users and roles that added the user, if this node has applied that change itself; else 0. It tells a user from an earlier one of the same
-    /// name. Nodes may differ in it, so no result of a command may depend on it.
+    /// Revision of users and roles that added the user, if this node has applied that change itself; else 0. It tells a
+    /// user from an earlier one of the same name. Nodes may differ in it, so no result of a command may depend on it.
     /// </summary>
     internal long AddedAt { get; init; }
 }
@@ -59,7 +59,9 @@ internal sealed record Grants(RangeSet Read, RangeSet Write)
 {
     public static Grants Of(AuthUser user, ImmutableSortedDictionary<string, AuthRole> roles)
     {
-        var permissions = user.Roles.SelectMany(role => roles.TryGetValue(role, out var found) ? found.Permissions : []).ToArray();
+        var permissions = user
+            .Roles.SelectMany(role => roles.TryGetValue(role, out var found) ? found.Permissions : [])
+            .ToArray();
         return new Grants(Union(permissions, Access.Read), Union(permissions, Access.Write));
     }
 

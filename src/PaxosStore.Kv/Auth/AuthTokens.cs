@@ -8,16 +8,28 @@ internal sealed class AuthTokens
     private readonly ImmutableSortedDictionary<string, AuthToken> _byId;
     private readonly ImmutableSortedSet<(TimeSpan Deadline, string Id)> _byDeadline;
 
-    private AuthTokens(ImmutableSortedDictionary<string, AuthToken> byId, ImmutableSortedSet<(TimeSpan Deadline, string Id)> byDeadline, UInt128 sum)
+    private AuthTokens(
+        ImmutableSortedDictionary<string, AuthToken> byId,
+        ImmutableSortedSet<(TimeSpan Deadline, string Id)> byDeadline,
+        UInt128 sum
+    )
     {
-        (_byId, _byDeadline, Sum) = (byId, byDeadline, sum);
+        _byId = byId;
+        _byDeadline = byDeadline;
+        Sum = sum;
     }
 
-    public static AuthTokens None { get; } = new(
-        ImmutableSortedDictionary.Create<string, AuthToken>(StringComparer.Ordinal),
-        ImmutableSortedSet.Create<(TimeSpan Deadline, string Id)>(Comparer<(TimeSpan Deadline, string Id)>.Create((x, y) =>
-            x.Deadline != y.Deadline ? x.Deadline.CompareTo(y.Deadline) : string.CompareOrdinal(x.Id, y.Id))),
-        0);
+    public static AuthTokens None { get; } =
+        new(
+            ImmutableSortedDictionary.Create<string, AuthToken>(StringComparer.Ordinal),
+            ImmutableSortedSet.Create<(TimeSpan Deadline, string Id)>(
+                Comparer<(TimeSpan Deadline, string Id)>.Create(
+                    (x, y) =>
+                        x.Deadline != y.Deadline ? x.Deadline.CompareTo(y.Deadline) : string.CompareOrdinal(x.Id, y.Id)
+                )
+            ),
+            0
+        );
 
     public int Count => _byId.Count;
 
@@ -32,13 +44,25 @@ internal sealed class AuthTokens
     public AuthTokens Set(string id, AuthToken token)
     {
         var others = Remove(id);
-        return new AuthTokens(others._byId.Add(id, token), others._byDeadline.Add((token.Deadline, id)), others.Sum + StateHash.Of(id, token));
+        return new AuthTokens(
+            others._byId.Add(id, token),
+            others._byDeadline.Add((token.Deadline, id)),
+            others.Sum + StateHash.Of(id, token)
+        );
     }
 
     public AuthTokens Remove(string id)
     {
-        if (!_byId.TryGetValue(id, out var token)) return this;
-        return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - StateHash.Of(id, token));
+        if (!_byId.TryGetValue(id, out var token))
+        {
+            return this;
+        }
+
+        return new AuthTokens(
+            _byId.Remove(id),
+            _byDeadline.Remove((token.Deadline, id)),
+            Sum - StateHash.Of(id, token)
+        );
     }
 
     public AuthTokens RemoveOf(params HashSet<string> users)
@@ -46,17 +70,26 @@ internal sealed class AuthTokens
         var rest = this;
         foreach (var (id, token) in _byId)
         {
-            if (users.Contains(token.User)) rest = rest.Remove(id);
+            if (users.Contains(token.User))
+            {
+                rest = rest.Remove(id);
+            }
         }
 
         return rest;
     }
 
-    /// <summary>Removes tokens that end at or before <paramref name="now"/>, at most <paramref name="most"/> of them.</summary>
+    /// <summary>
+    /// Removes tokens that end at or before <paramref name="now"/>, at most <paramref name="most"/> of them.
+    /// </summary>
     public AuthTokens Expire(TimeSpan now, int most)
     {
         var rest = this;
-        for (var i = 0; i < most && rest.Count > 0 && rest._byDeadline.Min.Deadline <= now; i++) rest = rest.Remove(rest._byDeadline.Min.Id);
+        for (var i = 0; i < most && rest.Count > 0 && rest._byDeadline.Min.Deadline <= now; i++)
+        {
+            rest = rest.Remove(rest._byDeadline.Min.Id);
+        }
+
         return rest;
     }
 

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>What a caller may do in one state. Each check returns <see cref="KvErrorCode.None"/> or the reason of the refusal.</summary>
+/// <summary>
+/// What a caller may do in one state. Each check returns <see cref="KvErrorCode.None"/> or the reason of the refusal.
+/// </summary>
 internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary<long, KeyLease> leases, Caller? caller)
 {
     // A command may name one large lease many times, so each is checked once. Only a named caller gets that far.
@@ -23,16 +25,35 @@ internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary
     /// <inheritdoc cref="AuthState.MayReadAny"/>
     public bool MayReadAny(in KeyRange range) => auth.MayReadAny(caller, range);
 
-    /// <summary>Whether the caller has <paramref name="access"/> to all keys of a client's lease. Any known caller has it to one that does not exist.</summary>
+    /// <summary>
+    /// Whether the caller has <paramref name="access"/> to all keys of a client's lease. Any known caller has it to one
+    /// that does not exist.
+    /// </summary>
     public KvErrorCode CheckLease(long id, Access access)
     {
         var error = CheckUser();
-        if (error != KvErrorCode.None || IsRoot || !leases.TryGetValue(id, out var lease) || lease.Ending != LeaseEnding.Delete) return error;
-        if (_checkedLeases!.TryGetValue((id, access), out var known)) return known;
+        if (
+            error != KvErrorCode.None
+            || IsRoot
+            || !leases.TryGetValue(id, out var lease)
+            || lease.Ending != LeaseEnding.Delete
+        )
+        {
+            return error;
+        }
+
+        if (_checkedLeases!.TryGetValue((id, access), out var known))
+        {
+            return known;
+        }
+
         foreach (var key in lease.Keys)
         {
             error = Check(access, KeyRange.SingleKey(key.AsMemory(1)) with { Space = (KeySpace)key[0] });
-            if (error != KvErrorCode.None) break;
+            if (error != KvErrorCode.None)
+            {
+                break;
+            }
         }
 
         _checkedLeases.Add((id, access), error);

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>A set of keys as ordered, disjoint intervals. Adjacent intervals are merged. Keys are ordered by unsigned bytes.</summary>
+/// <summary>
+/// A set of keys as ordered, disjoint intervals. Adjacent intervals are merged. Keys are ordered by unsigned bytes.
+/// </summary>
 internal sealed class RangeSet
 {
     private readonly ImmutableArray<Interval> _intervals;
@@ -18,10 +20,17 @@ internal sealed class RangeSet
         foreach (var range in ranges)
         {
             var interval = Interval.Of(range);
-            if (!interval.IsEmpty) sorted.Add(interval);
+            if (!interval.IsEmpty)
+            {
+                sorted.Add(interval);
+            }
         }
 
-        if (sorted.Count == 0) return Empty;
+        if (sorted.Count == 0)
+        {
+            return Empty;
+        }
+
         sorted.Sort((x, y) => x.Start.AsSpan().SequenceCompareTo(y.Start));
         var union = ImmutableArray.CreateBuilder<Interval>();
         var last = sorted[0];
@@ -43,37 +52,59 @@ internal sealed class RangeSet
     }
 
     /// <summary>
-    /// Whether the set contains every key of <paramref name="range"/>. An empty range must lie inside an interval when its ends are swapped, as in etcd.
+    /// Whether the set contains every key of <paramref name="range"/>. An empty range must lie inside an interval when
+    /// its ends are swapped, as in etcd.
     /// </summary>
     public bool Covers(in KeyRange range)
     {
         var asked = Interval.Of(range);
-        if (asked.IsEmpty) return Last(asked.End!, orAt: false) is { } around && (around.End is null || around.End.AsSpan().SequenceCompareTo(asked.Start) > 0);
+        if (asked.IsEmpty)
+        {
+            return Last(asked.End!, orAt: false) is { } around
+                && (around.End is null || around.End.AsSpan().SequenceCompareTo(asked.Start) > 0);
+        }
 
         // Only the last interval that begins at or before the start can hold the range.
-        if (Last(asked.Start, orAt: true) is not { } found) return false;
+        if (Last(asked.Start, orAt: true) is not { } found)
+        {
+            return false;
+        }
+
         return found.End is null || (asked.End is not null && asked.End.AsSpan().SequenceCompareTo(found.End) <= 0);
     }
 
     /// <summary>Whether the set contains any key of a range that is not empty.</summary>
     public bool Overlaps(in KeyRange range)
     {
-        if (_intervals.IsEmpty) return false;
+        if (_intervals.IsEmpty)
+        {
+            return false;
+        }
+
         var asked = Interval.Of(range);
         var last = asked.End is null ? _intervals[^1] : Last(asked.End, orAt: false);
         return last is { } found && (found.End is null || found.End.AsSpan().SequenceCompareTo(asked.Start) > 0);
     }
 
-    /// <summary>The last interval that begins before <paramref name="key"/>, or also at it with <paramref name="orAt"/>.</summary>
+    /// <summary>
+    /// The last interval that begins before <paramref name="key"/>, or also at it with <paramref name="orAt"/>.
+    /// </summary>
     private Interval? Last(byte[] key, bool orAt)
     {
-        var (low, high) = (0, _intervals.Length);
+        var low = 0;
+        var high = _intervals.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
             var order = _intervals[middle].Start.AsSpan().SequenceCompareTo(key);
-            if (order < 0 || (order == 0 && orAt)) low = middle + 1;
-            else high = middle;
+            if (order < 0 || (order == 0 && orAt))
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low == 0 ? null : _intervals[low - 1];
@@ -90,7 +121,11 @@ internal sealed class RangeSet
         {
             var range = keys.ToInner();
             var start = range.Start.ToArray();
-            if (range.End is not { } end) return new Interval(start, [.. start, 0]);
+            if (range.End is not { } end)
+            {
+                return new Interval(start, [.. start, 0]);
+            }
+
             return new Interval(start, end.IsEmpty ? null : end.ToArray());
         }
     }

@@ -3,15 +3,18 @@ using System.Buffers.Binary;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The file format of bbolt, in which etcd keeps its data: pages of 4096 bytes. Two of them name the root of a B+ tree of buckets, and each bucket is a B+
-/// tree of its own. Numbers are little-endian.
+/// The file format of bbolt, in which etcd keeps its data: pages of 4096 bytes. Two of them name the root of a B+ tree
+/// of buckets, and each bucket is a B+ tree of its own. Numbers are little-endian.
 /// </summary>
 internal static class Bolt
 {
     public const int PageBytes = 4096;
     public const int MaxKeyBytes = 32_768;
 
-    /// <summary>Page number (64 bits), kind and number of entries (16 bits each), number of following pages that belong to this one (32 bits).</summary>
+    /// <summary>
+    /// Page number (64 bits), kind and number of entries (16 bits each), number of following pages that belong to this
+    /// one (32 bits).
+    /// </summary>
     public const int HeaderBytes = 16;
 
     /// <summary>Bytes at the start of a page that locate one entry.</summary>
@@ -31,14 +34,20 @@ internal static class Bolt
     public const uint Magic = 0xED0CDAED;
     public const uint Version = 2;
 
-    /// <summary>Bytes of the meta page, after its header, that its checksum covers. The checksum follows them.</summary>
+    /// <summary>
+    /// Bytes of the meta page, after its header, that its checksum covers. The checksum follows them.
+    /// </summary>
     public const int MetaBytes = 56;
 
     /// <summary>64-bit FNV-1a.</summary>
     public static ulong Checksum(ReadOnlySpan<byte> bytes)
     {
         var hash = 14695981039346656037;
-        foreach (var b in bytes) hash = (hash ^ b) * 1099511628211;
+        foreach (var b in bytes)
+        {
+            hash = (hash ^ b) * 1099511628211;
+        }
+
         return hash;
     }
 

@@ -3,8 +3,15 @@ using System.Text;
 
 namespace PaxosStore.Kv;
 
-/// <summary>An entry of a bucket. Its value is <paramref name="Head"/> followed by <paramref name="Tail"/>. Valid until the next one is asked for.</summary>
-internal readonly record struct BoltEntry(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Head, ReadOnlyMemory<byte> Tail = default)
+/// <summary>
+/// An entry of a bucket. Its value is <paramref name="Head"/> followed by <paramref name="Tail"/>. Valid until the next
+/// one is asked for.
+/// </summary>
+internal readonly record struct BoltEntry(
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Head,
+    ReadOnlyMemory<byte> Tail = default
+)
 {
     public int Bytes => Bolt.ElementBytes + Key.Length + Head.Length + Tail.Length;
 }
@@ -15,8 +22,9 @@ internal readonly record struct BoltEntry(ReadOnlyMemory<byte> Key, ReadOnlyMemo
 internal sealed record BoltBucket(string Name, IEnumerable<BoltEntry> Entries);
 
 /// <summary>
-/// Writes buckets as a bbolt database in one pass from the first byte to the last. The first page names the root, which comes last. So the image goes through
-/// all entries twice: first to measure the trees, then to write them. Beside the buckets it holds some pages and the first key of each page.
+/// Writes buckets as a bbolt database in one pass from the first byte to the last. The first page names the root, which
+/// comes last. So the image goes through all entries twice: first to measure the trees, then to write them. Beside the
+/// buckets it holds some pages and the first key of each page.
 /// </summary>
 internal sealed class BoltImage
 {
@@ -30,8 +38,21 @@ internal sealed class BoltImage
     public BoltImage(IEnumerable<BoltBucket> buckets)
     {
         var next = (long)FirstTreePage;
-        _trees = [.. buckets.OrderBy(b => b.Name, StringComparer.Ordinal).Select(bucket => (bucket, Measure(bucket, ref next)))];
-        var root = new BoltBucket("", [.. _trees.Select(tree => new BoltEntry(Encoding.ASCII.GetBytes(tree.Bucket.Name), Reference(tree.Levels[^1].First)))]);
+        _trees =
+        [
+            .. buckets
+                .OrderBy(b => b.Name, StringComparer.Ordinal)
+                .Select(bucket => (bucket, Measure(bucket, ref next))),
+        ];
+        var root = new BoltBucket(
+            "",
+            [
+                .. _trees.Select(tree => new BoltEntry(
+                    Encoding.ASCII.GetBytes(tree.Bucket.Name),
+                    Reference(tree.Levels[^1].First)
+                )),
+            ]
+        );
         _root = (root, Measure(root, ref next));
         _pages = next;
     }
@@ -43,14 +64,25 @@ internal sealed class BoltImage
     public IEnumerable<ReadOnlyMemory<byte>> Pieces()
     {
         var writer = new BoltPages();
-        for (var i = 0; i < FreeListPage; i++) WriteMeta(writer.Begin(i, Bolt.Meta, 0, 1), transaction: i);
+        for (var i = 0; i < FreeListPage; i++)
+        {
+            WriteMeta(writer.Begin(i, Bolt.Meta, 0, 1), transaction: i);
+        }
+
         writer.Begin(FreeListPage, Bolt.FreeList, 0, 1);
         foreach (var (bucket, levels) in _trees)
         {
-            foreach (var piece in Write(bucket, levels, 0, writer)) yield return piece;
+            foreach (var piece in Write(bucket, levels, 0, writer))
+            {
+                yield return piece;
+            }
         }
 
-        foreach (var piece in Write(_root.Bucket, _root.Levels, Bolt.IsBucket, writer)) yield return piece;
+        foreach (var piece in Write(_root.Bucket, _root.Levels, Bolt.IsBucket, writer))
+        {
+            yield return piece;
+        }
+
         yield return writer.Take();
     }
 
@@ -61,15 +93,17 @@ internal sealed class BoltImage
         while (levels[^1].Pages.Count > 1)
         {
             // bbolt expects two children in a branch. With fewer, long keys would add levels without end.
-            var children = levels[^1].Pages
-                .Select(p => ((ReadOnlyMemory<byte>)p.FirstKey, Bolt.ElementBytes + p.FirstKey.Length));
+            var children = levels[^1]
+                .Pages.Select(p => ((ReadOnlyMemory<byte>)p.FirstKey, Bolt.ElementBytes + p.FirstKey.Length));
             levels.Add(Pack(children, minEntries: 2, ref next));
         }
 
         return levels;
     }
 
-    /// <summary>Fills pages one after the other. An entry that is larger than a page gets as many pages as it needs.</summary>
+    /// <summary>
+    /// Fills pages one after the other. An entry that is larger than a page gets as many pages as it needs.
+    /// </summary>
     private static Level Pack(IEnumerable<(ReadOnlyMemory<byte> Key, int Bytes)> entries, int minEntries, ref long next)
     {
         var level = new Level(next, []);
@@ -82,7 +116,11 @@ internal sealed class BoltImage
                 page = new Page([], 0, Bolt.HeaderBytes);
             }
 
-            page = new Page(page.Entries == 0 ? key.ToArray() : page.FirstKey, page.Entries + 1, checked(page.Bytes + bytes));
+            page = new Page(
+                page.Entries == 0 ? key.ToArray() : page.FirstKey,
+                page.Entries + 1,
+                checked(page.Bytes + bytes)
+            );
         }
 
         if (page.Entries < minEntries && level.Pages is [.., var last])
@@ -99,25 +137,43 @@ internal sealed class BoltImage
         return level;
     }
 
-    private static IEnumerable<ReadOnlyMemory<byte>> Write(BoltBucket bucket, List<Level> levels, uint flags, BoltPages writer)
+    private static IEnumerable<ReadOnlyMemory<byte>> Write(
+        BoltBucket bucket,
+        List<Level> levels,
+        uint flags,
+        BoltPages writer
+    )
     {
         var id = levels[0].First;
         using var entries = bucket.Entries.GetEnumerator();
         foreach (var page in levels[0].Pages)
         {
-            if (writer.IsFull) yield return writer.Take();
+            if (writer.IsFull)
+            {
+                yield return writer.Take();
+            }
+
             writer.Begin(id, Bolt.Leaf, page.Entries, page.Span);
-            for (var i = 0; i < page.Entries && entries.MoveNext(); i++) writer.AddEntry(entries.Current, flags);
+            for (var i = 0; i < page.Entries && entries.MoveNext(); i++)
+            {
+                writer.AddEntry(entries.Current, flags);
+            }
+
             id += page.Span;
         }
 
         for (var i = 1; i < levels.Count; i++)
         {
-            var (child, below) = (levels[i - 1].First, levels[i - 1].Pages);
+            var child = levels[i - 1].First;
+            var below = levels[i - 1].Pages;
             var next = 0;
             foreach (var page in levels[i].Pages)
             {
-                if (writer.IsFull) yield return writer.Take();
+                if (writer.IsFull)
+                {
+                    yield return writer.Take();
+                }
+
                 writer.Begin(id, Bolt.Branch, page.Entries, page.Span);
                 for (var end = next + page.Entries; next < end; next++)
                 {
@@ -175,12 +231,18 @@ internal sealed class BoltPages
 
     public bool IsFull => _filled >= FullAt;
 
-    /// <summary>Begins a page of <paramref name="entries"/> entries that takes <paramref name="span"/> pages of the file.</summary>
+    /// <summary>
+    /// Begins a page of <paramref name="entries"/> entries that takes <paramref name="span"/> pages of the file.
+    /// </summary>
     public Span<byte> Begin(long id, ushort kind, int entries, int span)
     {
         var start = _filled;
         _filled += span * Bolt.PageBytes;
-        if (_buffer.Length < _filled) Array.Resize(ref _buffer, Math.Max(_filled, _buffer.Length * 2));
+        if (_buffer.Length < _filled)
+        {
+            Array.Resize(ref _buffer, Math.Max(_filled, _buffer.Length * 2));
+        }
+
         var page = _buffer.AsSpan(start.._filled);
         page.Clear();
         Bolt.WriteHeader(page, id, kind, entries, span);

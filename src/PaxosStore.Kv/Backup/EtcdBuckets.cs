@@ -2,12 +2,18 @@ using System.Buffers.Binary;
 
 namespace PaxosStore.Kv;
 
-/// <summary>The names of the buckets in etcd's database and of their entries. Numbers in keys are big-endian, so that they sort as bytes.</summary>
+/// <summary>
+/// The names of the buckets in etcd's database and of their entries. Numbers in keys are big-endian, so that they sort
+/// as bytes.
+/// </summary>
 internal static class EtcdBuckets
 {
     public const string Keys = "key";
 
-    /// <summary>This store's own bucket: versions of keys of other spaces, in the format of <see cref="Keys"/>. The space stands before the key.</summary>
+    /// <summary>
+    /// This store's own bucket: versions of keys of other spaces, in the format of <see cref="Keys"/>. The space stands
+    /// before the key.
+    /// </summary>
     public const string OtherKeys = "paxosstoreKeys";
 
     public const string Meta = "meta";
@@ -27,14 +33,19 @@ internal static class EtcdBuckets
     public const string AuthEnabled = "authEnabled";
     public const string AuthRevision = "authRevision";
 
-    /// <summary>Bytes of a version's key: revision, an underscore, position within the revision. A tombstone has a mark after them.</summary>
+    /// <summary>
+    /// Bytes of a version's key: revision, an underscore, position within the revision. A tombstone has a mark after
+    /// them.
+    /// </summary>
     public const int RevisionBytes = 17;
     public const byte TombstoneMark = (byte)'t';
 
     /// <summary>The members of an etcd cluster.</summary>
     public const string Members = "members";
 
-    /// <summary>Buckets that are empty in a backup, because a restored cluster has members, alarms and a version of its own.</summary>
+    /// <summary>
+    /// Buckets that are empty in a backup, because a restored cluster has members, alarms and a version of its own.
+    /// </summary>
     public static IReadOnlyList<string> Empty { get; } = [Members, "alarm", "members_removed", "cluster"];
 
     public static byte[] Revision(long revision, long place, bool isTombstone = false)
@@ -43,7 +54,11 @@ internal static class EtcdBuckets
         BinaryPrimitives.WriteInt64BigEndian(key, revision);
         key[8] = (byte)'_';
         BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(9), place);
-        if (isTombstone) key[RevisionBytes] = TombstoneMark;
+        if (isTombstone)
+        {
+            key[RevisionBytes] = TombstoneMark;
+        }
+
         return key;
     }
 

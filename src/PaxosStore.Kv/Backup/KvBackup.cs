@@ -4,8 +4,9 @@ using System.Text;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Writes a state as an etcd database, which etcd's tools read and etcd starts from: keys with their history, leases, users and roles. It leaves out client
-/// sessions, members and alarms, because a cluster that begins from a backup has its own.
+/// Writes a state as an etcd database, which etcd's tools read and etcd starts from: keys with their history, leases,
+/// users and roles. It leaves out client sessions, members and alarms, because a cluster that begins from a backup has
+/// its own.
 /// </summary>
 public sealed class KvBackup : IStoreBackup
 {
@@ -34,10 +35,13 @@ public sealed class KvBackup : IStoreBackup
         _pin = pin;
         var view = pin.View;
         var older = SnapshotVersions.Base(view).ToArray();
-        Array.Sort(older, (x, y) => x.ModRevision != y.ModRevision ? x.ModRevision.CompareTo(y.ModRevision) : ByteOrder.Instance.Compare(x.Key, y.Key));
+        Array.Sort(older, (x, y) =>
+            x.ModRevision != y.ModRevision
+                ? x.ModRevision.CompareTo(y.ModRevision)
+                : ByteOrder.Instance.Compare(x.Key, y.Key)
+        );
         var others = new BoltBucket(EtcdBuckets.OtherKeys, Versions(view, older, ofUsers: false));
-        _image = new BoltImage(
-        [
+        _image = new BoltImage([
             new BoltBucket(EtcdBuckets.Keys, Versions(view, older, ofUsers: true)),
             .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
             Small(EtcdBuckets.Meta, Meta(view)),
@@ -74,12 +78,17 @@ public sealed class KvBackup : IStoreBackup
     private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool ofUsers)
     {
         var writer = new ByteWriter(256);
-        var (revision, place) = (0L, 0L);
+        var revision = 0L;
+        var place = 0L;
         foreach (var version in older.Concat(SnapshotVersions.Events(view)))
         {
             place = version.ModRevision == revision ? place + 1 : 0;
             revision = version.ModRevision;
-            if (version.Space == KeySpace.User != ofUsers) continue;
+            if (version.Space == KeySpace.User != ofUsers)
+            {
+                continue;
+            }
+
             writer.Clear();
             Protobuf.Bytes(writer, 1, ofUsers ? version.Name.Span : version.Key);
             if (!version.IsTombstone)
@@ -93,7 +102,11 @@ public sealed class KvBackup : IStoreBackup
                 Protobuf.BytesHead(writer, 5, version.Value.Length);
             }
 
-            yield return new BoltEntry(EtcdBuckets.Revision(revision, place, version.IsTombstone), writer.WrittenMemory, version.Value);
+            yield return new BoltEntry(
+                EtcdBuckets.Revision(revision, place, version.IsTombstone),
+                writer.WrittenMemory,
+                version.Value
+            );
         }
     }
 
@@ -101,7 +114,11 @@ public sealed class KvBackup : IStoreBackup
     {
         yield return new BoltEntry(Name(EtcdBuckets.LogIndex), EtcdBuckets.Number(view.AppliedSlot));
         yield return new BoltEntry(Name(EtcdBuckets.Term), EtcdBuckets.Number((long)view.Term));
-        if (view.CompactRevision < 0) yield break;
+        if (view.CompactRevision < 0)
+        {
+            yield break;
+        }
+
         yield return new BoltEntry(Name(EtcdBuckets.CompactionBegun), EtcdBuckets.Revision(view.CompactRevision, 0));
         yield return new BoltEntry(Name(EtcdBuckets.CompactionEnded), EtcdBuckets.Revision(view.CompactRevision, 0));
     }
@@ -112,36 +129,75 @@ public sealed class KvBackup : IStoreBackup
         yield return new BoltEntry(Name(EtcdBuckets.AuthRevision), EtcdBuckets.Number(auth.Revision));
     }
 
-    private static BoltEntry Entry(KeyLease lease) => new(EtcdBuckets.Number(lease.Id), Message(writer =>
-    {
-        Protobuf.Number(writer, 1, lease.Id);
-        Protobuf.Number(writer, 2, lease.TtlSeconds);
-        Protobuf.Number(writer, Ending, (long)lease.Ending);
-    }));
-
-    private static BoltEntry Entry(AuthUser user) => new(Name(user.Name), Message(writer =>
-    {
-        Protobuf.Bytes(writer, 1, Name(user.Name));
-        Protobuf.Bytes(writer, 2, Name(user.PasswordHash ?? ""));
-        foreach (var role in Sorted(user.Roles)) Protobuf.Message(writer, 3, role);
-        Protobuf.Message(writer, 4, Message(options => Protobuf.Number(options, 1, user.PasswordHash is null ? 1 : 0)));
-    }));
-
-    private static BoltEntry Entry(AuthRole role) => new(Name(role.Name), Message(writer =>
-    {
-        Protobuf.Bytes(writer, 1, Name(role.Name));
-        foreach (var permission in role.Permissions)
-        {
-            // etcd ignores fields that it does not know.
-            Protobuf.Message(writer, permission.Range.Space == KeySpace.User ? 2 : OtherPermission, Message(inner =>
+    private static BoltEntry Entry(KeyLease lease) =>
+        new(
+            EtcdBuckets.Number(lease.Id),
+            Message(writer =>
             {
-                Protobuf.Number(inner, 1, permission.Access switch { Access.Read => 0, Access.Write => 1, _ => 2 });
-                Protobuf.Bytes(inner, 2, permission.Range.Start.Span);
-                Protobuf.Bytes(inner, 3, permission.Range.End is not { } end ? default : end.IsEmpty ? [0] : end.Span);
-                Protobuf.Number(inner, 4, (long)permission.Range.Space);
-            }));
-        }
-    }));
+                Protobuf.Number(writer, 1, lease.Id);
+                Protobuf.Number(writer, 2, lease.TtlSeconds);
+                Protobuf.Number(writer, Ending, (long)lease.Ending);
+            })
+        );
+
+    private static BoltEntry Entry(AuthUser user) =>
+        new(
+            Name(user.Name),
+            Message(writer =>
+            {
+                Protobuf.Bytes(writer, 1, Name(user.Name));
+                Protobuf.Bytes(writer, 2, Name(user.PasswordHash ?? ""));
+                foreach (var role in Sorted(user.Roles))
+                {
+                    Protobuf.Message(writer, 3, role);
+                }
+
+                Protobuf.Message(
+                    writer,
+                    4,
+                    Message(options => Protobuf.Number(options, 1, user.PasswordHash is null ? 1 : 0))
+                );
+            })
+        );
+
+    private static BoltEntry Entry(AuthRole role) =>
+        new(
+            Name(role.Name),
+            Message(writer =>
+            {
+                Protobuf.Bytes(writer, 1, Name(role.Name));
+                foreach (var permission in role.Permissions)
+                {
+                    // etcd ignores fields that it does not know.
+                    Protobuf.Message(
+                        writer,
+                        permission.Range.Space == KeySpace.User ? 2 : OtherPermission,
+                        Message(inner =>
+                        {
+                            Protobuf.Number(
+                                inner,
+                                1,
+                                permission.Access switch
+                                {
+                                    Access.Read => 0,
+                                    Access.Write => 1,
+                                    _ => 2,
+                                }
+                            );
+                            Protobuf.Bytes(inner, 2, permission.Range.Start.Span);
+                            Protobuf.Bytes(
+                                inner,
+                                3,
+                                permission.Range.End is not { } end ? default
+                                    : end.IsEmpty ? [0]
+                                    : end.Span
+                            );
+                            Protobuf.Number(inner, 4, (long)permission.Range.Space);
+                        })
+                    );
+                }
+            })
+        );
 
     /// <summary>A bucket that stays in memory while the backup is written.</summary>
     private static BoltBucket Small(string name, IEnumerable<BoltEntry> entries) =>
@@ -154,7 +210,8 @@ public sealed class KvBackup : IStoreBackup
         return writer.Written.ToArray();
     }
 
-    private static IEnumerable<byte[]> Sorted(IEnumerable<string> names) => names.Select(Name).Order(ByteOrder.Instance);
+    private static IEnumerable<byte[]> Sorted(IEnumerable<string> names) =>
+        names.Select(Name).Order(ByteOrder.Instance);
 
     private static byte[] Name(string text) => Encoding.UTF8.GetBytes(text);
 }

@@ -7,8 +7,9 @@ using System.Text.Unicode;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Reads an etcd database: a backup of this store, a snapshot made by etcd, or the database in the data directory of a stopped etcd. Keys keep their
-/// revisions, versions and history. A damaged file causes a <see cref="FormatException"/> that names the damage.
+/// Reads an etcd database: a backup of this store, a snapshot made by etcd, or the database in the data directory of a
+/// stopped etcd. Keys keep their revisions, versions and history. A damaged file causes a <see cref="FormatException"/>
+/// that names the damage.
 /// </summary>
 public sealed class KvBackupReader
 {
@@ -25,7 +26,10 @@ public sealed class KvBackupReader
     {
         ArgumentNullException.ThrowIfNull(read);
         _file = new BoltFile(read, length);
-        if (!_file.Buckets.Contains(EtcdBuckets.Keys)) throw new FormatException("it is a bbolt database, but not etcd's: it has no bucket 'key'");
+        if (!_file.Buckets.Contains(EtcdBuckets.Keys))
+        {
+            throw new FormatException("it is a bbolt database, but not etcd's: it has no bucket 'key'");
+        }
     }
 
     /// <summary>Number of the last log entry in the database.</summary>
@@ -42,11 +46,15 @@ public sealed class KvBackupReader
     public static void CheckHash(ReadAt read, long length)
     {
         ArgumentNullException.ThrowIfNull(read);
-        if (!HasHash(length)) throw new FormatException($"it is not whole: {length} bytes are not a database with a hash behind it");
+        if (!HasHash(length))
+        {
+            throw new FormatException($"it is not whole: {length} bytes are not a database with a hash behind it");
+        }
+
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[HashBuffer];
         var end = length - SHA256.HashSizeInBytes;
-        for (long at = 0; at < end;)
+        for (long at = 0; at < end; )
         {
             var piece = buffer.AsSpan(0, (int)Math.Min(HashBuffer, end - at));
             read(at, piece);
@@ -56,7 +64,10 @@ public sealed class KvBackupReader
 
         var expected = new byte[SHA256.HashSizeInBytes];
         read(end, expected);
-        if (!hash.GetHashAndReset().AsSpan().SequenceEqual(expected)) throw new FormatException("its hash does not fit its content");
+        if (!hash.GetHashAndReset().AsSpan().SequenceEqual(expected))
+        {
+            throw new FormatException("its hash does not fit its content");
+        }
     }
 
     /// <summary>Finds the newest revision by a look at all versions.</summary>
@@ -64,30 +75,66 @@ public sealed class KvBackupReader
     public long FindRevision()
     {
         var newest = Math.Max(1, Revision(EtcdBuckets.CompactionBegun));
-        foreach (var (id, _, _) in Versions()) newest = Math.Max(newest, RevisionOf(id.Span));
+        foreach (var (id, _, _) in Versions())
+        {
+            newest = Math.Max(newest, RevisionOf(id.Span));
+        }
+
         return newest;
     }
 
-    /// <summary>Returns the state as the first one of a new cluster. The same file and options give the same state on every node.</summary>
+    /// <summary>
+    /// Returns the state as the first one of a new cluster. The same file and options give the same state on every
+    /// node.
+    /// </summary>
     /// <exception cref="FormatException">The file is damaged.</exception>
-    /// <exception cref="ArgumentOutOfRangeException">The revision would jump back or out of range, or the slot is negative.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The revision would jump back or out of range, or the slot is negative.
+    /// </exception>
     public KvStateMachine Restore(RestoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        var state = new KvState { Slot = LogIndex, Term = (ulong)Number(EtcdBuckets.Meta, EtcdBuckets.Term), Auth = ReadAuth() };
+        var state = new KvState
+        {
+            Slot = LogIndex,
+            Term = (ulong)Number(EtcdBuckets.Meta, EtcdBuckets.Term),
+            Auth = ReadAuth(),
+        };
         foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
         {
-            var (id, ttl) = (BigEndian(key.Span), NumberOf(value, 2));
+            var id = BigEndian(key.Span);
+            var ttl = NumberOf(value, 2);
             var ending = (LeaseEnding)NumberOf(value, KvBackup.Ending);
-            if (!Enum.IsDefined(ending)) throw new FormatException($"lease {id} is of an unknown kind; restore the backup with the version that wrote it");
-            if (ending == LeaseEnding.Delete) state.Store.Leases.Grant(id, ttl, state.LogTime);
-            else state.Store.Leases.Set(id, ttl == 0 ? TimeSpan.MaxValue : KeyLeases.After(state.LogTime, ttl), state.LogTime, ending);
+            if (!Enum.IsDefined(ending))
+            {
+                throw new FormatException(
+                    $"lease {id} is of an unknown kind; restore the backup with the version that wrote it"
+                );
+            }
+
+            if (ending == LeaseEnding.Delete)
+            {
+                state.Store.Leases.Grant(id, ttl, state.LogTime);
+            }
+            else
+            {
+                state.Store.Leases.Set(
+                    id,
+                    ttl == 0 ? TimeSpan.MaxValue : KeyLeases.After(state.LogTime, ttl),
+                    state.LogTime,
+                    ending
+                );
+            }
         }
 
         var revision = ReadVersions(state.Store);
         var compacted = Math.Max(Revision(EtcdBuckets.CompactionBegun), Revision(EtcdBuckets.CompactionEnded));
         state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
-        foreach (var key in state.Store.AttachKeys()) state.Store.ClearLease(key);
+        foreach (var key in state.Store.AttachKeys())
+        {
+            state.Store.ClearLease(key);
+        }
+
         if (options.RevisionJump > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
         {
             throw new FormatException("the revision bump leaves too few revisions; restore with a smaller one");
@@ -96,7 +143,10 @@ public sealed class KvBackupReader
         return new KvStateMachine(state.Renew(options));
     }
 
-    /// <summary>Restores all versions, even those that etcd had compacted but not removed yet: the store frees them as it does its own.</summary>
+    /// <summary>
+    /// Restores all versions, even those that etcd had compacted but not removed yet: the store frees them as it does
+    /// its own.
+    /// </summary>
     private long ReadVersions(MvccStore store)
     {
         var revision = 0L;
@@ -106,8 +156,16 @@ public sealed class KvBackupReader
             revision = RevisionOf(id.Span);
 
             // An etcd that was restored with --bump-revision has an empty entry at the revision where it continued.
-            if (value.IsEmpty && !isTombstone) continue;
-            if (revision < 1) throw new FormatException($"the revision {revision} of a key is not positive");
+            if (value.IsEmpty && !isTombstone)
+            {
+                continue;
+            }
+
+            if (revision < 1)
+            {
+                throw new FormatException($"the revision {revision} of a key is not positive");
+            }
+
             store.RestoreEvent(ReadVersion(value, revision, isTombstone, ofUser));
         }
 
@@ -122,39 +180,77 @@ public sealed class KvBackupReader
         foreach (var (id, value) in _file.Entries(EtcdBuckets.Keys))
         {
             for (; more && others.Current.Key.Span.SequenceCompareTo(id.Span) < 0; more = others.MoveNext())
+            {
                 yield return (others.Current.Key, others.Current.Value, false);
+            }
+
             yield return (id, value, true);
         }
 
-        for (; more; more = others.MoveNext()) yield return (others.Current.Key, others.Current.Value, false);
+        for (; more; more = others.MoveNext())
+        {
+            yield return (others.Current.Key, others.Current.Value, false);
+        }
     }
 
     private static KeyVersion ReadVersion(ReadOnlyMemory<byte> value, long revision, bool isTombstone, bool ofUser)
     {
         ReadOnlyMemory<byte> name = default;
         byte[] content = [];
-        var (created, modified, version, lease, flags, lockIndex) = (0L, 0L, 0L, 0L, 0L, 0L);
+        var created = 0L;
+        var modified = 0L;
+        var version = 0L;
+        var lease = 0L;
+        var flags = 0L;
+        var lockIndex = 0L;
         foreach (var (field, number, bytes) in Protobuf.Read(value))
         {
             switch (field)
             {
-                case 1: name = bytes; break;
-                case 2: created = number; break;
-                case 3: modified = number; break;
-                case 4: version = number; break;
-                case 5: content = bytes.ToArray(); break;
-                case 6: lease = number; break;
-                case KvBackup.Flags: flags = number; break;
-                case KvBackup.LockIndex: lockIndex = number; break;
+                case 1:
+                    name = bytes;
+                    break;
+                case 2:
+                    created = number;
+                    break;
+                case 3:
+                    modified = number;
+                    break;
+                case 4:
+                    version = number;
+                    break;
+                case 5:
+                    content = bytes.ToArray();
+                    break;
+                case 6:
+                    lease = number;
+                    break;
+                case KvBackup.Flags:
+                    flags = number;
+                    break;
+                case KvBackup.LockIndex:
+                    lockIndex = number;
+                    break;
             }
         }
 
         var key = KeyRange.Inner(ofUser, name.Span);
-        if (isTombstone) return new KeyVersion(key, default, revision, isTombstone: true);
-        if (modified != revision || created < 1 || created > revision || version < 1) throw new FormatException($"the key at revision {revision} contradicts itself");
-        return new KeyVersion(key, content, revision, isTombstone: false) 
+        if (isTombstone)
         {
-            CreateRevision = created, Version = version, Lease = lease, Attributes = KeyAttributes.Of((ulong)flags, lockIndex),
+            return new KeyVersion(key, default, revision, isTombstone: true);
+        }
+
+        if (modified != revision || created < 1 || created > revision || version < 1)
+        {
+            throw new FormatException($"the key at revision {revision} contradicts itself");
+        }
+
+        return new KeyVersion(key, content, revision, isTombstone: false)
+        {
+            CreateRevision = created,
+            Version = version,
+            Lease = lease,
+            Attributes = KeyAttributes.Of((ulong)flags, lockIndex),
         };
     }
 
@@ -164,24 +260,37 @@ public sealed class KvBackupReader
         var roles = _file.Entries(EtcdBuckets.Roles).Select(e => ReadRole(e.Value)).ToArray();
         var enabled = Find(EtcdBuckets.Auth, EtcdBuckets.AuthEnabled) is { Length: 1 } flag && flag.Span[0] == 1;
         var revision = Math.Max(1, Number(EtcdBuckets.Auth, EtcdBuckets.AuthRevision));
-        return !enabled && revision == 1 && users.Length + roles.Length == 0 ? AuthState.Initial : AuthState.Restore(enabled, revision, users, roles, AuthTokens.None);
+        return !enabled && revision == 1 && users.Length + roles.Length == 0
+            ? AuthState.Initial
+            : AuthState.Restore(enabled, revision, users, roles, AuthTokens.None);
     }
 
     private static AuthUser ReadUser(ReadOnlyMemory<byte> value)
     {
-        var (name, password) = ("", "");
+        var name = "";
+        var password = "";
         var roles = new List<string>();
         foreach (var (field, _, bytes) in Protobuf.Read(value))
         {
             switch (field)
             {
-                case 1: name = Name(bytes); break;
-                case 2: password = Encoding.UTF8.GetString(bytes.Span); break;
-                case 3: roles.Add(Name(bytes)); break;
+                case 1:
+                    name = Name(bytes);
+                    break;
+                case 2:
+                    password = Encoding.UTF8.GetString(bytes.Span);
+                    break;
+                case 3:
+                    roles.Add(Name(bytes));
+                    break;
             }
         }
 
-        return new AuthUser(name, password.Length == 0 ? null : password, ImmutableSortedSet.Create(StringComparer.Ordinal, [.. roles]));
+        return new AuthUser(
+            name,
+            password.Length == 0 ? null : password,
+            ImmutableSortedSet.Create(StringComparer.Ordinal, [.. roles])
+        );
     }
 
     private static AuthRole ReadRole(ReadOnlyMemory<byte> value)
@@ -190,8 +299,15 @@ public sealed class KvBackupReader
         var permissions = new List<Permission>();
         foreach (var (field, _, bytes) in Protobuf.Read(value))
         {
-            if (field == 1) name = Name(bytes);
-            if (field is 2 or KvBackup.OtherPermission) permissions.Add(ReadPermission(bytes));
+            if (field == 1)
+            {
+                name = Name(bytes);
+            }
+
+            if (field is 2 or KvBackup.OtherPermission)
+            {
+                permissions.Add(ReadPermission(bytes));
+            }
         }
 
         permissions.Sort((x, y) => AuthState.Compare(x.Range, y.Range));
@@ -215,32 +331,56 @@ public sealed class KvBackupReader
 
     private static Permission ReadPermission(ReadOnlyMemory<byte> value)
     {
-        var (access, space) = (Access.Read, KeySpace.User);
+        var access = Access.Read;
+        var space = KeySpace.User;
         byte[] key = [];
         byte[] end = [];
         foreach (var (field, number, bytes) in Protobuf.Read(value))
         {
             switch (field)
             {
-                case 1: access = number switch { 0 => Access.Read, 1 => Access.Write, 2 => Access.ReadWrite, _ => Access.None }; break;
-                case 2: key = bytes.ToArray(); break;
-                case 3: end = bytes.ToArray(); break;
-                case 4: space = ByteReader.Space((int)number); break;
+                case 1:
+                    access = number switch
+                    {
+                        0 => Access.Read,
+                        1 => Access.Write,
+                        2 => Access.ReadWrite,
+                        _ => Access.None,
+                    };
+                    break;
+                case 2:
+                    key = bytes.ToArray();
+                    break;
+                case 3:
+                    end = bytes.ToArray();
+                    break;
+                case 4:
+                    space = ByteReader.Space((int)number);
+                    break;
             }
         }
 
-        var last = end switch { [] => (ReadOnlyMemory<byte>?)null, [0] => ReadOnlyMemory<byte>.Empty, _ => end };
+        var last = end switch
+        {
+            [] => (ReadOnlyMemory<byte>?)null,
+            [0] => ReadOnlyMemory<byte>.Empty,
+            _ => end,
+        };
         return new Permission(access, new KeyRange(key, last) { Space = space });
     }
 
-    private static long NumberOf(ReadOnlyMemory<byte> message, int field) => Protobuf.Read(message).FirstOrDefault(f => f.Field == field).Number;
+    private static long NumberOf(ReadOnlyMemory<byte> message, int field) =>
+        Protobuf.Read(message).FirstOrDefault(f => f.Field == field).Number;
 
     private ReadOnlyMemory<byte>? Find(string bucket, string name)
     {
         var key = Encoding.UTF8.GetBytes(name);
         foreach (var (found, value) in _file.Entries(bucket))
         {
-            if (found.Span.SequenceEqual(key)) return value;
+            if (found.Span.SequenceEqual(key))
+            {
+                return value;
+            }
         }
 
         return null;
@@ -255,20 +395,28 @@ public sealed class KvBackupReader
         : throw new FormatException($"'{name}' is no revision");
 
     private static long RevisionOf(ReadOnlySpan<byte> id) =>
-        id.Length == EtcdBuckets.RevisionBytes || (id.Length == EtcdBuckets.RevisionBytes + 1 && id[^1] == EtcdBuckets.TombstoneMark)
+        id.Length == EtcdBuckets.RevisionBytes
+        || (id.Length == EtcdBuckets.RevisionBytes + 1 && id[^1] == EtcdBuckets.TombstoneMark)
             ? BinaryPrimitives.ReadInt64BigEndian(id)
             : throw new FormatException("the bucket 'key' holds an entry that is no revision");
 
     private static long BigEndian(ReadOnlySpan<byte> bytes) =>
-        bytes.Length == sizeof(long) ? BinaryPrimitives.ReadInt64BigEndian(bytes) : throw new FormatException($"a number has {bytes.Length} bytes instead of 8");
+        bytes.Length == sizeof(long)
+            ? BinaryPrimitives.ReadInt64BigEndian(bytes)
+            : throw new FormatException($"a number has {bytes.Length} bytes instead of 8");
 
     // Replacing invalid bytes could give two users or roles the same name, and so each other's rights.
     private static string Name(ReadOnlyMemory<byte> bytes)
     {
         var name = Encoding.UTF8.GetString(bytes.Span);
-        if (Utf8.IsValid(bytes.Span)) return name;
+        if (Utf8.IsValid(bytes.Span))
+        {
+            return name;
+        }
+
         throw new FormatException(
             $"the name of the user or role '{name}' (hex {Convert.ToHexString(bytes.Span)}) is not UTF-8; "
-            + "replace it in etcd and save a new snapshot");
+                + "replace it in etcd and save a new snapshot"
+        );
     }
 }

@@ -1,6 +1,8 @@
 namespace PaxosStore.Kv;
 
-/// <summary>Reads and writes the fields of protobuf messages, as far as etcd's database needs them: numbers and byte strings.</summary>
+/// <summary>
+/// Reads and writes the fields of protobuf messages, as far as etcd's database needs them: numbers and byte strings.
+/// </summary>
 internal static class Protobuf
 {
     private const int Varint = 0;
@@ -11,7 +13,11 @@ internal static class Protobuf
     /// <summary>Writes a number; leaves out 0.</summary>
     public static void Number(ByteWriter writer, int field, long value)
     {
-        if (value == 0) return;
+        if (value == 0)
+        {
+            return;
+        }
+
         writer.Unsigned((ulong)((field << 3) | Varint));
         writer.Unsigned((ulong)value);
     }
@@ -19,7 +25,10 @@ internal static class Protobuf
     /// <summary>Writes a byte string; leaves out an empty one.</summary>
     public static void Bytes(ByteWriter writer, int field, ReadOnlySpan<byte> value)
     {
-        if (!value.IsEmpty) Message(writer, field, value);
+        if (!value.IsEmpty)
+        {
+            Message(writer, field, value);
+        }
     }
 
     /// <summary>Writes a message or an element of a list, even an empty one.</summary>
@@ -32,19 +41,28 @@ internal static class Protobuf
     /// <summary>Writes the head of a byte string of <paramref name="length"/> bytes, which must follow.</summary>
     public static void BytesHead(ByteWriter writer, int field, int length)
     {
-        if (length == 0) return;
+        if (length == 0)
+        {
+            return;
+        }
+
         writer.Unsigned((ulong)((field << 3) | Length));
         writer.Unsigned((uint)length);
     }
 
-    /// <summary>Reads the fields of a message in their order. A field holds a number or a byte string; other kinds are skipped.</summary>
+    /// <summary>
+    /// Reads the fields of a message in their order. A field holds a number or a byte string; other kinds are skipped.
+    /// </summary>
     /// <exception cref="FormatException">While reading: the message is malformed.</exception>
     public static IEnumerable<(int Field, long Number, ReadOnlyMemory<byte> Bytes)> Read(ReadOnlyMemory<byte> message)
     {
-        for (var rest = message; !rest.IsEmpty;)
+        for (var rest = message; !rest.IsEmpty; )
         {
             var tag = TakeVarint(ref rest);
-            var field = tag <= uint.MaxValue ? (int)(tag >> 3) : throw new FormatException("a message has an impossible field number");
+            var field =
+                tag <= uint.MaxValue
+                    ? (int)(tag >> 3)
+                    : throw new FormatException("a message has an impossible field number");
             switch ((int)(tag & 7))
             {
                 case Varint:
@@ -52,13 +70,21 @@ internal static class Protobuf
                     break;
                 case Length:
                     var length = TakeVarint(ref rest);
-                    if (length > (ulong)rest.Length) throw new FormatException("a message ends too early");
+                    if (length > (ulong)rest.Length)
+                    {
+                        throw new FormatException("a message ends too early");
+                    }
+
                     yield return (field, 0, rest[..(int)length]);
                     rest = rest[(int)length..];
                     break;
                 case var kind and (Fixed64 or Fixed32):
                     var bytes = kind == Fixed64 ? sizeof(ulong) : sizeof(uint);
-                    if (rest.Length < bytes) throw new FormatException("a message ends too early");
+                    if (rest.Length < bytes)
+                    {
+                        throw new FormatException("a message ends too early");
+                    }
+
                     rest = rest[bytes..];
                     break;
                 default:
@@ -74,7 +100,11 @@ internal static class Protobuf
         for (var i = 0; i < span.Length && i < 10; i++)
         {
             value |= (ulong)(span[i] & 0x7F) << (7 * i);
-            if (span[i] >= 0x80) continue;
+            if (span[i] >= 0x80)
+            {
+                continue;
+            }
+
             from = from[(i + 1)..];
             return value;
         }

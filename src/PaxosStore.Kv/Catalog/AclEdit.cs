@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>Changes of tokens and policies that one command makes, with the users and roles that follow from them.</summary>
+/// <summary>
+/// Changes of tokens and policies that one command makes, with the users and roles that follow from them.
+/// </summary>
 internal sealed class AclEdit
 {
     private readonly CatalogEdit _edit;
@@ -10,13 +12,23 @@ internal sealed class AclEdit
     private ImmutableSortedDictionary<string, AuthRole> _roles;
     private AuthTokens _signedIn;
 
-    /// <summary>The first command makes the built-in records. Each command removes the tokens that have expired; APIs refuse them before that.</summary>
+    /// <summary>
+    /// The first command makes the built-in records. Each command removes the tokens that have expired; APIs refuse
+    /// them before that.
+    /// </summary>
     public AclEdit(CatalogEdit edit)
     {
-        (_edit, _users, _roles, _signedIn) = (edit, edit.State.Auth.Users, edit.State.Auth.Roles, edit.State.Auth.Tokens);
+        _edit = edit;
+        _users = edit.State.Auth.Users;
+        _roles = edit.State.Auth.Roles;
+        _signedIn = edit.State.Auth.Tokens;
         var now = edit.State.Store.WallClockUnixMs;
         Remove([.. Tokens.Where(token => token.HasExpired(now))]);
-        if (Policy(AclPolicy.Management.Id) is not null) return;
+        if (Policy(AclPolicy.Management.Id) is not null)
+        {
+            return;
+        }
+
         SetPolicy(AclPolicy.Management.Id, AclPolicy.Management);
         Put(AclToken.Anonymous with { CreatedUnixMs = now }, []);
     }
@@ -25,7 +37,8 @@ internal sealed class AclEdit
 
     private IEnumerable<AclToken> Tokens => _edit.All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
 
-    private ImmutableArray<AclRule> Defaults => Policies.FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)?.Rules ?? [];
+    private ImmutableArray<AclRule> Defaults =>
+        Policies.FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)?.Rules ?? [];
 
     public AclPolicy? Policy(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
@@ -35,18 +48,34 @@ internal sealed class AclEdit
 
     /// <summary>Whether the secret of a new token, or the name of its user and role, is in use.</summary>
     public bool IsTaken(AclToken token) =>
-        _users.ContainsKey(token.User) || HasRole(token.User) || !_edit.Keys.IsEmptyUnder(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest));
+        _users.ContainsKey(token.User)
+        || HasRole(token.User)
+        || !_edit.Keys.IsEmptyUnder(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest));
 
     public bool TryBootstrap() => _edit.Write(CatalogKeys.Of(CatalogKeys.Bootstrap), _ => { });
 
-    /// <summary>Writes a policy, or deletes it. A user or role that an operator has deleted does not come back by this.</summary>
+    /// <summary>
+    /// Writes a policy, or deletes it. A user or role that an operator has deleted does not come back by this.
+    /// </summary>
     public void SetPolicy(string id, AclPolicy? policy)
     {
         var concernsAll = policy?.Name == AclPolicy.DefaultName || Policy(id)?.Name == AclPolicy.DefaultName;
-        if (policy is null) _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Policies, id));
-        else _edit.Write(CatalogKeys.Of(CatalogKeys.Policies, id), policy.Write);
+        if (policy is null)
+        {
+            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Policies, id));
+        }
+        else
+        {
+            _edit.Write(CatalogKeys.Of(CatalogKeys.Policies, id), policy.Write);
+        }
+
         var defaults = Defaults;
-        foreach (var token in Tokens.Where(token => HasRole(token.User) && (concernsAll || token.Policies.Contains(id)))) WriteRole(token, defaults);
+        foreach (
+            var token in Tokens.Where(token => HasRole(token.User) && (concernsAll || token.Policies.Contains(id)))
+        )
+        {
+            WriteRole(token, defaults);
+        }
     }
 
     public void Put(AclToken token, ImmutableArray<string> roles)
@@ -54,8 +83,13 @@ internal sealed class AclEdit
         _edit.Write(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor), token.Write);
         _edit.Keys.Put(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor), default);
         var all = AuthState.NoNames.Union(roles).Add(token.User);
-        if (token.Policies.Contains(AclPolicy.Management.Id)) all = all.Add(AuthState.Root);
-        var user = _users.GetValueOrDefault(token.User) ?? new AuthUser(token.User, null, all) { AddedAt = _edit.State.Auth.Revision + 1 };
+        if (token.Policies.Contains(AclPolicy.Management.Id))
+        {
+            all = all.Add(AuthState.Root);
+        }
+
+        var user = _users.GetValueOrDefault(token.User)
+            ?? new AuthUser(token.User, null, all) { AddedAt = _edit.State.Auth.Revision + 1 };
         _users = _users.SetItem(token.User, user with { Roles = all });
         WriteRole(token, Defaults);
     }
@@ -63,7 +97,11 @@ internal sealed class AclEdit
     /// <summary>Removes tokens with their users and roles, in one pass over the other users.</summary>
     public void Remove(params AclToken[] tokens)
     {
-        if (tokens.Length == 0) return;
+        if (tokens.Length == 0)
+        {
+            return;
+        }
+
         foreach (var token in tokens)
         {
             _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor));
@@ -76,7 +114,13 @@ internal sealed class AclEdit
         _signedIn = _signedIn.RemoveOf(names);
         foreach (var user in _users.Values.Where(user => names.Overlaps(user.Roles)))
         {
-            _users = _users.SetItem(user.Name, user with { Roles = user.Roles.Except(user.Roles.Where(names.Contains)) });
+            _users = _users.SetItem(
+                user.Name,
+                user with
+                {
+                    Roles = user.Roles.Except(user.Roles.Where(names.Contains)),
+                }
+            );
         }
     }
 
@@ -89,5 +133,11 @@ internal sealed class AclEdit
 
     /// <summary>All policies of a token make one role, because a rule of one may deny what another allows.</summary>
     private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults) =>
-        _roles = _roles.SetItem(token.User, new AuthRole(token.User, AclRule.Permissions(token.Policies.SelectMany(id => Policy(id)?.Rules ?? []), defaults)));
+        _roles = _roles.SetItem(
+            token.User,
+            new AuthRole(
+                token.User,
+                AclRule.Permissions(token.Policies.SelectMany(id => Policy(id)?.Rules ?? []), defaults)
+            )
+        );
 }

@@ -3,8 +3,9 @@ using System.Buffers.Binary;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Changes of nodes, services, checks, sessions and locked keys that one command makes, with all that follows from them: a check that turns critical ends the sessions
-/// bound to it, a session that ends releases its locks. Everything is written at one revision, or not at all.
+/// Changes of nodes, services, checks, sessions and locked keys that one command makes, with all that follows from
+/// them: a check that turns critical ends the sessions bound to it, a session that ends releases its locks. Everything
+/// is written at one revision, or not at all.
 /// </summary>
 internal sealed class CatalogEdit
 {
@@ -18,8 +19,9 @@ internal sealed class CatalogEdit
     private readonly SortedSet<byte[]> _markedNodes = new(ByteOrder.Instance);
 
     // A cascade asks for the same large record once for each item.
-    private readonly SortedDictionary<byte[], (ReadOnlyMemory<byte> Bytes, object? Record)> _decoded =
-        new(ByteOrder.Instance);
+    private readonly SortedDictionary<byte[], (ReadOnlyMemory<byte> Bytes, object? Record)> _decoded = new(
+        ByteOrder.Instance
+    );
 
     private readonly KvState? _state;
     private readonly WorkBudget _budget;
@@ -38,7 +40,9 @@ internal sealed class CatalogEdit
 
     public KvState State => _state ?? throw new InvalidOperationException("A write must go through the log.");
 
-    /// <summary>Whether the command must be refused before its next operation. A reader delays no other request.</summary>
+    /// <summary>
+    /// Whether the command must be refused before its next operation. A reader delays no other request.
+    /// </summary>
     public bool IsTooCostly => _state is not null && _budget.IsExhausted;
 
     /// <summary>Charges bytes of the reply, which the state remembers.</summary>
@@ -46,9 +50,11 @@ internal sealed class CatalogEdit
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 
-    public CatalogService? Service(string node, string id) => Find(CatalogKeys.Of(CatalogKeys.Services, node, id), CatalogService.Read);
+    public CatalogService? Service(string node, string id) =>
+        Find(CatalogKeys.Of(CatalogKeys.Services, node, id), CatalogService.Read);
 
-    public CatalogCheck? Check(string node, string id) => Find(CatalogKeys.Of(CatalogKeys.Checks, node, id), CatalogCheck.Read);
+    public CatalogCheck? Check(string node, string id) =>
+        Find(CatalogKeys.Of(CatalogKeys.Checks, node, id), CatalogCheck.Read);
 
     public CatalogSession? Session(long id) => Find(CatalogKeys.Session(id), CatalogSession.Read);
 
@@ -58,14 +64,26 @@ internal sealed class CatalogEdit
         foreach (var (key, topic) in _marks)
         {
             var isGone = topic.Subject is { } subject && Keys.IsEmptyUnder(subject);
-            if (isGone) Keys.Delete(key);
-            else Keys.Put(key, new KeyContent(Number(Keys.Revision)));
+            if (isGone)
+            {
+                Keys.Delete(key);
+            }
+            else
+            {
+                Keys.Put(key, new KeyContent(Number(Keys.Revision)));
+            }
         }
 
         foreach (var (id, deadline) in _leases)
         {
-            if (deadline is { } until) State.Store.Leases.Set(id, until, State.LogTime, LeaseEnding.Catalog);
-            else State.Store.Leases.Remove(id);
+            if (deadline is { } until)
+            {
+                State.Store.Leases.Set(id, until, State.LogTime, LeaseEnding.Catalog);
+            }
+            else
+            {
+                State.Store.Leases.Remove(id);
+            }
         }
 
         Keys.Commit(State.Store);
@@ -76,29 +94,63 @@ internal sealed class CatalogEdit
     public void Put(CatalogNode node)
     {
         var before = Node(node.Name);
-        if (!Write(CatalogKeys.Of(CatalogKeys.Nodes, node.Name), node.Write)) return;
-        if (before is not null) Keys.Delete(CatalogKeys.Of(CatalogKeys.Addresses, before.Address, before.Name));
+        if (!Write(CatalogKeys.Of(CatalogKeys.Nodes, node.Name), node.Write))
+        {
+            return;
+        }
+
+        if (before is not null)
+        {
+            Keys.Delete(CatalogKeys.Of(CatalogKeys.Addresses, before.Address, before.Name));
+        }
+
         Keys.Put(CatalogKeys.Of(CatalogKeys.Addresses, node.Address, node.Name), default);
         MarkNode(node.Name);
-        foreach (var service in ServicesOf(node.Name)) MarkInstance(service);
+        foreach (var service in ServicesOf(node.Name))
+        {
+            MarkInstance(service);
+        }
     }
 
     /// <summary>Its node must be there.</summary>
     public void Put(CatalogService service)
     {
         var before = Service(service.Node, service.Id);
-        if (!Write(CatalogKeys.Of(CatalogKeys.Services, service.Node, service.Id), service.Write)) return;
-        if (before is not null && !IsSame(before.Name, service.Name)) RemoveInstance(before);
+        if (!Write(CatalogKeys.Of(CatalogKeys.Services, service.Node, service.Id), service.Write))
+        {
+            return;
+        }
+
+        if (before is not null && !IsSame(before.Name, service.Name))
+        {
+            RemoveInstance(before);
+        }
+
         Keys.Put(CatalogKeys.Of(CatalogKeys.Instances, service.Name, service.Node, service.Id), default);
         MarkInstance(service);
-        foreach (var check in ChecksOf(service.Node, service.Id).Where(check => check.ServiceName != service.Name)) Rename(check with { ServiceName = service.Name });
+        foreach (var check in ChecksOf(service.Node, service.Id).Where(check => check.ServiceName != service.Name))
+        {
+            Rename(check with { ServiceName = service.Name });
+        }
     }
 
     public void RemoveNode(string name)
     {
-        if (Node(name) is not { } node) return;
-        foreach (var service in ServicesOf(name).ToArray()) RemoveService(name, service.Id);
-        foreach (var check in ChecksOf(name).ToArray()) RemoveCheck(name, check.Id);
+        if (Node(name) is not { } node)
+        {
+            return;
+        }
+
+        foreach (var service in ServicesOf(name).ToArray())
+        {
+            RemoveService(name, service.Id);
+        }
+
+        foreach (var check in ChecksOf(name).ToArray())
+        {
+            RemoveCheck(name, check.Id);
+        }
+
         EndSessions(CatalogKeys.Of(CatalogKeys.Bindings, name));
         Keys.Delete(CatalogKeys.Of(CatalogKeys.Nodes, node.Name));
         Keys.Delete(CatalogKeys.Of(CatalogKeys.Addresses, node.Address, node.Name));
@@ -107,53 +159,95 @@ internal sealed class CatalogEdit
 
     public void RemoveService(string node, string id)
     {
-        if (Service(node, id) is not { } service) return;
-        foreach (var check in ChecksOf(node, id).ToArray()) RemoveCheck(node, check.Id);
+        if (Service(node, id) is not { } service)
+        {
+            return;
+        }
+
+        foreach (var check in ChecksOf(node, id).ToArray())
+        {
+            RemoveCheck(node, check.Id);
+        }
+
         Keys.Delete(CatalogKeys.Of(CatalogKeys.Services, node, id));
         RemoveInstance(service);
         RemoveIfUnused(node);
     }
 
-    public IEnumerable<CatalogService> ServicesOf(string node) => All(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read);
+    public IEnumerable<CatalogService> ServicesOf(string node) =>
+        All(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read);
 
     // Checks.
 
-    public IEnumerable<CatalogCheck> ChecksOf(string node) => All(CatalogKeys.Of(CatalogKeys.Checks, node), CatalogCheck.Read);
+    public IEnumerable<CatalogCheck> ChecksOf(string node) =>
+        All(CatalogKeys.Of(CatalogKeys.Checks, node), CatalogCheck.Read);
 
     /// <summary>Checks of one service.</summary>
     public IEnumerable<CatalogCheck> ChecksOf(string node, string service)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.ServiceChecks, node, service);
-        return Keys.KeysUnder(prefix).Select(key => Find(CatalogKeys.Found(key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
+        return Keys.KeysUnder(prefix)
+            .Select(key => Find(CatalogKeys.Found(key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
     }
 
     /// <summary>Its node and its service must be there. The client has just been heard: a TTL begins anew.</summary>
     public void Put(CatalogCheck check)
     {
         var key = CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id);
-        var (before, lease, limit) = (Check(check.Node, check.Id), Keys.Find(key)?.Lease ?? 0, LimitOf(check));
+        var before = Check(check.Node, check.Id);
+        var lease = Keys.Find(key)?.Lease ?? 0;
+        var limit = LimitOf(check);
         var staysCritical = check.Status == CheckStatus.Critical && before?.Status == CheckStatus.Critical;
         if (limit <= TimeSpan.Zero)
         {
-            if (lease != 0) _leases[lease] = null;
+            if (lease != 0)
+            {
+                _leases[lease] = null;
+            }
+
             lease = 0;
         }
         else if (lease == 0 || !staysCritical || LimitOf(before!) != limit)
         {
-            if (lease == 0) lease = NewLease();
+            if (lease == 0)
+            {
+                lease = NewLease();
+            }
+
             _leases[lease] = DeadlineAfter(limit);
         }
 
-        if (!Write(key, check.Write, lease)) return;
-        if (before?.Definition != check.Definition) Doubt(check, runner: 0);
-        if (before is not null && !IsSame(before.ServiceId, check.ServiceId)) Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, before.Node, before.ServiceId, before.Id));
+        if (!Write(key, check.Write, lease))
+        {
+            return;
+        }
+
+        if (before?.Definition != check.Definition)
+        {
+            Doubt(check, runner: 0);
+        }
+
+        if (before is not null && !IsSame(before.ServiceId, check.ServiceId))
+        {
+            Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, before.Node, before.ServiceId, before.Id));
+        }
+
         Keys.Put(CatalogKeys.Of(CatalogKeys.ServiceChecks, check.Node, check.ServiceId, check.Id), default);
         MarkChecks(check);
-        if (before is not null) MarkChecks(before);
-        if (check.Status == CheckStatus.Critical && !staysCritical) EndSessions(CatalogKeys.Of(CatalogKeys.Bindings, check.Node, check.Id));
+        if (before is not null)
+        {
+            MarkChecks(before);
+        }
+
+        if (check.Status == CheckStatus.Critical && !staysCritical)
+        {
+            EndSessions(CatalogKeys.Of(CatalogKeys.Bindings, check.Node, check.Id));
+        }
     }
 
-    /// <summary>Writes the new name of a check's service. The deadline of the check stays, since no client has reported.</summary>
+    /// <summary>
+    /// Writes the new name of a check's service. The deadline of the check stays, since no client has reported.
+    /// </summary>
     private void Rename(CatalogCheck check)
     {
         var key = CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id);
@@ -161,15 +255,27 @@ internal sealed class CatalogEdit
         MarkChecks(check);
     }
 
-    /// <summary>How long the check may keep its status; zero for ever. A critical check removes its service, never a node.</summary>
+    /// <summary>
+    /// How long the check may keep its status; zero for ever. A critical check removes its service, never a node.
+    /// </summary>
     private static TimeSpan LimitOf(CatalogCheck check) =>
-        check.Status != CheckStatus.Critical ? check.Ttl : check.ServiceId.Length > 0 ? check.DeregisterAfter : TimeSpan.Zero;
+        check.Status != CheckStatus.Critical ? check.Ttl
+        : check.ServiceId.Length > 0 ? check.DeregisterAfter
+        : TimeSpan.Zero;
 
     public void RemoveCheck(string node, string id)
     {
-        if (Check(node, id) is not { } check) return;
+        if (Check(node, id) is not { } check)
+        {
+            return;
+        }
+
         var key = CatalogKeys.Of(CatalogKeys.Checks, node, id);
-        if (Keys.Find(key) is { Lease: not 0 and var lease }) _leases[lease] = null;
+        if (Keys.Find(key) is { Lease: not 0 and var lease })
+        {
+            _leases[lease] = null;
+        }
+
         Doubt(check, runner: 0);
         Keys.Delete(key);
         Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, node, check.ServiceId, id));
@@ -191,8 +297,14 @@ internal sealed class CatalogEdit
     public void Doubt(CatalogCheck check, ulong runner)
     {
         var key = CatalogKeys.Of(CatalogKeys.Doubts, check.Node, check.Id);
-        if (runner == 0) Keys.Delete(key);
-        else Keys.Put(key, new KeyContent(Number((long)runner)));
+        if (runner == 0)
+        {
+            Keys.Delete(key);
+        }
+        else
+        {
+            Keys.Put(key, new KeyContent(Number((long)runner)));
+        }
     }
 
     // Sessions and locks.
@@ -202,7 +314,11 @@ internal sealed class CatalogEdit
     {
         _leases[session.Id] = DeadlineOf(session);
         Write(CatalogKeys.Session(session.Id), session.Write, session.Id);
-        foreach (var check in session.NodeChecks.Concat(session.ServiceChecks).Append("")) Keys.Put(CatalogKeys.Binding(session.Node, check, session.Id), default);
+        foreach (var check in session.NodeChecks.Concat(session.ServiceChecks).Append(""))
+        {
+            Keys.Put(CatalogKeys.Binding(session.Node, check, session.Id), default);
+        }
+
         Mark(CatalogTopic.Sessions);
     }
 
@@ -212,26 +328,49 @@ internal sealed class CatalogEdit
     /// <summary>Ends a session; for its lock delay nobody gets the locks that it held.</summary>
     public void End(CatalogSession session)
     {
-        var held = Keys.AttachedTo(session.Id).Concat(State.Store.Leases.Table.GetValueOrDefault(session.Id)?.Keys ?? [])
-            .Where(key => key[0] == (byte)KeySpace.User && Keys.Find(key)?.Lease == session.Id).ToArray();
+        var held = Keys.AttachedTo(session.Id)
+            .Concat(State.Store.Leases.Table.GetValueOrDefault(session.Id)?.Keys ?? [])
+            .Where(key => key[0] == (byte)KeySpace.User && Keys.Find(key)?.Lease == session.Id)
+            .ToArray();
         var delay = held.Length > 0 && session.LockDelay > TimeSpan.Zero ? NewLease() : 0;
-        if (delay != 0) _leases[delay] = DeadlineAfter(session.LockDelay);
-        foreach (var key in held)
+        if (delay != 0)
         {
-            if (session.DeletesKeys) Keys.Delete(key);
-            else Keys.Put(key, Keys.Find(key)!.Value with { Lease = 0 });
-            if (delay != 0) Keys.Put(CatalogKeys.Delay(key.AsSpan(1)), new KeyContent(default, delay));
+            _leases[delay] = DeadlineAfter(session.LockDelay);
         }
 
-        foreach (var check in session.NodeChecks.Concat(session.ServiceChecks).Append("")) Keys.Delete(CatalogKeys.Binding(session.Node, check, session.Id));
+        foreach (var key in held)
+        {
+            if (session.DeletesKeys)
+            {
+                Keys.Delete(key);
+            }
+            else
+            {
+                Keys.Put(key, Keys.Find(key)!.Value with { Lease = 0 });
+            }
+
+            if (delay != 0)
+            {
+                Keys.Put(CatalogKeys.Delay(key.AsSpan(1)), new KeyContent(default, delay));
+            }
+        }
+
+        foreach (var check in session.NodeChecks.Concat(session.ServiceChecks).Append(""))
+        {
+            Keys.Delete(CatalogKeys.Binding(session.Node, check, session.Id));
+        }
+
         Keys.Delete(CatalogKeys.Session(session.Id));
         _leases[session.Id] = null;
         Mark(CatalogTopic.Sessions);
         RemoveIfUnused(session.Node);
     }
 
-    /// <summary>The session that holds the lock on a user key, or 0. The lease of a key may also be a client's.</summary>
-    public long HolderOf(KeyContent content) => content.Lease != 0 && Session(content.Lease) is not null ? content.Lease : 0;
+    /// <summary>
+    /// The session that holds the lock on a user key, or 0. The lease of a key may also be a client's.
+    /// </summary>
+    public long HolderOf(KeyContent content) =>
+        content.Lease != 0 && Session(content.Lease) is not null ? content.Lease : 0;
 
     /// <summary>Whether the lock on a user key is withheld because a session that held it has ended.</summary>
     public bool IsDelayed(byte[] key) => Keys.Find(CatalogKeys.Delay(key.AsSpan(1))) is not null;
@@ -240,7 +379,11 @@ internal sealed class CatalogEdit
     public void Add(CatalogEvent told)
     {
         var known = Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events));
-        foreach (var old in known.Take(known.Count + 1 - MaxEvents)) Keys.Delete(old);
+        foreach (var old in known.Take(known.Count + 1 - MaxEvents))
+        {
+            Keys.Delete(old);
+        }
+
         Write(CatalogKeys.Event(Keys.Revision), told.Write);
         Mark(CatalogTopic.Events);
     }
@@ -251,13 +394,27 @@ internal sealed class CatalogEdit
         _leases[lease.Id] = null;
         foreach (var key in lease.Keys)
         {
-            if (key[0] != (byte)KeySpace.Catalog) continue;
-            if (Keys.Find(key) is not { } content || content.Lease != lease.Id) continue;
+            if (key[0] != (byte)KeySpace.Catalog)
+            {
+                continue;
+            }
+
+            if (Keys.Find(key) is not { } content || content.Lease != lease.Id)
+            {
+                continue;
+            }
+
             switch (key[1])
             {
-                case CatalogKeys.Sessions: End(Read(key, content, CatalogSession.Read)); return;
-                case CatalogKeys.Checks: Lapse(Read(key, content, CatalogCheck.Read)); break;
-                case CatalogKeys.Delays or CatalogKeys.Runners: Keys.Delete(key); break;
+                case CatalogKeys.Sessions:
+                    End(Read(key, content, CatalogSession.Read));
+                    return;
+                case CatalogKeys.Checks:
+                    Lapse(Read(key, content, CatalogCheck.Read));
+                    break;
+                case CatalogKeys.Delays or CatalogKeys.Runners:
+                    Keys.Delete(key);
+                    break;
             }
         }
     }
@@ -270,7 +427,10 @@ internal sealed class CatalogEdit
             return;
         }
 
-        var output = check.Output.Length == 0 ? "TTL expired" : $"TTL expired (last output before timeout follows): {check.Output}";
+        var output =
+            check.Output.Length == 0
+                ? "TTL expired"
+                : $"TTL expired (last output before timeout follows): {check.Output}";
         Put(check with { Status = CheckStatus.Critical, Output = output });
     }
 
@@ -280,13 +440,17 @@ internal sealed class CatalogEdit
         for (var attempt = _leases.Count; ; attempt++)
         {
             var id = State.DrawLeaseId(attempt);
-            if (!_leases.ContainsKey(id)) return id;
+            if (!_leases.ContainsKey(id))
+            {
+                return id;
+            }
         }
     }
 
     // Parts.
 
-    private TimeSpan DeadlineOf(CatalogSession session) => session.Lifetime > TimeSpan.Zero ? DeadlineAfter(session.Lifetime) : TimeSpan.MaxValue;
+    private TimeSpan DeadlineOf(CatalogSession session) =>
+        session.Lifetime > TimeSpan.Zero ? DeadlineAfter(session.Lifetime) : TimeSpan.MaxValue;
 
     // The bounds prevent an overflow, and a TTL of zero, which a restore takes for an endless lease.
     private TimeSpan DeadlineAfter(TimeSpan lifetime) =>
@@ -296,16 +460,26 @@ internal sealed class CatalogEdit
     {
         foreach (var key in Keys.KeysUnder(bindings))
         {
-            if (Session(CatalogKeys.SessionOf(key)) is { } session) End(session);
+            if (Session(CatalogKeys.SessionOf(key)) is { } session)
+            {
+                End(session);
+            }
         }
     }
 
     /// <summary>A node that was made for a client's address goes with the last thing on it.</summary>
     private void RemoveIfUnused(string node)
     {
-        if (Node(node) is not { IsImplied: true }) return;
+        if (Node(node) is not { IsImplied: true })
+        {
+            return;
+        }
+
         byte[] tables = [CatalogKeys.Services, CatalogKeys.Checks, CatalogKeys.Bindings];
-        if (tables.All(table => Keys.IsEmptyUnder(CatalogKeys.Of(table, node)))) RemoveNode(node);
+        if (tables.All(table => Keys.IsEmptyUnder(CatalogKeys.Of(table, node))))
+        {
+            RemoveNode(node);
+        }
     }
 
     private void RemoveInstance(CatalogService service)
@@ -317,11 +491,17 @@ internal sealed class CatalogEdit
     private void MarkChecks(CatalogCheck check)
     {
         Mark(CatalogTopic.Checks);
-        if (check.ServiceId.Length > 0) Mark(CatalogTopic.Health(check.ServiceName));
+        if (check.ServiceId.Length > 0)
+        {
+            Mark(CatalogTopic.Health(check.ServiceName));
+        }
         else if (_markedNodes.Add(CatalogKeys.Of(CatalogKeys.Nodes, check.Node)))
         {
             // Once for a node is enough: a service that comes later marks itself.
-            foreach (var service in ServicesOf(check.Node)) Mark(CatalogTopic.Health(service.Name));
+            foreach (var service in ServicesOf(check.Node))
+            {
+                Mark(CatalogTopic.Health(service.Name));
+            }
         }
     }
 
@@ -345,8 +525,11 @@ internal sealed class CatalogEdit
 
     public void Mark(CatalogTopic changed) => _marks[changed.Key] = changed;
 
-    /// <summary>Two names are the same exactly when their keys are. Any other rule would leave keys behind that find no record.</summary>
-    public static bool IsSame(string name, string other) => CatalogKeys.Of(0, name).AsSpan().SequenceEqual(CatalogKeys.Of(0, other));
+    /// <summary>
+    /// Two names are the same exactly when their keys are. Any other rule would leave keys behind that find no record.
+    /// </summary>
+    public static bool IsSame(string name, string other) =>
+        CatalogKeys.Of(0, name).AsSpan().SequenceEqual(CatalogKeys.Of(0, other));
 
     private static byte[] Number(long value)
     {
@@ -362,7 +545,11 @@ internal sealed class CatalogEdit
         write(writer);
         _budget.ChargeBytes(writer.Written.Length);
         var content = new KeyContent(writer.Written.ToArray(), lease);
-        if (Keys.Find(key) == content) return false;
+        if (Keys.Find(key) == content)
+        {
+            return false;
+        }
+
         Keys.Put(key, content);
         return true;
     }
@@ -370,16 +557,25 @@ internal sealed class CatalogEdit
     public T? Find<T>(byte[] key, ByteReader.Item<T> read)
         where T : class => Keys.Find(key) is { } content ? Read(key, content, read) : null;
 
-    public IEnumerable<T> All<T>(byte[] prefix, ByteReader.Item<T> read) => Keys.KeysUnder(prefix).Select(key => Read(key, Keys.Find(key)!.Value, read));
+    public IEnumerable<T> All<T>(byte[] prefix, ByteReader.Item<T> read) =>
+        Keys.KeysUnder(prefix).Select(key => Read(key, Keys.Find(key)!.Value, read));
 
     private T Read<T>(byte[] key, KeyContent content, ByteReader.Item<T> read)
     {
         var isLarge = content.Value.Length >= MinCachedBytes;
-        if (isLarge && _decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value)) return (T)known.Record!;
+        if (isLarge && _decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value))
+        {
+            return (T)known.Record!;
+        }
+
         _budget.ChargeBytes(content.Value.Length);
         var reader = new ByteReader(content.Value);
         var record = read(ref reader);
-        if (isLarge) _decoded[key] = (content.Value, record);
+        if (isLarge)
+        {
+            _decoded[key] = (content.Value, record);
+        }
+
         return record;
     }
 }

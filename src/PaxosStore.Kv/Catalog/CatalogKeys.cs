@@ -4,8 +4,8 @@ using System.Text;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Where the records of the catalog lie in <see cref="KeySpace.Catalog"/>: a letter for the table, then names in lower case with a zero byte behind each, since names do
-/// not differ by case alone.
+/// Where the records of the catalog lie in <see cref="KeySpace.Catalog"/>: a letter for the table, then names in lower
+/// case with a zero byte behind each, since names do not differ by case alone.
 /// </summary>
 internal static class CatalogKeys
 {
@@ -23,7 +23,10 @@ internal static class CatalogKeys
     /// <summary>By address and node, without content: finds the node of a client.</summary>
     public const byte Addresses = (byte)'a';
 
-    /// <summary>By node, service and check, without content: finds the checks of a service, and by an empty service those of the node itself.</summary>
+    /// <summary>
+    /// By node, service and check, without content: finds the checks of a service, and by an empty service those of the
+    /// node itself.
+    /// </summary>
     public const byte ServiceChecks = (byte)'h';
 
     /// <summary>By node, check and session, without content: finds the sessions that a check ends.</summary>
@@ -65,8 +68,12 @@ internal static class CatalogKeys
         return [.. key];
     }
 
-    /// <summary>Key of a record, from one that finds it: what follows <paramref name="prefix"/> there is the end of the record's own key.</summary>
-    public static byte[] Found(byte[] key, byte[] prefix, byte table, params ReadOnlySpan<string> names) => [.. Of(table, names), .. key.AsSpan(prefix.Length)];
+    /// <summary>
+    /// Key of a record, from one that finds it: what follows <paramref name="prefix"/> there is the end of the record's
+    /// own key.
+    /// </summary>
+    public static byte[] Found(byte[] key, byte[] prefix, byte table, params ReadOnlySpan<string> names) =>
+        [.. Of(table, names), .. key.AsSpan(prefix.Length)];
 
     public static byte[] Session(long id) => Of(Sessions, id);
 
@@ -74,7 +81,8 @@ internal static class CatalogKeys
 
     public static byte[] Event(long revision) => Of(Events, revision);
 
-    public static byte[] Binding(string node, string check, long session) => [.. Of(Bindings, node, check), .. Session(session).AsSpan(2)];
+    public static byte[] Binding(string node, string check, long session) =>
+        [.. Of(Bindings, node, check), .. Session(session).AsSpan(2)];
 
     public static long SessionOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[^8..]);
 
@@ -83,7 +91,8 @@ internal static class CatalogKeys
     private static byte[] Of(byte table, long number)
     {
         var key = new byte[10];
-        (key[0], key[1]) = ((byte)KeySpace.Catalog, table);
+        key[0] = (byte)KeySpace.Catalog;
+        key[1] = table;
         BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(2), number);
         return key;
     }

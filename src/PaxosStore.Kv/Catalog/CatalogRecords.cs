@@ -8,17 +8,27 @@ public abstract record CatalogItem
 {
     internal abstract string NodeName { get; }
 
-    internal static CatalogItem ReadAny(ref ByteReader reader) => reader.Byte() switch
-    {
-        CatalogKeys.Nodes => CatalogNode.Read(ref reader),
-        CatalogKeys.Services => CatalogService.Read(ref reader),
-        CatalogKeys.Checks => CatalogCheck.Read(ref reader),
-        _ => throw ByteReader.Malformed("record is unknown"),
-    };
+    internal static CatalogItem ReadAny(ref ByteReader reader) =>
+        reader.Byte() switch
+        {
+            CatalogKeys.Nodes => CatalogNode.Read(ref reader),
+            CatalogKeys.Services => CatalogService.Read(ref reader),
+            CatalogKeys.Checks => CatalogCheck.Read(ref reader),
+            _ => throw ByteReader.Malformed("record is unknown"),
+        };
 
     /// <summary>Writes the letter of its table, then its fields.</summary>
     internal void WriteAny(ByteWriter writer) =>
-        Write(writer.Byte(this switch { CatalogNode => CatalogKeys.Nodes, CatalogService => CatalogKeys.Services, _ => CatalogKeys.Checks }));
+        Write(
+            writer.Byte(
+                this switch
+                {
+                    CatalogNode => CatalogKeys.Nodes,
+                    CatalogService => CatalogKeys.Services,
+                    _ => CatalogKeys.Checks,
+                }
+            )
+        );
 
     internal abstract void Write(ByteWriter writer);
 }
@@ -29,15 +39,25 @@ public abstract record CatalogItem
 /// <param name="Address">Where it is reached.</param>
 /// <param name="TaggedAddresses">Other addresses, by purpose.</param>
 /// <param name="Meta">Whatever its operators note.</param>
-/// <param name="IsImplied">The store made it for a client's address: it goes with the last service, check and session on it.</param>
-public sealed record CatalogNode(string Name, string Id, string Address, Texts TaggedAddresses, Texts Meta, bool IsImplied) : CatalogItem
+/// <param name="IsImplied">
+/// The store made it for a client's address: it goes with the last service, check and session on it.
+/// </param>
+public sealed record CatalogNode(
+    string Name,
+    string Id,
+    string Address,
+    Texts TaggedAddresses,
+    Texts Meta,
+    bool IsImplied
+) : CatalogItem
 {
     internal override string NodeName => Name;
 
     internal static CatalogNode Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Text(), reader.Text(), reader.NamedTexts(), reader.NamedTexts(), reader.Flag());
 
-    internal override void Write(ByteWriter writer) => writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied);
+    internal override void Write(ByteWriter writer) =>
+        writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied);
 }
 
 /// <summary>An instance of a service.</summary>
@@ -53,18 +73,49 @@ public sealed record CatalogNode(string Name, string Id, string Address, Texts T
 /// <param name="WarningWeight">Share of the load while a check warns.</param>
 /// <param name="EnableTagOverride">Others than its owner may change the tags.</param>
 public sealed record CatalogService(
-    string Node, string Id, string Name, ImmutableArray<string> Tags, string Address, long Port, Texts TaggedAddresses, Texts Meta,
-    long PassingWeight, long WarningWeight, bool EnableTagOverride) : CatalogItem
+    string Node,
+    string Id,
+    string Name,
+    ImmutableArray<string> Tags,
+    string Address,
+    long Port,
+    Texts TaggedAddresses,
+    Texts Meta,
+    long PassingWeight,
+    long WarningWeight,
+    bool EnableTagOverride
+) : CatalogItem
 {
     internal override string NodeName => Node;
 
-    internal static CatalogService Read(ref ByteReader reader) => new(
-        reader.Text(), reader.Text(), reader.Text(), reader.Texts(), reader.Text(), reader.Signed(), reader.NamedTexts(), reader.NamedTexts(),
-        reader.Signed(), reader.Signed(), reader.Flag());
+    internal static CatalogService Read(ref ByteReader reader) =>
+        new(
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            reader.Texts(),
+            reader.Text(),
+            reader.Signed(),
+            reader.NamedTexts(),
+            reader.NamedTexts(),
+            reader.Signed(),
+            reader.Signed(),
+            reader.Flag()
+        );
 
     internal override void Write(ByteWriter writer) =>
-        writer.Text(Node).Text(Id).Text(Name).Texts(Tags).Text(Address).Signed(Port).Texts(TaggedAddresses).Texts(Meta)
-            .Signed(PassingWeight).Signed(WarningWeight).Flag(EnableTagOverride);
+        writer
+            .Text(Node)
+            .Text(Id)
+            .Text(Name)
+            .Texts(Tags)
+            .Text(Address)
+            .Signed(Port)
+            .Texts(TaggedAddresses)
+            .Texts(Meta)
+            .Signed(PassingWeight)
+            .Signed(WarningWeight)
+            .Flag(EnableTagOverride);
 }
 
 /// <summary>What a check says, best first.</summary>
@@ -94,10 +145,23 @@ public enum CheckStatus : byte
 /// <param name="Ttl">It turns critical when its client is silent for longer; zero for never.</param>
 /// <param name="DeregisterAfter">Its service is removed when it was critical for so long; zero for never.</param>
 public sealed record CatalogCheck(
-    string Node, string Id, string Name, string ServiceId, string ServiceName, CheckStatus Status, string Notes, string Output, string Kind, string Definition,
-    TimeSpan Ttl, TimeSpan DeregisterAfter) : CatalogItem
+    string Node,
+    string Id,
+    string Name,
+    string ServiceId,
+    string ServiceName,
+    CheckStatus Status,
+    string Notes,
+    string Output,
+    string Kind,
+    string Definition,
+    TimeSpan Ttl,
+    TimeSpan DeregisterAfter
+) : CatalogItem
 {
-    /// <summary>The check that every node has without a record. It always passes: there is no agent on the node that could die.</summary>
+    /// <summary>
+    /// The check that every node has without a record. It always passes: there is no agent on the node that could die.
+    /// </summary>
     public const string NodeAlive = "serfHealth";
 
     /// <summary>The check that a node has while it is in maintenance.</summary>
@@ -105,13 +169,36 @@ public sealed record CatalogCheck(
 
     internal override string NodeName => Node;
 
-    internal static CatalogCheck Read(ref ByteReader reader) => new(
-        reader.Text(), reader.Text(), reader.Text(), reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Text(), reader.Text(), reader.Text(),
-        new TimeSpan(reader.Signed()), new TimeSpan(reader.Signed()));
+    internal static CatalogCheck Read(ref ByteReader reader) =>
+        new(
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            reader.Enum<CheckStatus>(),
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            reader.Text(),
+            new TimeSpan(reader.Signed()),
+            new TimeSpan(reader.Signed())
+        );
 
     internal override void Write(ByteWriter writer) =>
-        writer.Text(Node).Text(Id).Text(Name).Text(ServiceId).Text(ServiceName).Byte((byte)Status).Text(Notes).Text(Output).Text(Kind).Text(Definition)
-            .Signed(Ttl.Ticks).Signed(DeregisterAfter.Ticks);
+        writer
+            .Text(Node)
+            .Text(Id)
+            .Text(Name)
+            .Text(ServiceId)
+            .Text(ServiceName)
+            .Byte((byte)Status)
+            .Text(Notes)
+            .Text(Output)
+            .Text(Kind)
+            .Text(Definition)
+            .Signed(Ttl.Ticks)
+            .Signed(DeregisterAfter.Ticks);
 }
 
 /// <summary>A session: a lease that holds locks on keys and ends with the checks it is bound to.</summary>
@@ -125,13 +212,41 @@ public sealed record CatalogCheck(
 /// <param name="NodeChecks">Checks of the node that end it when they turn critical.</param>
 /// <param name="ServiceChecks">Checks of services on the node that do so too.</param>
 public sealed record CatalogSession(
-    long Id, string Name, string Node, TimeSpan LockDelay, bool DeletesKeys, string Ttl, TimeSpan Lifetime, ImmutableArray<string> NodeChecks, ImmutableArray<string> ServiceChecks)
+    long Id,
+    string Name,
+    string Node,
+    TimeSpan LockDelay,
+    bool DeletesKeys,
+    string Ttl,
+    TimeSpan Lifetime,
+    ImmutableArray<string> NodeChecks,
+    ImmutableArray<string> ServiceChecks
+)
 {
-    internal static CatalogSession Read(ref ByteReader reader) => new(
-        reader.Signed(), reader.Text(), reader.Text(), new TimeSpan(reader.Signed()), reader.Flag(), reader.Text(), new TimeSpan(reader.Signed()), reader.Texts(), reader.Texts());
+    internal static CatalogSession Read(ref ByteReader reader) =>
+        new(
+            reader.Signed(),
+            reader.Text(),
+            reader.Text(),
+            new TimeSpan(reader.Signed()),
+            reader.Flag(),
+            reader.Text(),
+            new TimeSpan(reader.Signed()),
+            reader.Texts(),
+            reader.Texts()
+        );
 
     internal void Write(ByteWriter writer) =>
-        writer.Signed(Id).Text(Name).Text(Node).Signed(LockDelay.Ticks).Flag(DeletesKeys).Text(Ttl).Signed(Lifetime.Ticks).Texts(NodeChecks).Texts(ServiceChecks);
+        writer
+            .Signed(Id)
+            .Text(Name)
+            .Text(Node)
+            .Signed(LockDelay.Ticks)
+            .Flag(DeletesKeys)
+            .Text(Ttl)
+            .Signed(Lifetime.Ticks)
+            .Texts(NodeChecks)
+            .Texts(ServiceChecks);
 }
 
 /// <summary>Something that a client has told everybody.</summary>
@@ -140,9 +255,17 @@ public sealed record CatalogSession(
 /// <param name="NodeFilter">A pattern of the nodes that it concerns; empty for all.</param>
 /// <param name="ServiceFilter">The same for services.</param>
 /// <param name="TagFilter">The same for tags of those services.</param>
-public sealed record CatalogEvent(string Name, ReadOnlyMemory<byte> Payload, string NodeFilter, string ServiceFilter, string TagFilter)
+public sealed record CatalogEvent(
+    string Name,
+    ReadOnlyMemory<byte> Payload,
+    string NodeFilter,
+    string ServiceFilter,
+    string TagFilter
+)
 {
-    internal static CatalogEvent Read(ref ByteReader reader) => new(reader.Text(), reader.Bytes(), reader.Text(), reader.Text(), reader.Text());
+    internal static CatalogEvent Read(ref ByteReader reader) =>
+        new(reader.Text(), reader.Bytes(), reader.Text(), reader.Text(), reader.Text());
 
-    internal void Write(ByteWriter writer) => writer.Text(Name).Bytes(Payload.Span).Text(NodeFilter).Text(ServiceFilter).Text(TagFilter);
+    internal void Write(ByteWriter writer) =>
+        writer.Text(Name).Bytes(Payload.Span).Text(NodeFilter).Text(ServiceFilter).Text(TagFilter);
 }

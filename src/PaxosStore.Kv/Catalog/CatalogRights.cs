@@ -1,33 +1,51 @@
 namespace PaxosStore.Kv;
 
-/// <summary>What a caller may do in the catalog. Commands name ids and permissions name services, so the answer depends on the records.</summary>
+/// <summary>
+/// What a caller may do in the catalog. Commands name ids and permissions name services, so the answer depends on the
+/// records.
+/// </summary>
 internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
 {
-    public bool Read(AclResource resource, string name) => caller.Check(Access.Read, AclRule.KeyOf(resource, name)) == KvErrorCode.None;
+    public bool Read(AclResource resource, string name) =>
+        caller.Check(Access.Read, AclRule.KeyOf(resource, name)) == KvErrorCode.None;
 
-    public bool Write(AclResource resource, string name) => caller.Check(Access.Write, AclRule.KeyOf(resource, name)) == KvErrorCode.None;
+    public bool Write(AclResource resource, string name) =>
+        caller.Check(Access.Write, AclRule.KeyOf(resource, name)) == KvErrorCode.None;
 
     /// <summary>Naming a node as it is needs no permission.</summary>
-    public bool Put(CatalogNode node, bool keepsKnown) => Write(AclResource.Node, node.Name) || (edit.Node(node.Name) is { } known
-        && (keepsKnown || CommandCodec.Encode(known.Write).AsSpan().SequenceEqual(CommandCodec.Encode(node.Write))));
+    public bool Put(CatalogNode node, bool keepsKnown) =>
+        Write(AclResource.Node, node.Name)
+        || (
+            edit.Node(node.Name) is { } known
+            && (keepsKnown || CommandCodec.Encode(known.Write).AsSpan().SequenceEqual(CommandCodec.Encode(node.Write)))
+        );
 
     /// <summary>The service whose id it takes counts too.</summary>
-    public bool Put(CatalogService service) => Write(AclResource.Service, service.Name) && ChangeService(service.Node, service.Id);
+    public bool Put(CatalogService service) =>
+        Write(AclResource.Service, service.Name) && ChangeService(service.Node, service.Id);
 
     /// <summary>The check whose id it takes counts too.</summary>
     public bool Put(CatalogCheck check) => Owns(check) && ChangeCheck(check.Node, check.Id);
 
     // A missing record needs no permission: the command changes nothing, or fails.
 
-    public bool ChangeService(string node, string id) => edit.Service(node, id) is not { } service || Write(AclResource.Service, service.Name);
+    public bool ChangeService(string node, string id) =>
+        edit.Service(node, id) is not { } service || Write(AclResource.Service, service.Name);
 
     public bool ChangeCheck(string node, string id) => edit.Check(node, id) is not { } check || Owns(check);
 
-    public bool ChangeSession(long id) => edit.Session(id) is not { } session || Write(AclResource.Session, session.Node);
+    public bool ChangeSession(long id) =>
+        edit.Session(id) is not { } session || Write(AclResource.Session, session.Node);
 
-    /// <summary>Two ids stand for the node, whatever service the check names: the sessions of other clients end with them.</summary>
-    private bool Owns(CatalogCheck check) => check.ServiceId.Length == 0 ? Write(AclResource.Node, check.Node)
-        : ChangeService(check.Node, check.ServiceId) && (!IsOfNode(check.Id) || Write(AclResource.Node, check.Node));
+    /// <summary>
+    /// Two ids stand for the node, whatever service the check names: the sessions of other clients end with them.
+    /// </summary>
+    private bool Owns(CatalogCheck check) =>
+        check.ServiceId.Length == 0
+            ? Write(AclResource.Node, check.Node)
+            : ChangeService(check.Node, check.ServiceId)
+                && (!IsOfNode(check.Id) || Write(AclResource.Node, check.Node));
 
-    private static bool IsOfNode(string id) => CatalogEdit.IsSame(id, CatalogCheck.NodeAlive) || CatalogEdit.IsSame(id, CatalogCheck.NodeMaintenance);
+    private static bool IsOfNode(string id) =>
+        CatalogEdit.IsSame(id, CatalogCheck.NodeAlive) || CatalogEdit.IsSame(id, CatalogCheck.NodeMaintenance);
 }

@@ -5,7 +5,10 @@ namespace PaxosStore.Kv;
 /// <summary>A record of the catalog with the revisions of its creation and its last change.</summary>
 public sealed record Recorded<T>(T Record, long CreateRevision, long ModRevision);
 
-/// <summary>Nodes, services, checks and sessions as one state holds them. Names are found without regard to case; lists are in the order of names, then ids.</summary>
+/// <summary>
+/// Nodes, services, checks and sessions as one state holds them. Names are found without regard to case; lists are in
+/// the order of names, then ids.
+/// </summary>
 /// <param name="view">The state.</param>
 public sealed class CatalogView(KvView view)
 {
@@ -13,13 +16,15 @@ public sealed class CatalogView(KvView view)
     public IEnumerable<Recorded<CatalogNode>> Nodes => All(CatalogKeys.Of(CatalogKeys.Nodes), CatalogNode.Read);
 
     /// <summary>All services on all nodes.</summary>
-    public IEnumerable<Recorded<CatalogService>> Services => All(CatalogKeys.Of(CatalogKeys.Services), CatalogService.Read);
+    public IEnumerable<Recorded<CatalogService>> Services =>
+        All(CatalogKeys.Of(CatalogKeys.Services), CatalogService.Read);
 
     /// <summary>All checks of all nodes.</summary>
     public IEnumerable<Recorded<CatalogCheck>> Checks => All(CatalogKeys.Of(CatalogKeys.Checks), CatalogCheck.Read);
 
     /// <summary>All sessions by id.</summary>
-    public IEnumerable<Recorded<CatalogSession>> Sessions => All(CatalogKeys.Of(CatalogKeys.Sessions), CatalogSession.Read);
+    public IEnumerable<Recorded<CatalogSession>> Sessions =>
+        All(CatalogKeys.Of(CatalogKeys.Sessions), CatalogSession.Read);
 
     /// <summary>The newest events, oldest first.</summary>
     public IEnumerable<Recorded<CatalogEvent>> Events => All(CatalogKeys.Of(CatalogKeys.Events), CatalogEvent.Read);
@@ -34,103 +39,146 @@ public sealed class CatalogView(KvView view)
     public long BootstrapRevision => view.Find(CatalogKeys.Of(CatalogKeys.Bootstrap))?.CreateRevision ?? 0;
 
     /// <summary>The live servers that run checks.</summary>
-    public IEnumerable<CatalogRunner> Runners => view.Under(CatalogKeys.Of(CatalogKeys.Runners))
-        .Select(version => new CatalogRunner(BinaryPrimitives.ReadUInt64BigEndian(version.Key.AsSpan(2)), version.CreateRevision));
+    public IEnumerable<CatalogRunner> Runners =>
+        view.Under(CatalogKeys.Of(CatalogKeys.Runners))
+            .Select(version => new CatalogRunner(
+                BinaryPrimitives.ReadUInt64BigEndian(version.Key.AsSpan(2)),
+                version.CreateRevision
+            ));
 
     /// <summary>Revision of the last change of checks, runners and doubts: these decide who probes what.</summary>
-    public long LastChangeOfDuties => Math.Max(LastChange(CatalogKeys.Checks), Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Doubts)));
+    public long LastChangeOfDuties =>
+        Math.Max(
+            LastChange(CatalogKeys.Checks),
+            Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Doubts))
+        );
 
     /// <summary>The runner that finds a check critical, or 0.</summary>
     public ulong Doubter(string node, string id) =>
-        view.Find(CatalogKeys.Of(CatalogKeys.Doubts, node, id)) is { } doubt ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span) : 0;
+        view.Find(CatalogKeys.Of(CatalogKeys.Doubts, node, id)) is { } doubt
+            ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span)
+            : 0;
 
     /// <summary>An ACL policy, or null.</summary>
     public Recorded<AclPolicy>? Policy(string id) => Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
     /// <summary>An ACL token, or null.</summary>
-    public Recorded<AclToken>? Token(string accessor) => Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
+    public Recorded<AclToken>? Token(string accessor) =>
+        Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
 
     /// <summary>The ACL token whose secret has that digest, or null.</summary>
     public Recorded<AclToken>? TokenOf(string digest)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.Secrets, digest);
-        return view.Under(prefix) is [var version] ? Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Tokens), AclToken.Read) : null;
+        return view.Under(prefix) is [var version]
+            ? Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Tokens), AclToken.Read)
+            : null;
     }
 
     /// <summary>A node, or null.</summary>
     public Recorded<CatalogNode>? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 
     /// <summary>A service on a node, or null.</summary>
-    public Recorded<CatalogService>? Service(string node, string id) => Find(CatalogKeys.Of(CatalogKeys.Services, node, id), CatalogService.Read);
+    public Recorded<CatalogService>? Service(string node, string id) =>
+        Find(CatalogKeys.Of(CatalogKeys.Services, node, id), CatalogService.Read);
 
     /// <summary>A check of a node, or null.</summary>
-    public Recorded<CatalogCheck>? Check(string node, string id) => Find(CatalogKeys.Of(CatalogKeys.Checks, node, id), CatalogCheck.Read);
+    public Recorded<CatalogCheck>? Check(string node, string id) =>
+        Find(CatalogKeys.Of(CatalogKeys.Checks, node, id), CatalogCheck.Read);
 
     /// <summary>A session, or null.</summary>
     public Recorded<CatalogSession>? Session(long id) => Find(CatalogKeys.Session(id), CatalogSession.Read);
 
     /// <summary>The services of a node.</summary>
-    public IEnumerable<Recorded<CatalogService>> ServicesOf(string node) => All(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read);
+    public IEnumerable<Recorded<CatalogService>> ServicesOf(string node) =>
+        All(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read);
 
     /// <summary>The checks of a node and of its services.</summary>
-    public IEnumerable<Recorded<CatalogCheck>> ChecksOf(string node) => All(CatalogKeys.Of(CatalogKeys.Checks, node), CatalogCheck.Read);
+    public IEnumerable<Recorded<CatalogCheck>> ChecksOf(string node) =>
+        All(CatalogKeys.Of(CatalogKeys.Checks, node), CatalogCheck.Read);
 
     /// <summary>The checks of one service, or of the node itself when <paramref name="service"/> is empty.</summary>
     public IEnumerable<Recorded<CatalogCheck>> ChecksOf(string node, string service)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.ServiceChecks, node, service);
-        return view.Under(prefix).Select(version => Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
+        return view.Under(prefix)
+            .Select(version =>
+                Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!
+            );
     }
 
     /// <summary>The nodes at an address.</summary>
     public IEnumerable<Recorded<CatalogNode>> NodesAt(string address)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.Addresses, address);
-        return view.Under(prefix).Select(version => Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Nodes), CatalogNode.Read)!);
+        return view.Under(prefix)
+            .Select(version => Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Nodes), CatalogNode.Read)!);
     }
 
     /// <summary>The instances of a service.</summary>
     public IEnumerable<Recorded<CatalogService>> Instances(string service)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.Instances, service);
-        return view.Under(prefix).Select(version => Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Services), CatalogService.Read)!);
+        return view.Under(prefix)
+            .Select(version =>
+                Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Services), CatalogService.Read)!
+            );
     }
 
     /// <summary>The worst status of the checks of a service and of its node; passing when there are none.</summary>
     public CheckStatus StatusOf(CatalogService service)
     {
         ArgumentNullException.ThrowIfNull(service);
-        return ChecksOf(service.Node, "").Concat(ChecksOf(service.Node, service.Id)).Select(check => check.Record.Status).DefaultIfEmpty(CheckStatus.Passing).Max();
+        return ChecksOf(service.Node, "")
+            .Concat(ChecksOf(service.Node, service.Id))
+            .Select(check => check.Record.Status)
+            .DefaultIfEmpty(CheckStatus.Passing)
+            .Max();
     }
 
     /// <summary>A user key as Consul's API shows it, or null.</summary>
-    public ConsulEntry? Key(ReadOnlyMemory<byte> key) => view.Find(KeyRange.Inner(KeySpace.User, key.Span)) is { } version ? Entry(version) : null;
+    public ConsulEntry? Key(ReadOnlyMemory<byte> key) =>
+        view.Find(KeyRange.Inner(KeySpace.User, key.Span)) is { } version ? Entry(version) : null;
 
     /// <summary>All user keys that begin with <paramref name="prefix"/>.</summary>
-    public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) => view.Under(KeyRange.Inner(KeySpace.User, prefix.Span)).Select(Entry);
+    public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) =>
+        view.Under(KeyRange.Inner(KeySpace.User, prefix.Span)).Select(Entry);
 
     /// <summary>Revision of the last change of what a query is about. It never falls.</summary>
     public long LastChange(CatalogTopic topic)
     {
-        if (view.Find(topic.Key) is { } mark) return mark.ModRevision;
+        if (view.Find(topic.Key) is { } mark)
+        {
+            return mark.ModRevision;
+        }
 
         // The mark of a name goes with its last record. Its tombstone, and later the compact revision, stand in for it.
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
     }
 
-    private long LastChange(byte table) => view.LastChange(KeyRange.Prefix(new[] { table }) with { Space = KeySpace.Catalog });
+    private long LastChange(byte table) =>
+        view.LastChange(KeyRange.Prefix(new[] { table }) with { Space = KeySpace.Catalog });
 
     private ConsulEntry Entry(KeyVersion version)
     {
-        var session = version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
+        var session =
+            version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
         return new ConsulEntry(
-            version.Name, version.Value, version.Attributes?.Flags ?? 0, version.Attributes?.LockIndex ?? 0, session, version.CreateRevision, version.ModRevision);
+            version.Name,
+            version.Value,
+            version.Attributes?.Flags ?? 0,
+            version.Attributes?.LockIndex ?? 0,
+            session,
+            version.CreateRevision,
+            version.ModRevision
+        );
     }
 
     private Recorded<T>? Find<T>(byte[] key, ByteReader.Item<T> read)
         where T : class => view.Find(key) is { } version ? Of(version, read) : null;
 
-    private IEnumerable<Recorded<T>> All<T>(byte[] prefix, ByteReader.Item<T> read) => view.Under(prefix).Select(version => Of(version, read));
+    private IEnumerable<Recorded<T>> All<T>(byte[] prefix, ByteReader.Item<T> read) =>
+        view.Under(prefix).Select(version => Of(version, read));
 
     private static Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read)
     {
@@ -139,7 +187,9 @@ public sealed class CatalogView(KvView view)
     }
 }
 
-/// <summary>What queries of the catalog wait for: one key that is written with each change, however many records there are.</summary>
+/// <summary>
+/// What queries of the catalog wait for: one key that is written with each change, however many records there are.
+/// </summary>
 public readonly struct CatalogTopic
 {
     private CatalogTopic(params ReadOnlySpan<string> names) => Key = CatalogKeys.Of(CatalogKeys.Marks, names);

@@ -21,7 +21,9 @@ public sealed record PublishSettingsCommand(ulong MemberId, MemberSettings Setti
     }
 }
 
-/// <summary>Derives the cluster's settings from the published ones; see <see cref="ClusterMetadata.Combine"/>.</summary>
+/// <summary>
+/// Derives the cluster's settings from the published ones; see <see cref="ClusterMetadata.Combine"/>.
+/// </summary>
 /// <param name="Members">The ids of the current members, which only the consensus layer knows.</param>
 public sealed record ConfigureCommand(ImmutableArray<ulong> Members) : KvCommand
 {

@@ -93,7 +93,12 @@ public sealed record ClusterMetadata
             published = published.SetItem(reader.Fixed64(), MemberSettings.Read(ref reader));
         }
 
-        return new ClusterMetadata { Settings = settings, RequiredFreeBytes = requiredFreeBytes, Published = published };
+        return new ClusterMetadata
+        {
+            Settings = settings,
+            RequiredFreeBytes = requiredFreeBytes,
+            Published = published,
+        };
     }
 
     internal void Write(ByteWriter writer)

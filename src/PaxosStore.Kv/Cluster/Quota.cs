@@ -64,8 +64,8 @@ internal readonly struct Quota(KvState state)
     }
 
     /// <summary>
-    /// Compacts ahead of the retention when history takes more than three quarters of the free space. History may always
-    /// take an eighth of the quota, so that watchers keep up in a full store.
+    /// Compacts ahead of the retention when history takes more than three quarters of the free space. History may
+    /// always take an eighth of the quota, so that watchers keep up in a full store.
     /// </summary>
     public void CompactUnderPressure()
     {

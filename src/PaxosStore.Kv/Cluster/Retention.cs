@@ -9,13 +9,14 @@ public readonly record struct Retention(TimeSpan Age = default, long Revisions =
     public bool IsAutomatic => Age > TimeSpan.Zero || Revisions > 0;
 
     /// <inheritdoc/>
-    public override string ToString() => (Age > TimeSpan.Zero, Revisions > 0) switch
-    {
-        (true, true) => $"{Age.TotalSeconds}s,{Revisions}rev",
-        (true, false) => $"{Age.TotalSeconds}s",
-        (false, true) => $"{Revisions}rev",
-        (false, false) => "unlimited",
-    };
+    public override string ToString() =>
+        (Age > TimeSpan.Zero, Revisions > 0) switch
+        {
+            (true, true) => $"{Age.TotalSeconds}s,{Revisions}rev",
+            (true, false) => $"{Age.TotalSeconds}s",
+            (false, true) => $"{Revisions}rev",
+            (false, false) => "unlimited",
+        };
 
     internal static Retention Read(ref ByteReader reader) => new(new TimeSpan(reader.Signed()), reader.Signed());
 

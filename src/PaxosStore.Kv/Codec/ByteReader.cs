@@ -5,7 +5,8 @@ using System.Text;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Reads what <see cref="ByteWriter"/> wrote and refuses everything it would not have written. Byte strings are slices of the input.
+/// Reads what <see cref="ByteWriter"/> wrote and refuses everything it would not have written. Byte strings are slices
+/// of the input.
 /// </summary>
 internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 {
@@ -21,24 +22,33 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public byte Byte()
     {
-        if (_position == _span.Length) throw Malformed("ends too early");
+        if (_position == _span.Length)
+        {
+            throw Malformed("ends too early");
+        }
+
         return _span[_position++];
     }
 
     /// <summary>Skips the next byte if it is <paramref name="expected"/>; returns whether it did.</summary>
     public bool Skip(byte expected)
     {
-        if (_position == _span.Length || _span[_position] != expected) return false;
+        if (_position == _span.Length || _span[_position] != expected)
+        {
+            return false;
+        }
+
         _position++;
         return true;
     }
 
-    public bool Flag() => Byte() switch
-    {
-        0 => false,
-        1 => true,
-        _ => throw Malformed("flag is neither 0 nor 1"),
-    };
+    public bool Flag() =>
+        Byte() switch
+        {
+            0 => false,
+            1 => true,
+            _ => throw Malformed("flag is neither 0 nor 1"),
+        };
 
     /// <summary>Reads flags as bits, of which the lowest <paramref name="count"/> have a meaning.</summary>
     public byte Flags(int count)
@@ -53,10 +63,22 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         for (var shift = 0; shift < 64; shift += 7)
         {
             var group = Byte();
-            if (shift == 63 && group > 1) throw Malformed("number is too large");
+            if (shift == 63 && group > 1)
+            {
+                throw Malformed("number is too large");
+            }
+
             value |= (ulong)(group & 0x7F) << shift;
-            if (group >= 0x80) continue;
-            if (group == 0 && shift != 0) throw Malformed("number has superfluous bytes");
+            if (group >= 0x80)
+            {
+                continue;
+            }
+
+            if (group == 0 && shift != 0)
+            {
+                throw Malformed("number has superfluous bytes");
+            }
+
             return value;
         }
 
@@ -69,13 +91,20 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         return (long)(value >> 1) ^ -(long)(value & 1);
     }
 
-    public int Int() => Signed() is >= int.MinValue and <= int.MaxValue and var value ? (int)value : throw Malformed("number is out of range");
+    public int Int() =>
+        Signed() is >= int.MinValue and <= int.MaxValue and var value
+            ? (int)value
+            : throw Malformed("number is out of range");
 
     public ReadOnlyMemory<byte>? OptionalBytes() => Flag() ? Bytes() : default(ReadOnlyMemory<byte>?);
 
     public ulong Fixed64()
     {
-        if (Remaining < 8) throw Malformed("ends too early");
+        if (Remaining < 8)
+        {
+            throw Malformed("ends too early");
+        }
+
         var value = BinaryPrimitives.ReadUInt64LittleEndian(_span[_position..]);
         _position += 8;
         return value;
@@ -85,7 +114,11 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     public int Count()
     {
         var count = Unsigned();
-        if (count > (uint)Remaining) throw Malformed("count is larger than what follows");
+        if (count > (uint)Remaining)
+        {
+            throw Malformed("count is larger than what follows");
+        }
+
         return (int)count;
     }
 
@@ -94,11 +127,20 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public KeyRange Range()
     {
-        var (start, kind) = (Bytes(), Byte());
+        var start = Bytes();
+        var kind = Byte();
         var space = Space(kind >> 2);
         kind &= 3;
-        if (kind == 0) return KeyRange.SingleKey(start) with { Space = space };
-        if (kind == 1) return new KeyRange(start, ReadOnlyMemory<byte>.Empty) { Space = space };
+        if (kind == 0)
+        {
+            return KeyRange.SingleKey(start) with { Space = space };
+        }
+
+        if (kind == 1)
+        {
+            return new KeyRange(start, ReadOnlyMemory<byte>.Empty) { Space = space };
+        }
+
         var end = kind == 2 ? Bytes() : throw Malformed("kind of range is unknown");
         return end.IsEmpty ? throw Malformed("end of the range is empty") : new KeyRange(start, end) { Space = space };
     }
@@ -108,7 +150,11 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         // A damaged count must not reserve much memory, so the list grows as items are read.
         var count = Count();
         var items = ImmutableArray.CreateBuilder<T>(Math.Min(count, 16));
-        for (var i = 0; i < count; i++) items.Add(read(ref this));
+        for (var i = 0; i < count; i++)
+        {
+            items.Add(read(ref this));
+        }
+
         return items.DrainToImmutable();
     }
 
@@ -122,7 +168,11 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         for (var (left, last) = (Count(), ""); left > 0; left--)
         {
             var name = Text();
-            if (texts.Count > 0 && string.CompareOrdinal(name, last) <= 0) throw Malformed("names are not in order");
+            if (texts.Count > 0 && string.CompareOrdinal(name, last) <= 0)
+            {
+                throw Malformed("names are not in order");
+            }
+
             texts.Add(name, Text());
             last = name;
         }
@@ -133,7 +183,10 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
     public void Enter()
     {
-        if (++_nesting > CommandCodec.MaxNesting) throw Malformed("transactions nest too deep");
+        if (++_nesting > CommandCodec.MaxNesting)
+        {
+            throw Malformed("transactions nest too deep");
+        }
     }
 
     public void Leave() => _nesting--;
@@ -176,7 +229,10 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public readonly void End()
     {
-        if (_position != _span.Length) throw Malformed("bytes are left over");
+        if (_position != _span.Length)
+        {
+            throw Malformed("bytes are left over");
+        }
     }
 
     public static FormatException Malformed(string why) => new($"Malformed command: {why}.");

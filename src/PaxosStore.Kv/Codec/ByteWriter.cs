@@ -4,10 +4,15 @@ using System.Text;
 
 namespace PaxosStore.Kv;
 
-/// <summary>A growing buffer with the primitives of the format. <see cref="ByteReader"/> reads each under the same name.</summary>
+/// <summary>
+/// A growing buffer with the primitives of the format. <see cref="ByteReader"/> reads each under the same name.
+/// </summary>
 internal sealed class ByteWriter(int capacity)
 {
-    internal static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    internal static readonly UTF8Encoding StrictUtf8 = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     private byte[] _buffer = new byte[capacity];
     private int _length;
@@ -37,7 +42,11 @@ internal sealed class ByteWriter(int capacity)
     public ByteWriter Flags(params ReadOnlySpan<bool> flags)
     {
         var bits = 0;
-        for (var i = 0; i < flags.Length; i++) bits |= flags[i] ? 1 << i : 0;
+        for (var i = 0; i < flags.Length; i++)
+        {
+            bits |= flags[i] ? 1 << i : 0;
+        }
+
         return Byte((byte)bits);
     }
 
@@ -67,7 +76,8 @@ internal sealed class ByteWriter(int capacity)
     }
 
     /// <summary>Overwrites four bytes that were written before.</summary>
-    public void Patch32(int position, uint value) => BinaryPrimitives.WriteUInt32LittleEndian(_buffer.AsSpan(position), value);
+    public void Patch32(int position, uint value) =>
+        BinaryPrimitives.WriteUInt32LittleEndian(_buffer.AsSpan(position), value);
 
     public ByteWriter Fixed64(ulong value)
     {
@@ -77,7 +87,8 @@ internal sealed class ByteWriter(int capacity)
         return this;
     }
 
-    public ByteWriter OptionalBytes(ReadOnlyMemory<byte>? value) => value is { } bytes ? Flag(true).Bytes(bytes.Span) : Flag(false);
+    public ByteWriter OptionalBytes(ReadOnlyMemory<byte>? value) =>
+        value is { } bytes ? Flag(true).Bytes(bytes.Span) : Flag(false);
 
     public ByteWriter Bytes(ReadOnlySpan<byte> value)
     {
@@ -90,12 +101,18 @@ internal sealed class ByteWriter(int capacity)
 
     public ByteWriter Text(string value) => Bytes(StrictUtf8.GetBytes(value));
 
-    /// <summary>Writes the start; then the space times 4, plus 0 for a single key, 1 for no end, or 2; then the end.</summary>
+    /// <summary>
+    /// Writes the start; then the space times 4, plus 0 for a single key, 1 for no end, or 2; then the end.
+    /// </summary>
     public ByteWriter Range(in KeyRange range)
     {
         var space = (byte)range.Space << 2;
         Bytes(range.Start.Span);
-        if (range.End is not { } end) return Byte((byte)space);
+        if (range.End is not { } end)
+        {
+            return Byte((byte)space);
+        }
+
         return end.IsEmpty ? Byte((byte)(space | 1)) : Byte((byte)(space | 2)).Bytes(end.Span);
     }
 
@@ -103,11 +120,16 @@ internal sealed class ByteWriter(int capacity)
     public ByteWriter List<T>(ImmutableArray<T> items, Action<ByteWriter, T> write)
     {
         Unsigned((uint)items.AsSpan().Length);
-        foreach (var item in items.AsSpan()) write(this, item);
+        foreach (var item in items.AsSpan())
+        {
+            write(this, item);
+        }
+
         return this;
     }
 
-    public ByteWriter Numbers(ImmutableArray<long> numbers) => List(numbers, static (writer, number) => writer.Signed(number));
+    public ByteWriter Numbers(ImmutableArray<long> numbers) =>
+        List(numbers, static (writer, number) => writer.Signed(number));
 
     public ByteWriter Texts(ImmutableArray<string> texts) => List(texts, static (writer, text) => writer.Text(text));
 
@@ -115,18 +137,26 @@ internal sealed class ByteWriter(int capacity)
     public ByteWriter Texts(ImmutableSortedDictionary<string, string> texts)
     {
         Unsigned((uint)texts.Count);
-        foreach (var (name, value) in texts) Text(name).Text(value);
+        foreach (var (name, value) in texts)
+        {
+            Text(name).Text(value);
+        }
+
         return this;
     }
 
     /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
     /// <exception cref="ArgumentException">There are too many round it.</exception>
-    public ByteWriter Enter() => ++_nesting <= CommandCodec.MaxNesting ? this : throw new ArgumentException("Transactions nest too deep.");
+    public ByteWriter Enter() =>
+        ++_nesting <= CommandCodec.MaxNesting ? this : throw new ArgumentException("Transactions nest too deep.");
 
     public void Leave() => _nesting--;
 
     private void Reserve(int more)
     {
-        if (_buffer.Length - _length < more) Array.Resize(ref _buffer, Math.Max(_length + more, (int)Math.Min(_buffer.Length * 2L, Array.MaxLength)));
+        if (_buffer.Length - _length < more)
+        {
+            Array.Resize(ref _buffer, Math.Max(_length + more, (int)Math.Min(_buffer.Length * 2L, Array.MaxLength)));
+        }
     }
 }

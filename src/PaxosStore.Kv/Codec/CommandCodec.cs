@@ -1,9 +1,10 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The bytes of commands in the log and of messages between nodes. Every message begins with the version of the format. Numbers and tags never change their
-/// meaning; golden bytes in the tests check them. Decoding is strict: anything that the encoder would not have written causes a
-/// <see cref="FormatException"/>. Decoded byte strings are slices of the input.
+/// The bytes of commands in the log and of messages between nodes. Every message begins with the version of the format.
+/// Numbers and tags never change their meaning; golden bytes in the tests check them. Decoding is strict: anything that
+/// the encoder would not have written causes a <see cref="FormatException"/>. Decoded byte strings are slices of the
+/// input.
 /// </summary>
 public static class CommandCodec
 {
@@ -16,7 +17,8 @@ public static class CommandCodec
     private const int MinCapacity = 64;
     private const int MaxCapacity = 8 << 20;
 
-    // The caller of a command, in front of its tag; so no command has these tags. Without either, the client showed no credentials.
+    // The caller of a command, in front of its tag; so no command has these tags. Without either, the client showed no
+    // credentials.
     private const byte ByUser = 32;
     private const byte ByNode = 33;
 
@@ -36,8 +38,10 @@ public static class CommandCodec
 
     /// <summary>Decodes what <see cref="Encode(ulong, long, long, KvCommand)"/> made.</summary>
     /// <exception cref="FormatException">The bytes are anything else.</exception>
-    public static CommandEnvelope Decode(ReadOnlyMemory<byte> bytes) => Decode(bytes, static (ref reader) =>
-        new CommandEnvelope(reader.Fixed64(), reader.Signed(), reader.Signed(), ReadCommand(ref reader)));
+    public static CommandEnvelope Decode(ReadOnlyMemory<byte> bytes) =>
+        Decode(bytes, static (ref reader) =>
+            new CommandEnvelope(reader.Fixed64(), reader.Signed(), reader.Signed(), ReadCommand(ref reader))
+        );
 
     /// <summary>Encodes what <paramref name="write"/> writes.</summary>
     internal static byte[] Encode(Action<ByteWriter> write)
@@ -52,7 +56,11 @@ public static class CommandCodec
     internal static T Decode<T>(ReadOnlyMemory<byte> bytes, ByteReader.Item<T> read)
     {
         var reader = new ByteReader(bytes);
-        if (reader.Byte() != FormatVersion) throw ByteReader.Malformed("format version is unknown");
+        if (reader.Byte() != FormatVersion)
+        {
+            throw ByteReader.Malformed("format version is unknown");
+        }
+
         var value = read(ref reader);
         reader.End();
         return value;
@@ -61,19 +69,40 @@ public static class CommandCodec
     /// <summary>Writes the caller, then the command.</summary>
     internal static void Write(ByteWriter writer, KvCommand command)
     {
-        if (command.Caller is { IsNode: true }) writer.Byte(ByNode);
-        else if (command.Caller is { } caller) writer.Byte(ByUser).Text(caller.User).Signed(caller.AuthRevision);
+        if (command.Caller is { IsNode: true })
+        {
+            writer.Byte(ByNode);
+        }
+        else if (command.Caller is { } caller)
+        {
+            writer.Byte(ByUser).Text(caller.User).Signed(caller.AuthRevision);
+        }
+
         command.Write(writer);
     }
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     internal static KvCommand ReadCommand(ref ByteReader reader)
     {
-        if (reader.Skip(ByNode)) return CommandTable.ReadCommand(ref reader) with { Caller = Caller.Node };
-        if (!reader.Skip(ByUser)) return CommandTable.ReadCommand(ref reader);
+        if (reader.Skip(ByNode))
+        {
+            return CommandTable.ReadCommand(ref reader) with { Caller = Caller.Node };
+        }
+
+        if (!reader.Skip(ByUser))
+        {
+            return CommandTable.ReadCommand(ref reader);
+        }
+
         var caller = new Caller(reader.Text(), reader.Signed());
-        return caller.IsNode ? throw ByteReader.Malformed("caller has no name") : CommandTable.ReadCommand(ref reader) with { Caller = caller };
+        return caller.IsNode
+            ? throw ByteReader.Malformed("caller has no name")
+            : CommandTable.ReadCommand(ref reader) with
+            {
+                Caller = caller,
+            };
     }
 
-    private static ByteWriter Start(long expected) => new ByteWriter((int)Math.Clamp(expected, MinCapacity, MaxCapacity)).Byte(FormatVersion);
+    private static ByteWriter Start(long expected) =>
+        new ByteWriter((int)Math.Clamp(expected, MinCapacity, MaxCapacity)).Byte(FormatVersion);
 }

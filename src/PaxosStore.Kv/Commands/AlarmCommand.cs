@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>Raises or disarms an alarm. Raising one that is up, or disarming one that is not, changes nothing.</summary>
+/// <summary>
+/// Raises or disarms an alarm. Raising one that is up, or disarming one that is not, changes nothing.
+/// </summary>
 /// <param name="Raise">True raises, false disarms.</param>
 /// <param name="MemberId">The member; when disarming, 0 = all members.</param>
 /// <param name="Kind">The kind of alarm.</param>
@@ -12,14 +14,20 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
 
     internal override bool RunsWhenCorrupt => true;
 
-    internal static AlarmCommand Read(ref ByteReader reader) => new(reader.Flag(), reader.Fixed64(), reader.Enum<AlarmKind>());
+    internal static AlarmCommand Read(ref ByteReader reader) =>
+        new(reader.Flag(), reader.Fixed64(), reader.Enum<AlarmKind>());
 
-    internal override void Write(ByteWriter writer) => new AlarmInfo(MemberId, Kind).Write(writer.Byte(Tag).Flag(Raise));
+    internal override void Write(ByteWriter writer) =>
+        new AlarmInfo(MemberId, Kind).Write(writer.Byte(Tag).Flag(Raise));
 
     internal override KvResult Apply(KvState state)
     {
         // None is no kind of alarm, so there is nothing to raise or to disarm.
-        if (Kind == AlarmKind.None) return new AlarmResult([]);
+        if (Kind == AlarmKind.None)
+        {
+            return new AlarmResult([]);
+        }
+
         if (Raise)
         {
             var raised = new AlarmInfo(MemberId, Kind);
@@ -27,7 +35,10 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
             return new AlarmResult([raised]);
         }
 
-        ImmutableArray<AlarmInfo> gone = [.. state.ActiveAlarms.Where(a => a.Kind == Kind && (MemberId == 0 || a.MemberId == MemberId))];
+        ImmutableArray<AlarmInfo> gone =
+        [
+            .. state.ActiveAlarms.Where(a => a.Kind == Kind && (MemberId == 0 || a.MemberId == MemberId)),
+        ];
         state.Alarms = state.Alarms.Except(gone);
         if (gone.Contains(state.QuotaAlarm))
         {
@@ -46,5 +57,6 @@ public sealed record AlarmResult(ImmutableArray<AlarmInfo> Changed) : KvResult
 
     internal static AlarmResult Read(ref ByteReader reader) => new(reader.List(AlarmInfo.Read));
 
-    internal override void Write(ByteWriter writer) => WriteHead(writer, Tag).List(Changed, static (w, alarm) => alarm.Write(w));
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer, Tag).List(Changed, static (w, alarm) => alarm.Write(w));
 }

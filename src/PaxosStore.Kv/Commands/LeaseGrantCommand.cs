@@ -18,12 +18,15 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        if (Id != 0 && state.Store.Leases.Contains(Id)) return new RefusedResult(KvErrorCode.LeaseExists);
+        if (Id != 0 && state.Store.Leases.Contains(Id))
+        {
+            return new RefusedResult(KvErrorCode.LeaseExists);
+        }
+
         var id = Id != 0 ? Id : state.DrawLeaseId();
         state.Store.Leases.Grant(id, TtlSeconds, state.LogTime);
         return new LeaseGrantResult(id, TtlSeconds);
     }
-
 }
 
 /// <summary>Reply to <see cref="LeaseGrantCommand"/>.</summary>

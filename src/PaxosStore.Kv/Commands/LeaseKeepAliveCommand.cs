@@ -32,8 +32,8 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
 }
 
 /// <summary>
-/// Reply to <see cref="LeaseKeepAliveCommand"/>: for each id the granted TTL in seconds, 0 if the lease does not exist, <see cref="Denied"/> if the caller
-/// may not renew it.
+/// Reply to <see cref="LeaseKeepAliveCommand"/>: for each id the granted TTL in seconds, 0 if the lease does not exist,
+/// <see cref="Denied"/> if the caller may not renew it.
 /// </summary>
 public sealed record LeaseKeepAliveResult(ImmutableArray<long> TtlSeconds) : KvResult
 {

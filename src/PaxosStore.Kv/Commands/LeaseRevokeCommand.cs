@@ -12,7 +12,9 @@ public sealed record LeaseRevokeCommand(long Id) : KvCommand
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckLease(Id, Access.Write);
 
     internal override KvResult Apply(KvState state) =>
-        state.Store.Leases.IsOfClient(Id) && state.Store.Revoke(Id) is { } deleted ? new LeaseRevokeResult(deleted) : new RefusedResult(KvErrorCode.LeaseNotFound);
+        state.Store.Leases.IsOfClient(Id) && state.Store.Revoke(Id) is { } deleted
+            ? new LeaseRevokeResult(deleted)
+            : new RefusedResult(KvErrorCode.LeaseNotFound);
 }
 
 /// <summary>Reply to <see cref="LeaseRevokeCommand"/>: the number of deleted keys.</summary>

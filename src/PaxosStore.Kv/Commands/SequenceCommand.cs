@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Commands of one client in their order. Each has a revision and a reply of its own, and a refused one does not stop those after it. All act for
-/// the caller of the sequence.
+/// Commands of one client in their order. Each has a revision and a reply of its own, and a refused one does not stop
+/// those after it. All act for the caller of the sequence.
 /// </summary>
 public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCommand
 {
@@ -28,14 +28,18 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
         return new SequenceCommand(commands);
     }
 
-    internal override void Write(ByteWriter writer) => writer.Enter().Byte(Tag).List(Commands, static (w, command) => command.Write(w)).Leave();
+    internal override void Write(ByteWriter writer) =>
+        writer.Enter().Byte(Tag).List(Commands, static (w, command) => command.Write(w)).Leave();
 
-    /// <summary>The caller must be known. What it may do, and what alarms forbid, is decided for each command in its turn.</summary>
+    /// <summary>
+    /// The caller must be known. What it may do, and what alarms forbid, is decided for each command in its turn.
+    /// </summary>
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal override KvErrorCode Refusal(KvState state) => Check(state.Authorise(Caller));
 
-    internal override KvResult Apply(KvState state) => new SequenceResult([.. Commands.Select(command => state.Run(command with { Caller = Caller }))]);
+    internal override KvResult Apply(KvState state) =>
+        new SequenceResult([.. Commands.Select(command => state.Run(command with { Caller = Caller }))]);
 }
 
 /// <summary>Reply to <see cref="SequenceCommand"/>: one for each command.</summary>
@@ -51,5 +55,6 @@ public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
         return new SequenceResult(results);
     }
 
-    internal override void Write(ByteWriter writer) => WriteHead(writer.Enter(), Tag).List(Results, static (w, result) => result.Write(w)).Leave();
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer.Enter(), Tag).List(Results, static (w, result) => result.Write(w)).Leave();
 }

@@ -1,6 +1,9 @@
 namespace PaxosStore.Kv;
 
-/// <summary>Runs one operation: a single put or delete range, or a transaction. If it changes anything, all of it gets one new revision.</summary>
+/// <summary>
+/// Runs one operation: a single put or delete range, or a transaction. If it changes anything, all of it gets one new
+/// revision.
+/// </summary>
 public sealed record WriteCommand(KvOp Op) : KvCommand
 {
     internal const byte Tag = 1;
@@ -11,9 +14,10 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     /// <inheritdoc/>
     public override bool WritesRawRecords() => IsRaw(Op);
 
-    private static bool IsRaw(KvOp op) => op is TxnOp txn
-        ? txn.Success.Any(IsRaw) || txn.Failure.Any(IsRaw)
-        : op is PutOp { Space: not KeySpace.User } or DeleteRangeOp { Range.Space: not KeySpace.User };
+    private static bool IsRaw(KvOp op) =>
+        op is TxnOp txn
+            ? txn.Success.Any(IsRaw) || txn.Failure.Any(IsRaw)
+            : op is PutOp { Space: not KeySpace.User } or DeleteRangeOp { Range.Space: not KeySpace.User };
 
     internal static WriteCommand Read(ref ByteReader reader) => new(CommandTable.ReadOp(ref reader));
 
@@ -25,8 +29,16 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     {
         var transaction = new Transaction(state.Store, state.Budget);
         var refusal = Op.Refusal(transaction);
-        if (transaction.IsTooCostly) return new RefusedResult(KvErrorCode.TooCostly);
-        if (refusal != KvErrorCode.None) return new RefusedResult(refusal);
+        if (transaction.IsTooCostly)
+        {
+            return new RefusedResult(KvErrorCode.TooCostly);
+        }
+
+        if (refusal != KvErrorCode.None)
+        {
+            return new RefusedResult(refusal);
+        }
+
         state.Store.Begin();
         var result = Op.Run(transaction);
         state.Store.Commit();

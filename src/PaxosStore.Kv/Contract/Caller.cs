@@ -1,18 +1,20 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The caller of a command or a read. APIs make callers from credentials that they have checked. The state machine trusts the name, and decides by its own
-/// users and roles what the caller may do. A client that showed no credentials has no caller at all.
+/// The caller of a command or a read. APIs make callers from credentials that they have checked. The state machine
+/// trusts the name, and decides by its own users and roles what the caller may do. A client that showed no credentials
+/// has no caller at all.
 /// </summary>
 /// <param name="User">Name of the user; empty for <see cref="Node"/>.</param>
 /// <param name="AuthRevision">
-/// Revision of users and roles at which the credentials were checked. Once it is outdated, the caller must show them again.
+/// Revision of users and roles at which the credentials were checked. Once it is outdated, the caller must show them
+/// again.
 /// </param>
 public readonly record struct Caller(string User, long AuthRevision)
 {
     /// <summary>
-    /// The store's own nodes, which may do everything. An API never makes this caller from anything that a client sent. Other nodes of the Akka cluster are
-    /// trusted peers and may claim to be it.
+    /// The store's own nodes, which may do everything. An API never makes this caller from anything that a client sent.
+    /// Other nodes of the Akka cluster are trusted peers and may claim to be it.
     /// </summary>
     public static Caller Node { get; } = new("", 0);
 

@@ -1,8 +1,9 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The store as an API sees it: one node of the cluster, which serves any request. The cluster agrees on writes by consensus, linearizable reads get a
-/// barrier from the leader, and watchers follow the event history. All members are safe to call from any thread and never block.
+/// The store as an API sees it: one node of the cluster, which serves any request. The cluster agrees on writes by
+/// consensus, linearizable reads get a barrier from the leader, and watchers follow the event history. All members are
+/// safe to call from any thread and never block.
 /// </summary>
 public interface IKvStore
 {
@@ -10,8 +11,9 @@ public interface IKvStore
     StoreStatus Status { get; }
 
     /// <summary>
-    /// Whether this node has caught up with its cluster since it started; it never becomes false again. Until then reads and writes wait, and
-    /// <see cref="View"/>, <see cref="Watch"/> and backups fail with <see cref="KvErrorCode.NotReady"/>.
+    /// Whether this node has caught up with its cluster since it started; it never becomes false again. Until then
+    /// reads and writes wait, and <see cref="View"/>, <see cref="Watch"/> and backups fail with
+    /// <see cref="KvErrorCode.NotReady"/>.
     /// </summary>
     bool HasState { get; }
 
@@ -20,34 +22,40 @@ public interface IKvStore
     KvView View { get; }
 
     /// <summary>
-    /// Estimate of the log time if something were applied now. The log of an idle store stands still while key leases run on, so APIs show remaining TTLs by
-    /// this. No decision depends on it.
+    /// Estimate of the log time if something were applied now. The log of an idle store stands still while key leases
+    /// run on, so APIs show remaining TTLs by this. No decision depends on it.
     /// </summary>
     TimeSpan LogTimeEstimate => View.LogTime;
 
     /// <summary>Agrees on <paramref name="command"/>. Completes once this node has applied it.</summary>
     /// <exception cref="KvException">
-    /// The state machine refused the command, or the store could not decide it in time. <see cref="KvException.Outcome"/> tells
-    /// <see cref="KvOutcome.DidNotHappen"/> from <see cref="KvOutcome.Unknown"/>.
+    /// The state machine refused the command, or the store could not decide it in time.
+    /// <see cref="KvException.Outcome"/> tells <see cref="KvOutcome.DidNotHappen"/> from
+    /// <see cref="KvOutcome.Unknown"/>.
     /// </exception>
-    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> fired; the outcome is unknown.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// <paramref name="cancellationToken"/> fired; the outcome is unknown.
+    /// </exception>
     ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns an immutable view that is at least as new as everything acknowledged before the call (<see cref="ReadConsistency.Linearizable"/>), or this
-    /// node's newest (<see cref="ReadConsistency.Serializable"/>). Evaluate requests on it on the caller's own thread.
+    /// Returns an immutable view that is at least as new as everything acknowledged before the call
+    /// (<see cref="ReadConsistency.Linearizable"/>), or this node's newest
+    /// (<see cref="ReadConsistency.Serializable"/>). Evaluate requests on it on the caller's own thread.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Timeout"/>: no quorum answered within the request time-out. <see cref="KvErrorCode.Overloaded"/>,
-    /// <see cref="KvErrorCode.Stopped"/>.
+    /// <see cref="KvErrorCode.Timeout"/>: no quorum answered within the request time-out.
+    /// <see cref="KvErrorCode.Overloaded"/>, <see cref="KvErrorCode.Stopped"/>.
     /// </exception>
     ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns this node's state once it has reached <paramref name="revision"/>, for a client that saw that revision on another node and must not go back in
-    /// time. Needs no quorum.
+    /// Returns this node's state once it has reached <paramref name="revision"/>, for a client that saw that revision
+    /// on another node and must not go back in time. Needs no quorum.
     /// </summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.Timeout"/>: the node did not reach the revision within the request time-out.</exception>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.Timeout"/>: the node did not reach the revision within the request time-out.
+    /// </exception>
     ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken);
 
     /// <summary>Opens a watcher: a cursor into the event history plus a wake-up.</summary>
@@ -68,15 +76,17 @@ public enum ReadConsistency
 /// <param name="ClusterId">Identity of the cluster, equal on all members and stable for its life.</param>
 /// <param name="MemberId">Identity of this node.</param>
 /// <param name="LeaderId">The leader this node follows, or 0 when it knows none.</param>
-/// <param name="Term">Ballot round of the applied log, which etcd's clients know as <c>raft_term</c>. Never decreases on a node.</param>
+/// <param name="Term">
+/// Ballot round of the applied log, which etcd's clients know as <c>raft_term</c>. Never decreases on a node.
+/// </param>
 /// <param name="ChosenSlot">Highest slot that this node knows to be chosen together with all before it.</param>
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
 /// <param name="StorageBytes">Bytes that the node's durable storage occupies.</param>
 /// <param name="StorageBytesInUse">See <see cref="KvView.UsedBytes"/>.</param>
 /// <param name="IsNonVoting">True while the node has no vote.</param>
 /// <param name="LacksVote">
-/// True while the node is a voter whose vote does not count: its journal is new or has lost records, and the other members have not yet told it what it must
-/// know. Stopping another member now may leave the cluster without a quorum.
+/// True while the node is a voter whose vote does not count: its journal is new or has lost records, and the other
+/// members have not yet told it what it must know. Stopping another member now may leave the cluster without a quorum.
 /// </param>
 /// <param name="Members">All members in the order of the configuration.</param>
 public sealed record StoreStatus(
@@ -90,7 +100,8 @@ public sealed record StoreStatus(
     long StorageBytesInUse,
     bool IsNonVoting,
     bool LacksVote,
-    IReadOnlyList<MemberInfo> Members)
+    IReadOnlyList<MemberInfo> Members
+)
 {
     /// <summary>The slot that this member has been applying for a minute or more; null if there is none.</summary>
     public long? StuckSlot { get; init; }
@@ -120,7 +131,13 @@ public sealed record StoreStatus(
 /// <param name="PeerUrls">The URLs for its peers.</param>
 /// <param name="ClientUrls">The URLs for its clients; empty until it has started once.</param>
 /// <param name="IsNonVoting">True when it has no vote (etcd: learner).</param>
-public sealed record MemberInfo(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsNonVoting)
+public sealed record MemberInfo(
+    ulong Id,
+    string Name,
+    IReadOnlyList<string> PeerUrls,
+    IReadOnlyList<string> ClientUrls,
+    bool IsNonVoting
+)
 {
     /// <summary>Whether the member left the last ping of this node unanswered.</summary>
     public bool IsUnreachable { get; init; }
@@ -144,27 +161,33 @@ public sealed record WatchSpec(KeyRange Range, long StartRevision, bool IncludeP
 }
 
 /// <summary>
-/// A cursor into the event history. It holds no queue: a slow consumer costs nothing but its cursor. For one consumer at a time;
-/// <see cref="IDisposable.Dispose"/> may come from any thread.
+/// A cursor into the event history. It holds no queue: a slow consumer costs nothing but its cursor. For one consumer
+/// at a time; <see cref="IDisposable.Dispose"/> may come from any thread.
 /// </summary>
 public interface IKvWatcher : IDisposable
 {
     /// <summary>The store's revision when the watcher was opened.</summary>
     long CreatedRevision { get; }
 
-    /// <summary><see cref="TryRead"/> has returned every event for this watcher at or below this revision. Starts at <c>StartRevision − 1</c>.</summary>
+    /// <summary>
+    /// <see cref="TryRead"/> has returned every event for this watcher at or below this revision. Starts at
+    /// <c>StartRevision − 1</c>.
+    /// </summary>
     long DeliveredThrough { get; }
 
     /// <summary>
-    /// Returns the next events in order: whole revisions, at most about <paramref name="maxBytes"/> bytes unless a single revision is larger. Returns none
-    /// when the watcher has caught up. Never blocks.
+    /// Returns the next events in order: whole revisions, at most about <paramref name="maxBytes"/> bytes unless a
+    /// single revision is larger. Returns none when the watcher has caught up. Never blocks.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/>: the cursor's revision is gone; <see cref="KvException.CompactRevision"/> is the lowest that is left.
+    /// <see cref="KvErrorCode.Compacted"/>: the cursor's revision is gone; <see cref="KvException.CompactRevision"/> is
+    /// the lowest that is left.
     /// </exception>
     WatchBatch TryRead(int maxBytes);
 
-    /// <summary>As <see cref="TryRead"/>, but waits for events or progress. Replaces the callback of <see cref="OnReady"/>.</summary>
+    /// <summary>
+    /// As <see cref="TryRead"/>, but waits for events or progress. Replaces the callback of <see cref="OnReady"/>.
+    /// </summary>
     /// <exception cref="KvException">As from <see cref="TryRead"/>.</exception>
     /// <exception cref="OperationCanceledException">
     /// <paramref name="cancellationToken"/> fired. Nothing is lost: the next read continues from here.
@@ -172,24 +195,29 @@ public interface IKvWatcher : IDisposable
     ValueTask<WatchBatch> ReadAsync(int maxBytes, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Sets the callback for when <see cref="TryRead"/> may have something new or will fail. It comes from any thread, possibly without need, and must be
-    /// cheap and neither block nor throw. Set it before the first <see cref="TryRead"/>.
+    /// Sets the callback for when <see cref="TryRead"/> may have something new or will fail. It comes from any thread,
+    /// possibly without need, and must be cheap and neither block nor throw. Set it before the first
+    /// <see cref="TryRead"/>.
     /// </summary>
     void OnReady(Action callback);
 }
 
 /// <summary>Events returned by one read of a watcher.</summary>
-/// <param name="Revision">The store's revision that the read saw. The cursor stands there when <paramref name="CaughtUp"/>.</param>
+/// <param name="Revision">
+/// The store's revision that the read saw. The cursor stands there when <paramref name="CaughtUp"/>.
+/// </param>
 /// <param name="Events">Whole revisions in order.</param>
 /// <param name="CaughtUp">Whether nothing is left up to <paramref name="Revision"/>.</param>
 public readonly record struct WatchBatch(long Revision, IReadOnlyList<KvEvent> Events, bool CaughtUp)
 {
-    /// <summary>Users and roles at <see cref="Revision"/>, to check who may see the events; null when there are no events.</summary>
+    /// <summary>
+    /// Users and roles at <see cref="Revision"/>, to check who may see the events; null when there are no events.
+    /// </summary>
     public AuthState? Auth { get; init; }
 
     /// <summary>
-    /// Whether the client must hear <see cref="Revision"/> after the events. A compaction may soon take the last revision that it has heard of, and it could
-    /// not resume from there.
+    /// Whether the client must hear <see cref="Revision"/> after the events. A compaction may soon take the last
+    /// revision that it has heard of, and it could not resume from there.
     /// </summary>
     public bool TellProgress { get; init; }
 }

@@ -1,7 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Separates keys that have nothing to do with each other. All spaces share revisions, history, leases, watches, compaction, quota and snapshots.
+/// Separates keys that have nothing to do with each other. All spaces share revisions, history, leases, watches,
+/// compaction, quota and snapshots.
 /// </summary>
 public enum KeySpace : byte
 {
@@ -16,11 +17,13 @@ public enum KeySpace : byte
 }
 
 /// <summary>
-/// A range of keys: exactly <see cref="Start"/> when <see cref="End"/> is null, every key ≥ <see cref="Start"/> when <see cref="End"/> is empty, else the
-/// half-open interval. Keys are ordered by unsigned bytes.
+/// A range of keys: exactly <see cref="Start"/> when <see cref="End"/> is null, every key ≥ <see cref="Start"/> when
+/// <see cref="End"/> is empty, else the half-open interval. Keys are ordered by unsigned bytes.
 /// </summary>
 /// <param name="Start">First key.</param>
-/// <param name="End">Null = the single key; empty = unbounded; else the exclusive end. An end ≤ start makes an empty range.</param>
+/// <param name="End">
+/// Null = the single key; empty = unbounded; else the exclusive end. An end ≤ start makes an empty range.
+/// </param>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>The space of the keys.</summary>
@@ -36,7 +39,11 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     public bool Contains(ReadOnlySpan<byte> key)
     {
         var fromStart = key.SequenceCompareTo(Start.Span);
-        if (End is not { } end) return fromStart == 0;
+        if (End is not { } end)
+        {
+            return fromStart == 0;
+        }
+
         return fromStart >= 0 && (end.IsEmpty || key.SequenceCompareTo(end.Span) < 0);
     }
 
@@ -47,27 +54,44 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     internal static byte[] After(ReadOnlySpan<byte> prefix)
     {
         var length = prefix.LastIndexOfAnyExcept((byte)0xFF) + 1;
-        if (length == 0) return [];
+        if (length == 0)
+        {
+            return [];
+        }
+
         var end = prefix[..length].ToArray();
         end[^1]++;
         return end;
     }
 
-    /// <summary>A key as the state holds it: behind the number of its space. So the same tree and the same history hold all spaces.</summary>
+    /// <summary>
+    /// A key as the state holds it: behind the number of its space. So the same tree and the same history hold all
+    /// spaces.
+    /// </summary>
     internal static byte[] Inner(KeySpace space, ReadOnlySpan<byte> key) => [(byte)space, .. key];
 
-    /// <summary>The same for the key of a record: a user's key stands there alone, any other key behind its space.</summary>
+    /// <summary>
+    /// The same for the key of a record: a user's key stands there alone, any other key behind its space.
+    /// </summary>
     /// <exception cref="FormatException">The space is missing or unknown.</exception>
     internal static byte[] Inner(bool ofUser, ReadOnlySpan<byte> key)
     {
-        if (ofUser) return Inner(KeySpace.User, key);
-        return !key.IsEmpty && ByteReader.Space(key[0]) != KeySpace.User ? key.ToArray() : throw new FormatException("the space of a key is missing");
+        if (ofUser)
+        {
+            return Inner(KeySpace.User, key);
+        }
+
+        return !key.IsEmpty && ByteReader.Space(key[0]) != KeySpace.User
+            ? key.ToArray()
+            : throw new FormatException("the space of a key is missing");
     }
 
     /// <summary>The range of keys as the state holds them.</summary>
     internal KeyRange ToInner()
     {
         var start = Inner(Space, Start.Span);
-        return End is not { } end ? SingleKey(start) : new KeyRange(start, end.IsEmpty ? new[] { (byte)(Space + 1) } : Inner(Space, end.Span));
+        return End is not { } end
+            ? SingleKey(start)
+            : new KeyRange(start, end.IsEmpty ? new[] { (byte)(Space + 1) } : Inner(Space, end.Span));
     }
 }

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>A key with its value and metadata, as APIs show it. Immutable; its byte memory is shared and never written.</summary>
+/// <summary>
+/// A key with its value and metadata, as APIs show it. Immutable; its byte memory is shared and never written.
+/// </summary>
 /// <param name="Key">The key.</param>
 /// <param name="Value">The value; empty when the read left it out.</param>
 /// <param name="CreateRevision">Revision that created the key, since it was last deleted.</param>
@@ -10,7 +12,13 @@ namespace PaxosStore.Kv;
 /// <param name="Version">Number of changes since creation, from 1.</param>
 /// <param name="Lease">The attached key lease, or 0.</param>
 public sealed record KeyValue(
-    ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, long CreateRevision, long ModRevision, long Version, long Lease)
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Value,
+    long CreateRevision,
+    long ModRevision,
+    long Version,
+    long Lease
+)
 {
     internal static KeyValue Read(ref ByteReader reader) =>
         new(reader.Bytes(), reader.Bytes(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
@@ -24,7 +32,13 @@ public sealed record KeyValue(
     }
 
     internal void Write(ByteWriter writer) =>
-        writer.Bytes(Key.Span).Bytes(Value.Span).Signed(CreateRevision).Signed(ModRevision).Signed(Version).Signed(Lease);
+        writer
+            .Bytes(Key.Span)
+            .Bytes(Value.Span)
+            .Signed(CreateRevision)
+            .Signed(ModRevision)
+            .Signed(Version)
+            .Signed(Lease);
 }
 
 /// <summary>One change of one key.</summary>
@@ -33,7 +47,8 @@ public sealed record KeyValue(
 /// <param name="Previous">The key before the change; null when it did not exist or that version is compacted.</param>
 public sealed record KvEvent(bool IsDelete, KeyValue Kv, KeyValue? Previous)
 {
-    internal static KvEvent Read(ref ByteReader reader) => new(reader.Flag(), KeyValue.Read(ref reader), KeyValue.ReadOptional(ref reader));
+    internal static KvEvent Read(ref ByteReader reader) =>
+        new(reader.Flag(), KeyValue.Read(ref reader), KeyValue.ReadOptional(ref reader));
 
     internal void Write(ByteWriter writer)
     {
@@ -46,6 +61,13 @@ public sealed record KvEvent(bool IsDelete, KeyValue Kv, KeyValue? Previous)
 /// <summary>A key lease as readers see it.</summary>
 /// <param name="Id">Its id.</param>
 /// <param name="GrantedTtlSeconds">The granted TTL.</param>
-/// <param name="RemainingSeconds">Whole seconds left by the view's log time; may be ≤ 0 just before the lease ends.</param>
+/// <param name="RemainingSeconds">
+/// Whole seconds left by the view's log time; may be ≤ 0 just before the lease ends.
+/// </param>
 /// <param name="Keys">Attached user keys in byte order.</param>
-public sealed record LeaseInfo(long Id, long GrantedTtlSeconds, long RemainingSeconds, ImmutableArray<ReadOnlyMemory<byte>> Keys);
+public sealed record LeaseInfo(
+    long Id,
+    long GrantedTtlSeconds,
+    long RemainingSeconds,
+    ImmutableArray<ReadOnlyMemory<byte>> Keys
+);

@@ -18,17 +18,25 @@ internal static class AuthRecord
     {
         writer.Text(user.Name);
         writer.Flag(user.PasswordHash is not null);
-        if (user.PasswordHash is { } hash) writer.Text(hash);
+        if (user.PasswordHash is { } hash)
+        {
+            writer.Text(hash);
+        }
+
         writer.Texts([.. user.Roles]);
     }
 
     public static AuthUser ReadUser(ref ByteReader reader)
     {
-        var (name, hash) = (reader.Text(), reader.Flag() ? reader.Text() : null);
+        var name = reader.Text();
+        var hash = reader.Flag() ? reader.Text() : null;
         var roles = reader.Texts();
         for (var i = 1; i < roles.Length; i++)
         {
-            if (string.CompareOrdinal(roles[i - 1], roles[i]) >= 0) throw new FormatException("roles of a user are not in order");
+            if (string.CompareOrdinal(roles[i - 1], roles[i]) >= 0)
+            {
+                throw new FormatException("roles of a user are not in order");
+            }
         }
 
         return new AuthUser(name, hash, ImmutableSortedSet.Create(StringComparer.Ordinal, [.. roles]));
@@ -38,12 +46,16 @@ internal static class AuthRecord
     {
         writer.Text(role.Name);
         writer.Unsigned((uint)role.Permissions.Length);
-        foreach (var permission in role.Permissions) permission.Write(writer);
+        foreach (var permission in role.Permissions)
+        {
+            permission.Write(writer);
+        }
     }
 
     public static AuthRole ReadRole(ref ByteReader reader)
     {
-        var (name, count) = (reader.Text(), reader.Count());
+        var name = reader.Text();
+        var count = reader.Count();
         var permissions = ImmutableArray.CreateBuilder<Permission>();
         for (var i = 0; i < count; i++)
         {
@@ -51,7 +63,10 @@ internal static class AuthRecord
             var read = Permission.Read(ref reader);
             var end = read.Range.End is { } bytes ? bytes.ToArray() : (ReadOnlyMemory<byte>?)null;
             permissions.Add(read with { Range = read.Range with { Start = read.Range.Start.ToArray(), End = end } });
-            if (i > 0 && AuthState.Compare(permissions[i - 1].Range, permissions[i].Range) >= 0) throw new FormatException("permissions are not in order");
+            if (i > 0 && AuthState.Compare(permissions[i - 1].Range, permissions[i].Range) >= 0)
+            {
+                throw new FormatException("permissions are not in order");
+            }
         }
 
         return new AuthRole(name, permissions.ToImmutable());
@@ -82,8 +97,14 @@ internal sealed class AuthBuilder
     private AuthTokens _tokens = AuthTokens.None;
     private (SnapshotTag Tag, string Name) _last;
 
-    public AuthBuilder(ref ByteReader reader) =>
-        (_enabled, _revision, _users, _roles, _tokenCount) = (reader.Flag(), reader.Signed(), reader.Unsigned(), reader.Unsigned(), reader.Unsigned());
+    public AuthBuilder(ref ByteReader reader)
+    {
+        _enabled = reader.Flag();
+        _revision = reader.Signed();
+        _users = reader.Unsigned();
+        _roles = reader.Unsigned();
+        _tokenCount = reader.Unsigned();
+    }
 
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
     public void Take(SnapshotTag tag, ref ByteReader reader)
@@ -101,22 +122,46 @@ internal sealed class AuthBuilder
                 break;
             default:
                 (name, var token) = AuthRecord.ReadToken(ref reader);
-                if (!_byName.ContainsKey(token.User)) throw new FormatException("a token belongs to no user");
+                if (!_byName.ContainsKey(token.User))
+                {
+                    throw new FormatException("a token belongs to no user");
+                }
+
                 _tokens = _tokens.Set(name, token);
                 break;
         }
 
-        if (_last.Tag == tag && string.CompareOrdinal(_last.Name, name) >= 0) throw new FormatException("users, roles or tokens are not in order");
+        if (_last.Tag == tag && string.CompareOrdinal(_last.Name, name) >= 0)
+        {
+            throw new FormatException("users, roles or tokens are not in order");
+        }
+
         _last = (tag, name);
     }
 
     /// <exception cref="FormatException">A record is missing.</exception>
     public AuthState Finish()
     {
-        if ((ulong)_byName.Count != _users) throw new FormatException($"{_byName.Count} of {_users} users are there");
-        if ((ulong)_rolesByName.Count != _roles) throw new FormatException($"{_rolesByName.Count} of {_roles} roles are there");
-        if ((ulong)_tokens.Count != _tokenCount) throw new FormatException($"{_tokens.Count} of {_tokenCount} tokens are there");
-        if (_revision < 1) throw new FormatException("the revision of users and roles is not positive");
+        if ((ulong)_byName.Count != _users)
+        {
+            throw new FormatException($"{_byName.Count} of {_users} users are there");
+        }
+
+        if ((ulong)_rolesByName.Count != _roles)
+        {
+            throw new FormatException($"{_rolesByName.Count} of {_roles} roles are there");
+        }
+
+        if ((ulong)_tokens.Count != _tokenCount)
+        {
+            throw new FormatException($"{_tokens.Count} of {_tokenCount} tokens are there");
+        }
+
+        if (_revision < 1)
+        {
+            throw new FormatException("the revision of users and roles is not positive");
+        }
+
         return AuthState.Restore(_enabled, _revision, _byName.Values, _rolesByName.Values, _tokens);
     }
 }

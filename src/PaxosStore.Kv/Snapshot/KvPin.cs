@@ -1,11 +1,18 @@
 namespace PaxosStore.Kv;
 
-/// <summary>Keeps the history of a view until it is disposed. Dispose it soon: until then compaction frees no memory above the view.</summary>
+/// <summary>
+/// Keeps the history of a view until it is disposed. Dispose it soon: until then compaction frees no memory above the
+/// view.
+/// </summary>
 public sealed class KvPin : IDisposable
 {
     private readonly ViewPins _pins;
 
-    internal KvPin(ViewPins pins, KvView view) => (_pins, View) = (pins, view);
+    internal KvPin(ViewPins pins, KvView view)
+    {
+        _pins = pins;
+        View = view;
+    }
 
     /// <summary>The pinned view.</summary>
     public KvView View { get; }
@@ -21,8 +28,8 @@ internal sealed class ViewPins
     private readonly List<KvPin> _pins = [];
 
     /// <summary>
-    /// Reads the view and adds the pin in one step for <see cref="Floor"/>. So a trim either sees the pin, or goes by a view that was published before the
-    /// pin read its own.
+    /// Reads the view and adds the pin in one step for <see cref="Floor"/>. So a trim either sees the pin, or goes by a
+    /// view that was published before the pin read its own.
     /// </summary>
     public KvPin Pin(WatchHub hub)
     {
@@ -36,7 +43,10 @@ internal sealed class ViewPins
 
     public void Remove(KvPin pin)
     {
-        lock (_gate) _pins.Remove(pin);
+        lock (_gate)
+        {
+            _pins.Remove(pin);
+        }
     }
 
     /// <summary>Releases the pins that hold too much compacted history, such as that of a stalled backup.</summary>
@@ -57,7 +67,11 @@ internal sealed class ViewPins
         lock (_gate)
         {
             var floor = long.MaxValue;
-            foreach (var pin in _pins) floor = Math.Min(floor, pin.View.CompactRevision);
+            foreach (var pin in _pins)
+            {
+                floor = Math.Min(floor, pin.View.CompactRevision);
+            }
+
             return floor;
         }
     }

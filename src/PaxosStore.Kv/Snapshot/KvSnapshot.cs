@@ -3,8 +3,9 @@ using System.Security.Cryptography;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Writes a state as one stream of bytes: a header of 64 bytes, records, and an end record with the SHA-256 of all before it. The same state gives the same
-/// bytes on every node. Each record is its length (32 bits, little-endian), a tag and the fields of that tag; see <see cref="SnapshotTag"/>.
+/// Writes a state as one stream of bytes: a header of 64 bytes, records, and an end record with the SHA-256 of all
+/// before it. The same state gives the same bytes on every node. Each record is its length (32 bits, little-endian), a
+/// tag and the fields of that tag; see <see cref="SnapshotTag"/>.
 /// </summary>
 public static class KvSnapshot
 {
@@ -14,11 +15,13 @@ public static class KvSnapshot
     internal const int LengthBytes = 4;
 
     /// <summary>
-    /// Returns the snapshot of <paramref name="view"/> in chunks of <paramref name="chunkBytes"/> bytes, the last one shorter. It makes them while they are
-    /// read; each is valid until the next is asked for. Safe on any thread beside the applier. Pin the view (<see cref="KvStateMachine.PinView"/>), or a
-    /// compaction may overtake it.
+    /// Returns the snapshot of <paramref name="view"/> in chunks of <paramref name="chunkBytes"/> bytes, the last one
+    /// shorter. It makes them while they are read; each is valid until the next is asked for. Safe on any thread beside
+    /// the applier. Pin the view (<see cref="KvStateMachine.PinView"/>), or a compaction may overtake it.
     /// </summary>
-    /// <exception cref="KvException">While reading: <see cref="KvErrorCode.Compacted"/>, a compaction has overtaken a view that was not pinned.</exception>
+    /// <exception cref="KvException">
+    /// While reading: <see cref="KvErrorCode.Compacted"/>, a compaction has overtaken a view that was not pinned.
+    /// </exception>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(KvView view, int chunkBytes = DefaultChunkBytes)
     {
         ArgumentNullException.ThrowIfNull(view);
@@ -28,11 +31,17 @@ public static class KvSnapshot
         IEnumerable<ReadOnlyMemory<byte>> WithHash()
         {
             using var hash = NewHash();
-            foreach (var chunk in Cut(view, chunkBytes, hash)) yield return chunk;
+            foreach (var chunk in Cut(view, chunkBytes, hash))
+            {
+                yield return chunk;
+            }
         }
     }
 
-    /// <summary>The same. Once all chunks are read, <paramref name="hash"/> (a new one from <see cref="NewHash"/>) covers all their bytes.</summary>
+    /// <summary>
+    /// The same. Once all chunks are read, <paramref name="hash"/> (a new one from <see cref="NewHash"/>) covers all
+    /// their bytes.
+    /// </summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(KvView view, int chunkBytes, IncrementalHash hash)
     {
         ArgumentNullException.ThrowIfNull(view);
@@ -47,23 +56,32 @@ public static class KvSnapshot
     private static IEnumerable<ReadOnlyMemory<byte>> Cut(KvView view, int chunkBytes, IncrementalHash hash)
     {
         var chunk = new byte[chunkBytes];
-        var (filled, hashed) = (0, 0);
+        var filled = 0;
+        var hashed = 0;
         foreach (var piece in Pieces(view, HashSoFar))
         {
-            for (var rest = piece; !rest.IsEmpty;)
+            for (var rest = piece; !rest.IsEmpty; )
             {
                 var taken = Math.Min(rest.Length, chunkBytes - filled);
                 rest[..taken].CopyTo(chunk.AsMemory(filled));
                 filled += taken;
                 rest = rest[taken..];
-                if (filled < chunkBytes) continue;
+                if (filled < chunkBytes)
+                {
+                    continue;
+                }
+
                 HashFilled();
                 yield return chunk;
                 filled = hashed = 0;
             }
         }
 
-        if (filled == 0) yield break;
+        if (filled == 0)
+        {
+            yield break;
+        }
+
         HashFilled();
         yield return chunk.AsMemory(0, filled);
 
@@ -82,21 +100,33 @@ public static class KvSnapshot
     }
 
     /// <summary>
-    /// All bytes in order. Each piece is valid until the next is asked for. Calls <paramref name="hashSoFar"/> once everything before the end record is out.
+    /// All bytes in order. Each piece is valid until the next is asked for. Calls <paramref name="hashSoFar"/> once
+    /// everything before the end record is out.
     /// </summary>
     private static IEnumerable<ReadOnlyMemory<byte>> Pieces(KvView view, Func<byte[]> hashSoFar)
     {
         yield return new KvSnapshotHeader(
-            view.AppliedSlot, view.Revision, view.CompactRevision, view.Root?.Live ?? 0, SnapshotVersions.Count(view), view.LogTime, view.Term).ToBytes();
+            view.AppliedSlot,
+            view.Revision,
+            view.CompactRevision,
+            view.Root?.Live ?? 0,
+            SnapshotVersions.Count(view),
+            view.LogTime,
+            view.Term
+        ).ToBytes();
 
         var writer = new ByteWriter(1024);
         foreach (var tail in Records(view, writer))
         {
             yield return Frame(writer, tail.Length);
-            if (!tail.IsEmpty) yield return tail;
+            if (!tail.IsEmpty)
+            {
+                yield return tail;
+            }
         }
 
-        // The applier raises the trim mark before its first cut. If the mark is still not above the view, nothing was missing.
+        // The applier raises the trim mark before its first cut. If the mark is still not above the view, nothing was
+        // missing.
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         var digest = hashSoFar();
         Begin(writer, SnapshotTag.End);
@@ -125,7 +155,10 @@ public static class KvSnapshot
 
         foreach (var version in SnapshotVersions.Events(view))
         {
-            Begin(writer, (version.IsTombstone ? SnapshotTag.Delete : SnapshotTag.Put) | SnapshotRecord.SpaceOf(version));
+            Begin(
+                writer,
+                (version.IsTombstone ? SnapshotTag.Delete : SnapshotTag.Put) | SnapshotRecord.SpaceOf(version)
+            );
             yield return SnapshotRecord.WriteVersion(writer, version);
         }
 
@@ -159,7 +192,10 @@ public static class KvSnapshot
 
         if (!view.Auth.IsUntouched)
         {
-            foreach (var record in AuthRecords(view.Auth, writer)) yield return record;
+            foreach (var record in AuthRecords(view.Auth, writer))
+            {
+                yield return record;
+            }
         }
 
         if (!view.Cluster.IsInitial)

@@ -11,7 +11,14 @@ namespace PaxosStore.Kv;
 /// <param name="LogTime">Elapsed time as the leaders counted it.</param>
 /// <param name="Term">Highest ballot round of the log so far.</param>
 public sealed record KvSnapshotHeader(
-    long Slot, long Revision, long CompactRevision, long LiveKeys, long Versions, TimeSpan LogTime, ulong Term)
+    long Slot,
+    long Revision,
+    long CompactRevision,
+    long LiveKeys,
+    long Versions,
+    TimeSpan LogTime,
+    ulong Term
+)
 {
     /// <summary>Length in bytes.</summary>
     public const int Length = 64;
@@ -24,18 +31,42 @@ public sealed record KvSnapshotHeader(
     /// <exception cref="FormatException">The bytes are too few or no header.</exception>
     public static KvSnapshotHeader Parse(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < Length) throw new FormatException($"A snapshot begins with {Length} bytes; there are only {bytes.Length}.");
-        if (!bytes.StartsWith(Magic[..^1])) throw new FormatException("This is no PaxosStore snapshot: it does not begin with PXSTORE.");
+        if (bytes.Length < Length)
+        {
+            throw new FormatException($"A snapshot begins with {Length} bytes; there are only {bytes.Length}.");
+        }
+
+        if (!bytes.StartsWith(Magic[..^1]))
+        {
+            throw new FormatException("This is no PaxosStore snapshot: it does not begin with PXSTORE.");
+        }
+
         if (bytes[Magic.Length - 1] != Magic[^1])
         {
             throw new FormatException(
-                $"The snapshot has format {bytes[Magic.Length - 1]}, this program reads format {Magic[^1]}: use the version that wrote it.");
+                $"The snapshot has format {bytes[Magic.Length - 1]}, this program reads format {Magic[^1]}: "
+                    + "use the version that wrote it."
+            );
         }
 
         var header = new KvSnapshotHeader(
-            Number(bytes, 1), Number(bytes, 2), Number(bytes, 3), Number(bytes, 4), Number(bytes, 5), new TimeSpan(Number(bytes, 6)), (ulong)Number(bytes, 7));
-        if (header.Slot < 0 || header.Revision < 1 || header.CompactRevision < -1 || header.CompactRevision > header.Revision
-            || header.LiveKeys < 0 || header.Versions < header.LiveKeys || header.LogTime < TimeSpan.Zero)
+            Number(bytes, 1),
+            Number(bytes, 2),
+            Number(bytes, 3),
+            Number(bytes, 4),
+            Number(bytes, 5),
+            new TimeSpan(Number(bytes, 6)),
+            (ulong)Number(bytes, 7)
+        );
+        if (
+            header.Slot < 0
+            || header.Revision < 1
+            || header.CompactRevision < -1
+            || header.CompactRevision > header.Revision
+            || header.LiveKeys < 0
+            || header.Versions < header.LiveKeys
+            || header.LogTime < TimeSpan.Zero
+        )
         {
             throw new FormatException($"The snapshot's header is damaged: {header}.");
         }
@@ -48,9 +79,14 @@ public sealed record KvSnapshotHeader(
         var bytes = new byte[Length];
         Magic.CopyTo(bytes);
         long[] numbers = [Slot, Revision, CompactRevision, LiveKeys, Versions, LogTime.Ticks, (long)Term];
-        for (var i = 0; i < numbers.Length; i++) BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8 * (i + 1)), numbers[i]);
+        for (var i = 0; i < numbers.Length; i++)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8 * (i + 1)), numbers[i]);
+        }
+
         return bytes;
     }
 
-    private static long Number(ReadOnlySpan<byte> bytes, int index) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(8 * index)..]);
+    private static long Number(ReadOnlySpan<byte> bytes, int index) =>
+        BinaryPrimitives.ReadInt64LittleEndian(bytes[(8 * index)..]);
 }

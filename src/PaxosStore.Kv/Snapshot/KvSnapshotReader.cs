@@ -4,8 +4,9 @@ using System.Security.Cryptography;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Builds a state from the bytes of a snapshot, given in order in pieces of any size. Beside the state it holds one piece and one record. Any damage causes a
-/// <see cref="FormatException"/> that names it and its byte. The reader returns the state only if everything was right.
+/// Builds a state from the bytes of a snapshot, given in order in pieces of any size. Beside the state it holds one
+/// piece and one record. Any damage causes a <see cref="FormatException"/> that names it and its byte. The reader
+/// returns the state only if everything was right.
 /// </summary>
 public sealed class KvSnapshotReader : IDisposable
 {
@@ -46,16 +47,30 @@ public sealed class KvSnapshotReader : IDisposable
     /// <exception cref="FormatException">The snapshot is damaged. The reader can't be used any more.</exception>
     public void Add(ReadOnlySpan<byte> bytes)
     {
-        if (_failed) throw new FormatException("The snapshot was found damaged before.");
+        if (_failed)
+        {
+            throw new FormatException("The snapshot was found damaged before.");
+        }
+
         try
         {
-            if (!IsComplete) bytes = TakeIn(bytes);
-            if (IsComplete && !bytes.IsEmpty) throw new FormatException("bytes follow the end");
+            if (!IsComplete)
+            {
+                bytes = TakeIn(bytes);
+            }
+
+            if (IsComplete && !bytes.IsEmpty)
+            {
+                throw new FormatException("bytes follow the end");
+            }
         }
         catch (FormatException e)
         {
             _failed = true;
-            throw new FormatException($"The snapshot is damaged at byte {_offset}: {e.Message.TrimEnd('.')}. Use another copy.", e);
+            throw new FormatException(
+                $"The snapshot is damaged at byte {_offset}: {e.Message.TrimEnd('.')}. Use another copy.",
+                e
+            );
         }
     }
 
@@ -65,7 +80,9 @@ public sealed class KvSnapshotReader : IDisposable
 
     /// <summary>Returns the state as the first one of a new cluster. Can be called once.</summary>
     /// <exception cref="FormatException">The end is missing.</exception>
-    /// <exception cref="ArgumentOutOfRangeException">The revision would jump back or out of range, or the slot is negative.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The revision would jump back or out of range, or the slot is negative.
+    /// </exception>
     public KvStateMachine Complete(RestoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -81,8 +98,18 @@ public sealed class KvSnapshotReader : IDisposable
 
     private KvState TakeState()
     {
-        if (_failed) throw new FormatException("The snapshot was found damaged before.");
-        if (!IsComplete) throw new FormatException($"The snapshot ends too early, at byte {_offset + _filled}: it was not written or copied whole.");
+        if (_failed)
+        {
+            throw new FormatException("The snapshot was found damaged before.");
+        }
+
+        if (!IsComplete)
+        {
+            throw new FormatException(
+                $"The snapshot ends too early, at byte {_offset + _filled}: it was not written or copied whole."
+            );
+        }
+
         var state = _state ?? throw new InvalidOperationException("The state has been handed out already.");
         _state = null;
         return state;
@@ -92,13 +119,21 @@ public sealed class KvSnapshotReader : IDisposable
     private ReadOnlySpan<byte> TakeIn(ReadOnlySpan<byte> bytes)
     {
         var needed = checked(_filled + bytes.Length);
-        if (_buffer.Length < needed) Array.Resize(ref _buffer, (int)Math.Max(needed, Math.Min(_buffer.Length * 2L, Array.MaxLength)));
+        if (_buffer.Length < needed)
+        {
+            Array.Resize(ref _buffer, (int)Math.Max(needed, Math.Min(_buffer.Length * 2L, Array.MaxLength)));
+        }
+
         bytes.CopyTo(_buffer.AsSpan(_filled));
         _filled += bytes.Length;
         var position = 0;
         if (Header is null)
         {
-            if (_filled < KvSnapshotHeader.Length) return default;
+            if (_filled < KvSnapshotHeader.Length)
+            {
+                return default;
+            }
+
             Header = KvSnapshotHeader.Parse(_buffer);
             _builder = new StateBuilder(Header, _verifier);
             _hash.AppendData(_buffer, 0, KvSnapshotHeader.Length);
@@ -114,7 +149,11 @@ public sealed class KvSnapshotReader : IDisposable
         }
 
         var rest = _filled - position;
-        if (IsComplete) return bytes[^rest..];
+        if (IsComplete)
+        {
+            return bytes[^rest..];
+        }
+
         _buffer.AsSpan(position, rest).CopyTo(_buffer);
         _filled = rest;
         return default;
@@ -123,9 +162,17 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>Length of the record at <paramref name="position"/>; null until all of it is there.</summary>
     private int? NextRecord(int position)
     {
-        if (_filled - position < KvSnapshot.LengthBytes) return null;
+        if (_filled - position < KvSnapshot.LengthBytes)
+        {
+            return null;
+        }
+
         var length = BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(position));
-        if (length == 0 || length > Array.MaxLength - KvSnapshot.LengthBytes) throw new FormatException($"a record can't be {length} bytes long");
+        if (length == 0 || length > Array.MaxLength - KvSnapshot.LengthBytes)
+        {
+            throw new FormatException($"a record can't be {length} bytes long");
+        }
+
         return _filled - position - KvSnapshot.LengthBytes < length ? null : (int)length;
     }
 
@@ -139,7 +186,11 @@ public sealed class KvSnapshotReader : IDisposable
             return;
         }
 
-        if (!record.Span[1..].SequenceEqual(_hash.GetHashAndReset())) throw new FormatException("the SHA-256 does not match the content");
+        if (!record.Span[1..].SequenceEqual(_hash.GetHashAndReset()))
+        {
+            throw new FormatException("the SHA-256 does not match the content");
+        }
+
         _state = _builder!.Finish();
         _builder = null;
         IsComplete = true;

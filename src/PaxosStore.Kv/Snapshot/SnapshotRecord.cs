@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>Kinds of records. <see cref="End"/> stands last, the others in the order of their numbers. Never change one.</summary>
+/// <summary>
+/// Kinds of records. <see cref="End"/> stands last, the others in the order of their numbers. Never change one.
+/// </summary>
 internal enum SnapshotTag : byte
 {
     /// <summary>Counters of the state and of the records that follow. Stands first and once.</summary>
@@ -35,7 +37,10 @@ internal enum SnapshotTag : byte
     /// <summary>SHA-256 of everything before this record. Stands last and once.</summary>
     End = 10,
 
-    /// <summary>Whether callers are checked, and how many users, roles and tokens follow. Absent when none of them was ever used.</summary>
+    /// <summary>
+    /// Whether callers are checked, and how many users, roles and tokens follow. Absent when none of them was ever
+    /// used.
+    /// </summary>
     Auth = 11,
 
     /// <summary>A user, in the order of names.</summary>
@@ -50,13 +55,22 @@ internal enum SnapshotTag : byte
     /// <summary>The replicated settings. Absent until a member has published any.</summary>
     Cluster = 15,
 
-    /// <summary>Flag for Base, Put and Delete: the key lies in another space than the users', and its space stands before it.</summary>
+    /// <summary>
+    /// Flag for Base, Put and Delete: the key lies in another space than the users', and its space stands before it.
+    /// </summary>
     WithSpace = 128,
 }
 
 /// <summary>Counters at the start of a snapshot, by which its reader checks that nothing is missing.</summary>
 internal readonly record struct SnapshotCounters(
-    long WallClockUnixMs, long DataBytes, UInt128 Checksum, ulong Leases, ulong Sessions, ulong Members, ulong Alarms);
+    long WallClockUnixMs,
+    long DataBytes,
+    UInt128 Checksum,
+    ulong Leases,
+    ulong Sessions,
+    ulong Members,
+    ulong Alarms
+);
 
 /// <summary>The bytes of single records, without frame and tag.</summary>
 internal static class SnapshotRecord
@@ -75,9 +89,19 @@ internal static class SnapshotRecord
 
     public static SnapshotCounters ReadCounters(ref ByteReader reader)
     {
-        var (wallClock, dataBytes, low, high) = (reader.Signed(), reader.Signed(), reader.Fixed64(), reader.Fixed64());
+        var wallClock = reader.Signed();
+        var dataBytes = reader.Signed();
+        var low = reader.Fixed64();
+        var high = reader.Fixed64();
         return new SnapshotCounters(
-            wallClock, dataBytes, new UInt128(high, low), reader.Unsigned(), reader.Unsigned(), reader.Unsigned(), reader.Unsigned());
+            wallClock,
+            dataBytes,
+            new UInt128(high, low),
+            reader.Unsigned(),
+            reader.Unsigned(),
+            reader.Unsigned(),
+            reader.Unsigned()
+        );
     }
 
     public static void WriteLease(ByteWriter writer, KeyLease lease)
@@ -85,14 +109,19 @@ internal static class SnapshotRecord
         writer.Signed(lease.Id);
         writer.Signed(lease.TtlSeconds);
         writer.Signed(lease.Deadline.Ticks);
-        if (lease.Ending != LeaseEnding.Delete) writer.Byte((byte)lease.Ending);
+        if (lease.Ending != LeaseEnding.Delete)
+        {
+            writer.Byte((byte)lease.Ending);
+        }
     }
 
     public static KeyLease ReadLease(ref ByteReader reader) =>
         new(reader.Signed(), reader.Signed(), new TimeSpan(reader.Signed()), ReadEnding(ref reader), KeyLeases.NoKeys);
 
     private static LeaseEnding ReadEnding(ref ByteReader reader) =>
-        reader.Skip((byte)LeaseEnding.Catalog) ? LeaseEnding.Catalog : reader.Skip((byte)LeaseEnding.Znodes) ? LeaseEnding.Znodes : LeaseEnding.Delete;
+        reader.Skip((byte)LeaseEnding.Catalog) ? LeaseEnding.Catalog
+        : reader.Skip((byte)LeaseEnding.Znodes) ? LeaseEnding.Znodes
+        : LeaseEnding.Delete;
 
     /// <summary>The flag in the tag of a version that tells its space.</summary>
     public static SnapshotTag SpaceOf(KeyVersion version) => version.Space == KeySpace.User ? 0 : SnapshotTag.WithSpace;
@@ -103,7 +132,11 @@ internal static class SnapshotRecord
         writer.Bytes(version.Space == KeySpace.User ? version.Name.Span : version.Key);
         writer.Signed(version.ModRevision);
         writer.Signed(version.ModifiedAtUnixMs);
-        if (version.IsTombstone) return default;
+        if (version.IsTombstone)
+        {
+            return default;
+        }
+
         writer.Signed(version.CreateRevision);
         writer.Signed(version.Version);
         writer.Signed(version.Lease);
@@ -120,9 +153,18 @@ internal static class SnapshotRecord
 
     public static KeyVersion ReadVersion(ref ByteReader reader, bool isTombstone, bool withSpace)
     {
-        var (key, modRevision, modifiedAt) = (KeyRange.Inner(!withSpace, reader.Bytes().Span), reader.Signed(), reader.Signed());
-        if (isTombstone) return new KeyVersion(key, default, modRevision, isTombstone: true) { ModifiedAtUnixMs = modifiedAt };
-        var (createRevision, version, lease, createdAt) = (reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
+        var key = KeyRange.Inner(!withSpace, reader.Bytes().Span);
+        var modRevision = reader.Signed();
+        var modifiedAt = reader.Signed();
+        if (isTombstone)
+        {
+            return new KeyVersion(key, default, modRevision, isTombstone: true) { ModifiedAtUnixMs = modifiedAt };
+        }
+
+        var createRevision = reader.Signed();
+        var version = reader.Signed();
+        var lease = reader.Signed();
+        var createdAt = reader.Signed();
         var attributes = reader.Flag() ? new KeyAttributes(reader.Unsigned(), reader.Signed()) : null;
         return new KeyVersion(key, reader.Rest().ToArray(), modRevision, isTombstone: false)
         {
@@ -155,7 +197,8 @@ internal static class SnapshotRecord
 
     public static (ulong Id, MemberAttributes Member) ReadMember(ref ByteReader reader)
     {
-        var (id, incarnation) = (reader.Fixed64(), reader.Fixed64());
+        var id = reader.Fixed64();
+        var incarnation = reader.Fixed64();
         return (id, new MemberAttributes(reader.Text(), reader.Texts(), incarnation));
     }
 }
@@ -166,13 +209,19 @@ internal static class SnapshotVersions
     public static long Count(KvView view) =>
         Base(view).LongCount() + view.History.End - view.History.Seek(view.CompactRevision);
 
-    /// <summary>The versions that are live at the compact revision and not among <see cref="Events"/>, in key order.</summary>
+    /// <summary>
+    /// The versions that are live at the compact revision and not among <see cref="Events"/>, in key order.
+    /// </summary>
     public static IEnumerable<KeyVersion> Base(KvView view)
     {
         var compactRevision = view.CompactRevision;
-        if (compactRevision <= 0) yield break;
+        if (compactRevision <= 0)
+        {
+            yield break;
+        }
+
         var above = new Stack<KeyNode>();
-        for (var node = view.Root; node is not null || above.Count > 0;)
+        for (var node = view.Root; node is not null || above.Count > 0; )
         {
             if (node is not null)
             {
@@ -182,7 +231,11 @@ internal static class SnapshotVersions
             }
 
             node = above.Pop();
-            if (node.Head.LiveAt(compactRevision) is { } version && version.ModRevision < compactRevision) yield return version;
+            if (node.Head.LiveAt(compactRevision) is { } version && version.ModRevision < compactRevision)
+            {
+                yield return version;
+            }
+
             node = node.Right;
         }
     }
@@ -192,7 +245,10 @@ internal static class SnapshotVersions
     {
         var history = view.History;
         for (var position = history.Seek(view.CompactRevision); position < history.End; position++)
-            yield return history[position] ?? throw new KvException(KvErrorCode.Compacted, compactRevision: view.Trim.Through);
+        {
+            yield return history[position]
+                ?? throw new KvException(KvErrorCode.Compacted, compactRevision: view.Trim.Through);
+        }
 
         // Seek skips trimmed events, so only the mark shows that some are missing.
         view.Trim.ThrowIfTrimmed(view.CompactRevision);

@@ -2,12 +2,19 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>Restores a state from the records of a snapshot, and refuses records that no state can have written.</summary>
+/// <summary>
+/// Restores a state from the records of a snapshot, and refuses records that no state can have written.
+/// </summary>
 /// <param name="header">The header of the snapshot.</param>
 /// <param name="verifier">Takes the versions, so that the state gets no keys; null to build the whole state.</param>
 internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier)
 {
-    private readonly KvState _state = new() { Slot = header.Slot, Term = header.Term, LogTime = header.LogTime };
+    private readonly KvState _state = new()
+    {
+        Slot = header.Slot,
+        Term = header.Term,
+        LogTime = header.LogTime,
+    };
     private SnapshotTag _last;
     private SnapshotCounters _counters;
     private ClientSession? _session;
@@ -26,8 +33,15 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         var reader = new ByteReader(record);
         var tag = (SnapshotTag)reader.Byte();
         var withSpace = tag.HasFlag(SnapshotTag.WithSpace);
-        if (withSpace) tag &= ~SnapshotTag.WithSpace;
-        Demand(!withSpace || tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.Delete, $"record {(byte)tag} has no key");
+        if (withSpace)
+        {
+            tag &= ~SnapshotTag.WithSpace;
+        }
+
+        Demand(
+            !withSpace || tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.Delete,
+            $"record {(byte)tag} has no key"
+        );
         Demand((_last == 0) == (tag == SnapshotTag.Counters), "counters do not stand first and once");
         Demand(Order(tag) >= Order(_last), "it stands behind records that it must precede");
         _last = tag;
@@ -76,19 +90,38 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     }
 
     /// <summary>Returns the state once all records have been taken.</summary>
-    /// <exception cref="FormatException">A record is missing, or the state differs from the snapshot's counters.</exception>
+    /// <exception cref="FormatException">
+    /// A record is missing, or the state differs from the snapshot's counters.
+    /// </exception>
     public KvState Finish()
     {
         var store = _state.Store;
         Demand(_last != 0, "counters are missing");
         Demand(_versions == header.Versions, $"{_versions} of {header.Versions} versions are there");
-        Demand((ulong)store.Leases.Table.Count == _counters.Leases, $"{store.Leases.Table.Count} of {_counters.Leases} leases are there");
+        Demand(
+            (ulong)store.Leases.Table.Count == _counters.Leases,
+            $"{store.Leases.Table.Count} of {_counters.Leases} leases are there"
+        );
         Demand(_sessions == _counters.Sessions, $"{_sessions} of {_counters.Sessions} client sessions are there");
-        Demand((ulong)_state.Members.Count == _counters.Members, $"{_state.Members.Count} of {_counters.Members} members are there");
-        Demand((ulong)_state.Alarms.Count == _counters.Alarms, $"{_state.Alarms.Count} of {_counters.Alarms} alarms are there");
-        if (_auth is not null) _state.Auth = _auth.Finish();
+        Demand(
+            (ulong)_state.Members.Count == _counters.Members,
+            $"{_state.Members.Count} of {_counters.Members} members are there"
+        );
+        Demand(
+            (ulong)_state.Alarms.Count == _counters.Alarms,
+            $"{_state.Alarms.Count} of {_counters.Alarms} alarms are there"
+        );
+        if (_auth is not null)
+        {
+            _state.Auth = _auth.Finish();
+        }
+
         store.FinishRestore(header.Revision, header.CompactRevision, _counters.WallClockUnixMs);
-        if (store.AttachKeys() is [var orphan, ..]) throw new FormatException($"a key has lease {orphan.Lease}, which does not exist");
+        if (store.AttachKeys() is [var orphan, ..])
+        {
+            throw new FormatException($"a key has lease {orphan.Lease}, which does not exist");
+        }
+
         var live = verifier?.Totals ?? new LiveTotals(store.Root?.Live ?? 0, store.DataBytes, store.Sum);
         var sum = live.Sum + store.Leases.Sum + _state.Auth.Sum;
         var checksum = StateHash.Of(sum, header.Revision, header.CompactRevision, header.LogTime.Ticks, live.Bytes);
@@ -98,12 +131,13 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         return _state;
     }
 
-    private static int Order(SnapshotTag tag) => tag switch
-    {
-        SnapshotTag.Delete => (int)SnapshotTag.Put,
-        SnapshotTag.Result => (int)SnapshotTag.Session,
-        _ => (int)tag,
-    };
+    private static int Order(SnapshotTag tag) =>
+        tag switch
+        {
+            SnapshotTag.Delete => (int)SnapshotTag.Put,
+            SnapshotTag.Result => (int)SnapshotTag.Session,
+            _ => (int)tag,
+        };
 
     private void Take(KeyLease lease)
     {
@@ -116,10 +150,16 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private void TakeBase(KeyVersion version)
     {
         Demand(_key is null || version.Key.AsSpan().SequenceCompareTo(_key) > 0, "keys are not in order");
-        Demand(version.ModRevision < header.CompactRevision, "a base version was made at or above the compact revision");
+        Demand(
+            version.ModRevision < header.CompactRevision,
+            "a base version was made at or above the compact revision"
+        );
         _key = version.Key;
         TakeVersion(version);
-        if (verifier is null) _state.Store.RestoreBase(version);
+        if (verifier is null)
+        {
+            _state.Store.RestoreBase(version);
+        }
     }
 
     private void TakeEvent(KeyVersion version)
@@ -128,7 +168,10 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Demand(version.ModRevision <= header.Revision, "an event lies in the future");
         _revision = version.ModRevision;
         TakeVersion(version);
-        if (verifier is null) _state.Store.RestoreEvent(version);
+        if (verifier is null)
+        {
+            _state.Store.RestoreEvent(version);
+        }
     }
 
     private void TakeVersion(KeyVersion version)
@@ -136,15 +179,25 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         _versions++;
         verifier?.Take(version, _state.Store.Leases);
         Demand(version.ModRevision > 0, "a revision is not positive");
-        if (version.IsTombstone) return;
-        Demand(version.CreateRevision > 0 && version.CreateRevision <= version.ModRevision, "a key was changed before it was created");
+        if (version.IsTombstone)
+        {
+            return;
+        }
+
+        Demand(
+            version.CreateRevision > 0 && version.CreateRevision <= version.ModRevision,
+            "a key was changed before it was created"
+        );
         Demand(version.Version > 0, "a version is not positive");
     }
 
     private void Take(ClientSession session)
     {
         Demand(_session is null || session.Id > _session.Id, "client sessions are not in order");
-        Demand(session.LastUsed >= TimeSpan.Zero && session.LastUsed <= header.LogTime, "a client session was used in the future");
+        Demand(
+            session.LastUsed >= TimeSpan.Zero && session.LastUsed <= header.LogTime,
+            "a client session was used in the future"
+        );
         Demand(++_sessions <= ClientSessions.MaxSessions, "there are too many client sessions");
         _session = session;
         _number = -1;
@@ -173,13 +226,19 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
 
     private void Take(AlarmInfo alarm)
     {
-        Demand(_state.Alarms.IsEmpty || _state.Alarms.KeyComparer.Compare(alarm, _state.Alarms.Max) > 0, "alarms are not in order");
+        Demand(
+            _state.Alarms.IsEmpty || _state.Alarms.KeyComparer.Compare(alarm, _state.Alarms.Max) > 0,
+            "alarms are not in order"
+        );
         Demand(alarm.Kind != AlarmKind.None, "an alarm has no kind");
         _state.Alarms = _state.Alarms.Add(alarm);
     }
 
     private static void Demand([System.Diagnostics.CodeAnalysis.DoesNotReturnIf(false)] bool holds, string otherwise)
     {
-        if (!holds) throw new FormatException(otherwise);
+        if (!holds)
+        {
+            throw new FormatException(otherwise);
+        }
     }
 }

@@ -9,8 +9,10 @@ internal readonly record struct LiveTotals(long Keys, long Bytes, UInt128 Sum);
 /// </summary>
 internal sealed class VersionVerifier(KvView source)
 {
-    private readonly IEnumerator<KeyVersion> _written =
-        SnapshotVersions.Base(source).Concat(SnapshotVersions.Events(source)).GetEnumerator();
+    private readonly IEnumerator<KeyVersion> _written = SnapshotVersions
+        .Base(source)
+        .Concat(SnapshotVersions.Events(source))
+        .GetEnumerator();
 
     public LiveTotals Totals { get; private set; }
 

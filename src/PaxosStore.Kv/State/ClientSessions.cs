@@ -3,12 +3,15 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The memory of one client: the results of its requests that it has not acknowledged yet, so that the state machine answers a repeat and does not apply it
-/// again. The edit that made a session changes it in place, any other copies it first. The same holds for the chunks of results.
+/// The memory of one client: the results of its requests that it has not acknowledged yet, so that the state machine
+/// answers a repeat and does not apply it again. The edit that made a session changes it in place, any other copies it
+/// first. The same holds for the chunks of results.
 /// </summary>
 internal sealed class ClientSession
 {
-    /// <summary>Maximum number of request numbers remembered. When a client runs further ahead, the session forgets the lowest.</summary>
+    /// <summary>
+    /// Maximum number of request numbers remembered. When a client runs further ahead, the session forgets the lowest.
+    /// </summary>
     public const int MaxResults = 65_536;
 
     private const int ChunkBits = 6;
@@ -63,21 +66,41 @@ internal sealed class ClientSession
     public void Remember(long number, KvResult result)
     {
         Acknowledge(number - MaxResults + 1);
-        if (number < AcknowledgedBelow) return;
+        if (number < AcknowledgedBelow)
+        {
+            return;
+        }
+
         var chunk = (number >> ChunkBits) - _firstChunk;
-        if (chunk >= _chunks.Length) Array.Resize(ref _chunks, (int)chunk + 1);
+        if (chunk >= _chunks.Length)
+        {
+            Array.Resize(ref _chunks, (int)chunk + 1);
+        }
+
         ref var place = ref _chunks[chunk];
-        if (place is null || place.Edit != _edit) place = new Chunk(_edit, place);
+        if (place is null || place.Edit != _edit)
+        {
+            place = new Chunk(_edit, place);
+        }
+
         place.Results[number & (ChunkSize - 1)] = result;
     }
 
     /// <summary>Forgets the results below <paramref name="number"/>.</summary>
     public void Acknowledge(long number)
     {
-        if (number <= AcknowledgedBelow) return;
+        if (number <= AcknowledgedBelow)
+        {
+            return;
+        }
+
         AcknowledgedBelow = number;
         var gone = (number >> ChunkBits) - _firstChunk;
-        if (gone == 0) return;
+        if (gone == 0)
+        {
+            return;
+        }
+
         _chunks = gone >= _chunks.Length ? [] : _chunks[(int)gone..];
         _firstChunk += gone;
     }
@@ -87,11 +110,18 @@ internal sealed class ClientSession
     {
         for (var chunk = 0; chunk < _chunks.Length; chunk++)
         {
-            if (_chunks[chunk] is not { } held) continue;
+            if (_chunks[chunk] is not { } held)
+            {
+                continue;
+            }
+
             for (var slot = 0; slot < ChunkSize; slot++)
             {
                 var number = ((_firstChunk + chunk) << ChunkBits) + slot;
-                if (number >= AcknowledgedBelow && held.Results[slot] is { } result) yield return (number, result);
+                if (number >= AcknowledgedBelow && held.Results[slot] is { } result)
+                {
+                    yield return (number, result);
+                }
             }
         }
     }
@@ -102,7 +132,10 @@ internal sealed class ClientSession
         {
             Edit = edit;
             Results = new KvResult?[ChunkSize];
-            if (other is not null) Array.Copy(other.Results, Results, ChunkSize);
+            if (other is not null)
+            {
+                Array.Copy(other.Results, Results, ChunkSize);
+            }
         }
 
         public long Edit { get; }
@@ -111,7 +144,9 @@ internal sealed class ClientSession
     }
 }
 
-/// <summary>All client sessions: the applier's working set. <see cref="Freeze"/> makes the table that a view keeps.</summary>
+/// <summary>
+/// All client sessions: the applier's working set. <see cref="Freeze"/> makes the table that a view keeps.
+/// </summary>
 internal sealed class ClientSessions
 {
     public const int MaxSessions = 100_000;
@@ -121,12 +156,19 @@ internal sealed class ClientSessions
     private readonly Dictionary<ulong, ClientSession> _byId = [];
     private readonly SortedSet<(TimeSpan LastUsed, ulong Id)> _byUse = [];
     private readonly List<ClientSession> _changed = [];
-    private ImmutableSortedDictionary<ulong, ClientSession> _frozen = ImmutableSortedDictionary<ulong, ClientSession>.Empty;
+    private ImmutableSortedDictionary<ulong, ClientSession> _frozen = ImmutableSortedDictionary<
+        ulong,
+        ClientSession
+    >.Empty;
 
     /// <summary>Returns the session, marked as used and ready to be changed; null when the client has none.</summary>
     public ClientSession? Use(ulong id, TimeSpan now, long edit)
     {
-        if (!_byId.TryGetValue(id, out var session)) return null;
+        if (!_byId.TryGetValue(id, out var session))
+        {
+            return null;
+        }
+
         if (!session.Owned(edit))
         {
             session = session.OwnedBy(edit);
@@ -146,7 +188,11 @@ internal sealed class ClientSessions
 
     public ClientSession Open(ulong id, long acknowledgedBelow, TimeSpan now, long edit)
     {
-        if (_byId.Count >= MaxSessions) Remove(_byUse.Min.Id);
+        if (_byId.Count >= MaxSessions)
+        {
+            Remove(_byUse.Min.Id);
+        }
+
         var session = new ClientSession(id, acknowledgedBelow, now, edit);
         Restore(session);
         return session;
@@ -160,11 +206,15 @@ internal sealed class ClientSessions
         _changed.Add(session);
     }
 
-    /// <summary>Ends sessions that were unused for <see cref="IdleTime"/>: the oldest first, a bounded number at a time.</summary>
+    /// <summary>
+    /// Ends sessions that were unused for <see cref="IdleTime"/>: the oldest first, a bounded number at a time.
+    /// </summary>
     public void Expire(TimeSpan now)
     {
         for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
+        {
             Remove(_byUse.Min.Id);
+        }
     }
 
     /// <summary>Returns the table at the end of this edit.</summary>
@@ -172,7 +222,10 @@ internal sealed class ClientSessions
     {
         foreach (var session in _changed)
         {
-            if (_byId.TryGetValue(session.Id, out var current) && ReferenceEquals(current, session)) _frozen = _frozen.SetItem(session.Id, session);
+            if (_byId.TryGetValue(session.Id, out var current) && ReferenceEquals(current, session))
+            {
+                _frozen = _frozen.SetItem(session.Id, session);
+            }
         }
 
         _changed.Clear();
@@ -181,7 +234,11 @@ internal sealed class ClientSessions
 
     private void Remove(ulong id)
     {
-        if (_byId.Remove(id, out var session)) _byUse.Remove((session.LastUsed, id));
+        if (_byId.Remove(id, out var session))
+        {
+            _byUse.Remove((session.LastUsed, id));
+        }
+
         _frozen = _frozen.Remove(id);
     }
 }

@@ -7,14 +7,16 @@ internal readonly record struct KeyContent(ReadOnlyMemory<byte> Value, long Leas
 {
     public static KeyContent Of(KeyVersion version) => new(version.Value, version.Lease, version.Attributes);
 
-    public bool Equals(KeyContent other) => Lease == other.Lease && Attributes == other.Attributes && Value.Span.SequenceEqual(other.Value.Span);
+    public bool Equals(KeyContent other) =>
+        Lease == other.Lease && Attributes == other.Attributes && Value.Span.SequenceEqual(other.Value.Span);
 
     public override int GetHashCode() => (Value.Length, Lease).GetHashCode();
 }
 
 /// <summary>
-/// Changes that a command prepares before it writes them at one revision, or drops them. Later steps of the command see earlier ones. A key is written once, and only if
-/// a step has changed it. That holds even if a later step restores the old content, because the reply tells the new revision.
+/// Changes that a command prepares before it writes them at one revision, or drops them. Later steps of the command see
+/// earlier ones. A key is written once, and only if a step has changed it. That holds even if a later step restores the
+/// old content, because the reply tells the new revision.
 /// </summary>
 internal sealed class Edit(MvccReader stored, WorkBudget budget)
 {
@@ -38,24 +40,36 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     public KeyContent? Find(byte[] key)
     {
         budget.Charge(1);
-        if (_changes.TryGetValue(key, out var changed)) return changed;
+        if (_changes.TryGetValue(key, out var changed))
+        {
+            return changed;
+        }
+
         return Before(key) is { } live ? KeyContent.Of(live) : null;
     }
 
     /// <summary>The key as it was before the command; null when there was none.</summary>
-    public KeyVersion? Before(byte[] key) => KeyTree.Find(stored.Root, key) is { IsTombstone: false } live ? live : null;
+    public KeyVersion? Before(byte[] key) =>
+        KeyTree.Find(stored.Root, key) is { IsTombstone: false } live ? live : null;
 
     /// <summary>Revisions that the key will have after the command: of its creation and its last change.</summary>
     public (long Create, long Mod) Revisions(byte[] key)
     {
         var before = Before(key);
-        return (before is null || _renewed.Contains(key) ? Revision : before.CreateRevision, _changes.ContainsKey(key) ? Revision : before?.ModRevision ?? Revision);
+        return (
+            before is null || _renewed.Contains(key) ? Revision : before.CreateRevision,
+            _changes.ContainsKey(key) ? Revision : before?.ModRevision ?? Revision
+        );
     }
 
     /// <summary>Keys that are there by now and begin with <paramref name="prefix"/>, in their order.</summary>
     public List<byte[]> KeysUnder(byte[] prefix)
     {
-        if (IsEmptyUnder(prefix)) return [];
+        if (IsEmptyUnder(prefix))
+        {
+            return [];
+        }
+
         var versions = stored.LiveUnder(prefix);
         var (first, count) = RanksUnder(_added, prefix);
         budget.Charge(versions.Count + count);
@@ -78,8 +92,16 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
     public void Put(byte[] key, KeyContent content)
     {
-        if (Find(key) == content) return;
-        if (_changes.TryGetValue(key, out var changed) && changed is null) _renewed.Add(key);
+        if (Find(key) == content)
+        {
+            return;
+        }
+
+        if (_changes.TryGetValue(key, out var changed) && changed is null)
+        {
+            _renewed.Add(key);
+        }
+
         Change(key, content);
         if (content.Lease != 0)
         {
@@ -90,7 +112,10 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
     public void Delete(byte[] key)
     {
-        if (Find(key) is not null) Change(key, null);
+        if (Find(key) is not null)
+        {
+            Change(key, null);
+        }
     }
 
     /// <summary>Writes the changes and ends the edit; the revision moves by one if there are any.</summary>
@@ -99,10 +124,22 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         store.Begin();
         foreach (var (key, content) in _changes)
         {
-            // A key that lasted for this command only leaves its trace: its revision has been told, and must not be another's.
-            if (content is null && store.Find(key) is null) store.Put(key, default, 0, null);
-            if ((content is null || _renewed.Contains(key)) && store.Find(key) is { } live) store.Delete(live);
-            if (content is { } written) store.Put(key, KeyVersion.Own(written.Value), written.Lease, written.Attributes);
+            // A key that lasted for this command only leaves its trace: its revision has been told, and must not be
+            // another's.
+            if (content is null && store.Find(key) is null)
+            {
+                store.Put(key, default, 0, null);
+            }
+
+            if ((content is null || _renewed.Contains(key)) && store.Find(key) is { } live)
+            {
+                store.Delete(live);
+            }
+
+            if (content is { } written)
+            {
+                store.Put(key, KeyVersion.Own(written.Value), written.Lease, written.Attributes);
+            }
         }
 
         store.Commit();
@@ -111,12 +148,23 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     private void Change(byte[] key, KeyContent? content)
     {
         var before = Before(key);
-        if (before is not null && !_changes.ContainsKey(key)) budget.AllowChange(before.Value.Length);
+        if (before is not null && !_changes.ContainsKey(key))
+        {
+            budget.AllowChange(before.Value.Length);
+        }
+
         _changes[key] = content;
         _added.Remove(key);
         _removed.Remove(key);
-        if (before is null && content is not null) _added.Add(key);
-        if (before is not null && content is null) _removed.Add(key);
+        if (before is null && content is not null)
+        {
+            _added.Add(key);
+        }
+
+        if (before is not null && content is null)
+        {
+            _removed.Add(key);
+        }
     }
 
     private static ImmutableSortedSet<byte[]>.Builder NewKeySet() =>

@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Every change in order of (revision, position within the revision). The applier appends; watchers read through a <see cref="HistoryView"/>. Slots below the
-/// trim mark become null, and whole chunks of them are dropped.
+/// Every change in order of (revision, position within the revision). The applier appends; watchers read through a
+/// <see cref="HistoryView"/>. Slots below the trim mark become null, and whole chunks of them are dropped.
 /// </summary>
 internal sealed class EventHistory
 {
@@ -42,32 +42,57 @@ internal sealed class EventHistory
         _end++;
     }
 
-    /// <summary>The next event at or below <paramref name="compactRevision"/> whose older versions must be cut, or null.</summary>
+    /// <summary>
+    /// The next event at or below <paramref name="compactRevision"/> whose older versions must be cut, or null.
+    /// </summary>
     public KeyVersion? NextToCut(long compactRevision)
     {
-        if (_toCut == _end) return null;
+        if (_toCut == _end)
+        {
+            return null;
+        }
+
         var version = View[_toCut];
-        if (version is null || version.ModRevision > compactRevision) return null;
+        if (version is null || version.ModRevision > compactRevision)
+        {
+            return null;
+        }
+
         _toCut++;
         return version;
     }
 
-    /// <summary>Whether older versions of an event at or below <paramref name="compactRevision"/> must be cut.</summary>
-    public bool HasToCut(long compactRevision) => _toCut < _end && View[_toCut] is { } version && version.ModRevision <= compactRevision;
+    /// <summary>
+    /// Whether older versions of an event at or below <paramref name="compactRevision"/> must be cut.
+    /// </summary>
+    public bool HasToCut(long compactRevision) =>
+        _toCut < _end && View[_toCut] is { } version && version.ModRevision <= compactRevision;
 
-    /// <summary>Drops events below <paramref name="compactRevision"/> that have been cut. Those at it stay, since a watcher may start there.</summary>
+    /// <summary>
+    /// Drops events below <paramref name="compactRevision"/> that have been cut. Those at it stay, since a watcher may
+    /// start there.
+    /// </summary>
     public void DropBelow(long compactRevision)
     {
         while (_toDrop < _toCut)
         {
-            ref var slot = ref _chunks[(_toDrop >> HistoryView.ChunkBits) - _firstChunk][_toDrop & HistoryView.SlotMask];
-            if (slot!.ModRevision >= compactRevision) break;
+            ref var slot = ref _chunks[(_toDrop >> HistoryView.ChunkBits) - _firstChunk][
+                _toDrop & HistoryView.SlotMask
+            ];
+            if (slot!.ModRevision >= compactRevision)
+            {
+                break;
+            }
+
             Volatile.Write(ref slot, null);
             _toDrop++;
         }
 
         var dead = (_toDrop >> HistoryView.ChunkBits) - _firstChunk;
-        if (dead >= FewestDeadChunks && dead * 2 >= _chunks.Length) Rebuild(_chunks.Length);
+        if (dead >= FewestDeadChunks && dead * 2 >= _chunks.Length)
+        {
+            Rebuild(_chunks.Length);
+        }
     }
 
     /// <summary>Moves to a new directory without the dead chunks. Views keep the old one.</summary>
@@ -75,7 +100,11 @@ internal sealed class EventHistory
     {
         var dead = (int)((_toDrop >> HistoryView.ChunkBits) - _firstChunk);
         var used = (int)(((_end + HistoryView.SlotMask) >> HistoryView.ChunkBits) - _firstChunk) - dead;
-        while (length > 4 && length >= used * 4) length /= 2;
+        while (length > 4 && length >= used * 4)
+        {
+            length /= 2;
+        }
+
         var chunks = new KeyVersion?[length][];
         Array.Copy(_chunks, dead, chunks, 0, used);
         _chunks = chunks;
@@ -93,17 +122,25 @@ internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, lo
     public long End => end;
 
     /// <summary>The event at <paramref name="position"/>, or null when it has been trimmed.</summary>
-    public KeyVersion? this[long position] => Volatile.Read(ref chunks[(position >> ChunkBits) - firstChunk][position & SlotMask]);
+    public KeyVersion? this[long position] =>
+        Volatile.Read(ref chunks[(position >> ChunkBits) - firstChunk][position & SlotMask]);
 
     /// <summary>Position of the first held event at or above <paramref name="revision"/>.</summary>
     public long Seek(long revision)
     {
-        var (low, high) = (firstChunk << ChunkBits, end);
+        var low = firstChunk << ChunkBits;
+        var high = end;
         while (low < high)
         {
             var middle = low + ((high - low) >> 1);
-            if (this[middle] is { } version && version.ModRevision >= revision) high = middle;
-            else low = middle + 1;
+            if (this[middle] is { } version && version.ModRevision >= revision)
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low;

@@ -39,9 +39,17 @@ internal enum LeaseEnding : byte
 /// <param name="Deadline">Log time at which it expires.</param>
 /// <param name="Ending">What happens to its keys then.</param>
 /// <param name="Keys">The attached keys: all live, each attached to one lease only.</param>
-internal sealed record KeyLease(long Id, long TtlSeconds, TimeSpan Deadline, LeaseEnding Ending, ImmutableSortedSet<byte[]> Keys);
+internal sealed record KeyLease(
+    long Id,
+    long TtlSeconds,
+    TimeSpan Deadline,
+    LeaseEnding Ending,
+    ImmutableSortedSet<byte[]> Keys
+);
 
-/// <summary>All key leases by id, in an immutable table that a view captures by reference, and their deadlines in order.</summary>
+/// <summary>
+/// All key leases by id, in an immutable table that a view captures by reference, and their deadlines in order.
+/// </summary>
 internal sealed class KeyLeases
 {
     public static readonly ImmutableSortedSet<byte[]> NoKeys = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
@@ -49,28 +57,40 @@ internal sealed class KeyLeases
     /// <summary>(deadline, id) of every lease in <see cref="Table"/>. Only the applier uses it.</summary>
     private readonly SortedSet<(TimeSpan Deadline, long Id)> _deadlines = [];
 
-    public ImmutableSortedDictionary<long, KeyLease> Table { get; private set; } = ImmutableSortedDictionary<long, KeyLease>.Empty;
+    public ImmutableSortedDictionary<long, KeyLease> Table { get; private set; } =
+        ImmutableSortedDictionary<long, KeyLease>.Empty;
 
     /// <summary>Sum of the hashes of all leases.</summary>
     public UInt128 Sum { get; private set; }
 
     /// <summary>Null when no lease will ever end by itself.</summary>
-    public TimeSpan? NextDeadline => _deadlines.Count == 0 || _deadlines.Min.Deadline == TimeSpan.MaxValue ? null : _deadlines.Min.Deadline;
+    public TimeSpan? NextDeadline =>
+        _deadlines.Count == 0 || _deadlines.Min.Deadline == TimeSpan.MaxValue ? null : _deadlines.Min.Deadline;
 
     public bool Contains(long id) => Table.ContainsKey(id);
 
     /// <summary>Whether it is a lease that clients know as one.</summary>
     public bool IsOfClient(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
 
-    public void Grant(long id, long ttlSeconds, TimeSpan now) => Restore(new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys));
+    public void Grant(long id, long ttlSeconds, TimeSpan now) =>
+        Restore(new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys));
 
-    /// <summary>Grants a lease that is no client's, or moves its deadline. Its TTL tells only with how much time it starts anew in another cluster.</summary>
+    /// <summary>
+    /// Grants a lease that is no client's, or moves its deadline. Its TTL tells only with how much time it starts anew
+    /// in another cluster.
+    /// </summary>
     /// <param name="deadline">The greatest there is stands for never.</param>
     public void Set(long id, TimeSpan deadline, TimeSpan now, LeaseEnding ending)
     {
         var ttl = deadline == TimeSpan.MaxValue ? 0 : (long)Math.Ceiling((deadline - now).TotalSeconds);
-        if (Table.TryGetValue(id, out var lease)) Replace(lease, lease with { TtlSeconds = ttl, Deadline = deadline });
-        else Restore(new KeyLease(id, ttl, deadline, ending, NoKeys));
+        if (Table.TryGetValue(id, out var lease))
+        {
+            Replace(lease, lease with { TtlSeconds = ttl, Deadline = deadline });
+        }
+        else
+        {
+            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys));
+        }
     }
 
     /// <summary>Gives every lease its full time.</summary>
@@ -92,12 +112,20 @@ internal sealed class KeyLeases
     }
 
     /// <summary>Sets the keys of a lease that was restored without them.</summary>
-    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys) => Table = Table.SetItem(id, Table[id] with { Keys = keys });
+    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys) =>
+        Table = Table.SetItem(id, Table[id] with { Keys = keys });
 
-    /// <summary>Moves the deadline to a full TTL from <paramref name="now"/>. Returns the granted TTL, or 0 when there is no such lease.</summary>
+    /// <summary>
+    /// Moves the deadline to a full TTL from <paramref name="now"/>. Returns the granted TTL, or 0 when there is no
+    /// such lease.
+    /// </summary>
     public long KeepAlive(long id, TimeSpan now)
     {
-        if (!IsOfClient(id)) return 0;
+        if (!IsOfClient(id))
+        {
+            return 0;
+        }
+
         var lease = Table[id];
         Replace(lease, lease with { Deadline = After(now, lease.TtlSeconds) });
         return lease.TtlSeconds;
@@ -106,14 +134,21 @@ internal sealed class KeyLeases
     /// <summary>Removes and returns the lease; null when there is none.</summary>
     public KeyLease? Remove(long id)
     {
-        if (!Table.TryGetValue(id, out var lease)) return null;
+        if (!Table.TryGetValue(id, out var lease))
+        {
+            return null;
+        }
+
         Table = Table.Remove(id);
         Sum -= StateHash.Of(lease);
         _deadlines.Remove((lease.Deadline, id));
         return lease;
     }
 
-    /// <summary>The lease with the earliest deadline at or before <paramref name="now"/>, the lowest id first; null when none is due.</summary>
+    /// <summary>
+    /// The lease with the earliest deadline at or before <paramref name="now"/>, the lowest id first; null when none is
+    /// due.
+    /// </summary>
     public long? FirstDue(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
 
     public void Attach(long id, byte[] key)
@@ -125,12 +160,19 @@ internal sealed class KeyLeases
     public void Detach(long id, byte[] key)
     {
         // A lease that ends leaves the table before its keys change.
-        if (Table.TryGetValue(id, out var lease)) Table = Table.SetItem(id, lease with { Keys = lease.Keys.Remove(key) });
+        if (Table.TryGetValue(id, out var lease))
+        {
+            Table = Table.SetItem(id, lease with { Keys = lease.Keys.Remove(key) });
+        }
     }
 
     private void Replace(KeyLease lease, KeyLease other)
     {
-        if (lease.Deadline == other.Deadline) return;
+        if (lease.Deadline == other.Deadline)
+        {
+            return;
+        }
+
         Table = Table.SetItem(lease.Id, other);
         Sum += StateHash.Of(other) - StateHash.Of(lease);
         _deadlines.Remove((lease.Deadline, lease.Id));

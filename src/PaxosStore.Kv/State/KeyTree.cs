@@ -1,7 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// A node of the persistent AVL tree of keys. The edit that made a node changes it in place, any other copies it first, so a published root never changes.
+/// A node of the persistent AVL tree of keys. The edit that made a node changes it in place, any other copies it first,
+/// so a published root never changes.
 /// </summary>
 internal sealed class KeyNode
 {
@@ -50,7 +51,8 @@ internal sealed class KeyNode
 
     public void Refresh()
     {
-        var (left, right) = (Left, Right);
+        var left = Left;
+        var right = Right;
         Height = 1 + Math.Max(left?.Height ?? 0, right?.Height ?? 0);
         Live = (left?.Live ?? 0) + (right?.Live ?? 0) + (Head.IsTombstone ? 0 : 1);
         Newest = Math.Max(Head.ModRevision, Math.Max(left?.Newest ?? 0, right?.Newest ?? 0));
@@ -73,7 +75,11 @@ internal static class KeyTree
         while (node is not null)
         {
             var order = key.SequenceCompareTo(node.Key);
-            if (order == 0) return node.Head;
+            if (order == 0)
+            {
+                return node.Head;
+            }
+
             node = order < 0 ? node.Left : node.Right;
         }
 
@@ -81,8 +87,8 @@ internal static class KeyTree
     }
 
     /// <summary>
-    /// Makes <paramref name="version"/> the newest of its key and links it to the one before, whose key bytes it shares. Its mod revision must be the highest
-    /// of the tree.
+    /// Makes <paramref name="version"/> the newest of its key and links it to the one before, whose key bytes it
+    /// shares. Its mod revision must be the highest of the tree.
     /// </summary>
     public static KeyNode Put(KeyNode? root, KeyVersion version, long edit)
     {
@@ -118,7 +124,10 @@ internal static class KeyTree
             own.Right = Put(own.Right, version, edit, ref liveDelta, ref inserted);
         }
 
-        if (inserted) return Balance(own, edit);
+        if (inserted)
+        {
+            return Balance(own, edit);
+        }
 
         // Nothing moved: the sums follow from the change alone, so the siblings' memory is not touched.
         own.Live += liveDelta;
@@ -129,16 +138,31 @@ internal static class KeyTree
     /// <summary>Removes <paramref name="key"/> from the tree.</summary>
     public static KeyNode? Remove(KeyNode? node, ReadOnlySpan<byte> key, long edit)
     {
-        if (node is null) return null;
+        if (node is null)
+        {
+            return null;
+        }
+
         var order = key.SequenceCompareTo(node.Key);
-        if (order == 0 && node.Left is null) return node.Right;
-        if (order == 0 && node.Right is null) return node.Left;
+        if (order == 0 && node.Left is null)
+        {
+            return node.Right;
+        }
+
+        if (order == 0 && node.Right is null)
+        {
+            return node.Left;
+        }
 
         var own = node.OwnedBy(edit);
         if (order == 0)
         {
             var next = own.Right!;
-            while (next.Left is not null) next = next.Left;
+            while (next.Left is not null)
+            {
+                next = next.Left;
+            }
+
             own.Key = next.Key;
             own.Head = next.Head;
             own.Right = Remove(own.Right, next.Key, edit);
@@ -161,7 +185,11 @@ internal static class KeyTree
         if (lean > 1)
         {
             var left = own.Left!.OwnedBy(edit);
-            if ((left.Left?.Height ?? 0) < (left.Right?.Height ?? 0)) left = RotateLeft(left, edit);
+            if ((left.Left?.Height ?? 0) < (left.Right?.Height ?? 0))
+            {
+                left = RotateLeft(left, edit);
+            }
+
             own.Left = left;
             return RotateRight(own, edit);
         }
@@ -169,7 +197,11 @@ internal static class KeyTree
         if (lean < -1)
         {
             var right = own.Right!.OwnedBy(edit);
-            if ((right.Right?.Height ?? 0) < (right.Left?.Height ?? 0)) right = RotateRight(right, edit);
+            if ((right.Right?.Height ?? 0) < (right.Left?.Height ?? 0))
+            {
+                right = RotateRight(right, edit);
+            }
+
             own.Right = right;
             return RotateLeft(own, edit);
         }
@@ -199,25 +231,43 @@ internal static class KeyTree
     }
 
     /// <summary>
-    /// Number of live keys of <paramref name="range"/> at <paramref name="revision"/>. O(log n) at the newest revision; at an older one it also descends into
-    /// the subtrees that have changed since.
+    /// Number of live keys of <paramref name="range"/> at <paramref name="revision"/>. O(log n) at the newest revision;
+    /// at an older one it also descends into the subtrees that have changed since.
     /// </summary>
     public static long Count(KeyNode? root, in KeyRange range, long revision)
     {
-        if (range.End is not { } end) return Find(root, range.Start.Span)?.LiveAt(revision) is null ? 0 : 1;
+        if (range.End is not { } end)
+        {
+            return Find(root, range.Start.Span)?.LiveAt(revision) is null ? 0 : 1;
+        }
+
         return CountBetween(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty, revision);
     }
 
-    /// <summary>Revision of the last change of a key in <paramref name="range"/>, deletions included until they are compacted; 0 when there is none. O(log n).</summary>
-    public static long Newest(KeyNode? root, in KeyRange range) => range.End is { } end
-        ? Newest(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty)
-        : Find(root, range.Start.Span)?.ModRevision ?? 0;
+    /// <summary>
+    /// Revision of the last change of a key in <paramref name="range"/>, deletions included until they are compacted; 0
+    /// when there is none. O(log n).
+    /// </summary>
+    public static long Newest(KeyNode? root, in KeyRange range) =>
+        range.End is { } end
+            ? Newest(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty)
+            : Find(root, range.Start.Span)?.ModRevision ?? 0;
 
-    private static long Newest(KeyNode? node, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool fromStart, bool toEnd)
+    private static long Newest(
+        KeyNode? node,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        bool fromStart,
+        bool toEnd
+    )
     {
         while (node is not null)
         {
-            if (!fromStart && !toEnd) return node.Newest;
+            if (!fromStart && !toEnd)
+            {
+                return node.Newest;
+            }
+
             if (fromStart && start.SequenceCompareTo(node.Key) > 0)
             {
                 node = node.Right;
@@ -228,7 +278,10 @@ internal static class KeyTree
             }
             else
             {
-                var below = Math.Max(Newest(node.Left, start, end, fromStart, toEnd: false), Newest(node.Right, start, end, fromStart: false, toEnd));
+                var below = Math.Max(
+                    Newest(node.Left, start, end, fromStart, toEnd: false),
+                    Newest(node.Right, start, end, fromStart: false, toEnd)
+                );
                 return Math.Max(node.Head.ModRevision, below);
             }
         }
@@ -237,11 +290,21 @@ internal static class KeyTree
     }
 
     private static long CountBetween(
-        KeyNode? node, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool fromStart, bool toEnd, long revision)
+        KeyNode? node,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        bool fromStart,
+        bool toEnd,
+        long revision
+    )
     {
         while (node is not null)
         {
-            if (!fromStart && !toEnd && node.Newest <= revision) return node.Live;
+            if (!fromStart && !toEnd && node.Newest <= revision)
+            {
+                return node.Live;
+            }
+
             if (fromStart && start.SequenceCompareTo(node.Key) > 0)
             {
                 node = node.Right;
@@ -262,22 +325,37 @@ internal static class KeyTree
     }
 
     /// <summary>
-    /// Shows <paramref name="visitor"/> the versions live at <paramref name="revision"/> in key order. Returns false when the visitor ended the walk.
+    /// Shows <paramref name="visitor"/> the versions live at <paramref name="revision"/> in key order. Returns false
+    /// when the visitor ended the walk.
     /// </summary>
     public static bool Walk<TVisitor>(KeyNode? root, in KeyRange range, long revision, ref TVisitor visitor)
         where TVisitor : struct, IKeyVisitor, allows ref struct
     {
-        if (range.End is { } end) return Walk(root, range.Start.Span, end.Span, !end.IsEmpty, revision, ref visitor);
+        if (range.End is { } end)
+        {
+            return Walk(root, range.Start.Span, end.Span, !end.IsEmpty, revision, ref visitor);
+        }
+
         return Find(root, range.Start.Span)?.LiveAt(revision) is not { } version || visitor.Visit(version);
     }
 
     private static bool Walk<TVisitor>(
-        KeyNode? node, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool toEnd, long revision, ref TVisitor visitor)
+        KeyNode? node,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        bool toEnd,
+        long revision,
+        ref TVisitor visitor
+    )
         where TVisitor : struct, IKeyVisitor, allows ref struct
     {
         while (node is not null)
         {
-            if (node.Live == 0 && node.Newest <= revision) return true;
+            if (node.Live == 0 && node.Newest <= revision)
+            {
+                return true;
+            }
+
             if (start.SequenceCompareTo(node.Key) > 0)
             {
                 node = node.Right;
@@ -290,15 +368,25 @@ internal static class KeyTree
                 continue;
             }
 
-            if (!Walk(node.Left, start, end, toEnd, revision, ref visitor)) return false;
-            if (node.Head.LiveAt(revision) is { } version && !visitor.Visit(version)) return false;
+            if (!Walk(node.Left, start, end, toEnd, revision, ref visitor))
+            {
+                return false;
+            }
+
+            if (node.Head.LiveAt(revision) is { } version && !visitor.Visit(version))
+            {
+                return false;
+            }
+
             node = node.Right;
         }
 
         return true;
     }
 
-    /// <summary>Calls <paramref name="see"/> with the newest version of every key, tombstones too, in key order.</summary>
+    /// <summary>
+    /// Calls <paramref name="see"/> with the newest version of every key, tombstones too, in key order.
+    /// </summary>
     public static void ForEachHead(KeyNode? node, Action<KeyVersion> see)
     {
         for (; node is not null; node = node.Right)

@@ -53,8 +53,9 @@ internal sealed class KeyVersion
     public KeyAttributes? Attributes { get; set; }
 
     /// <summary>
-    /// The next older version, even from before a delete; null at the first version and where compaction has cut the chain. Read with acquire and written
-    /// with release, so that a reader that meets a cut also sees the trim mark raised before it.
+    /// The next older version, even from before a delete; null at the first version and where compaction has cut the
+    /// chain. Read with acquire and written with release, so that a reader that meets a cut also sees the trim mark
+    /// raised before it.
     /// </summary>
     public KeyVersion? Previous
     {
@@ -72,17 +73,26 @@ internal sealed class KeyVersion
     public long HeldBytes => Key.Length + Value.Length + Overhead;
 
     /// <summary>
-    /// The value that a version keeps from a command. If the value is most of the command's array, the version keeps the slice, since the log holds that
-    /// array for a while anyway. Else it copies, so that a small value does not hold the memory of a large transaction.
+    /// The value that a version keeps from a command. If the value is most of the command's array, the version keeps
+    /// the slice, since the log holds that array for a while anyway. Else it copies, so that a small value does not
+    /// hold the memory of a large transaction.
     /// </summary>
     public static ReadOnlyMemory<byte> Own(ReadOnlyMemory<byte> part) =>
-        MemoryMarshal.TryGetArray(part, out var within) && within.Array!.Length - part.Length <= part.Length / 2 ? part : part.ToArray();
+        MemoryMarshal.TryGetArray(part, out var within) && within.Array!.Length - part.Length <= part.Length / 2
+            ? part
+            : part.ToArray();
 
-    /// <summary>The version that a reader at <paramref name="revision"/> sees; null when the key does not exist there.</summary>
+    /// <summary>
+    /// The version that a reader at <paramref name="revision"/> sees; null when the key does not exist there.
+    /// </summary>
     public KeyVersion? LiveAt(long revision)
     {
         var version = this;
-        while (version is not null && version.ModRevision > revision) version = version.Previous;
+        while (version is not null && version.ModRevision > revision)
+        {
+            version = version.Previous;
+        }
+
         return version is null || version.IsTombstone ? null : version;
     }
 
@@ -95,17 +105,20 @@ internal sealed class KeyVersion
 /// <param name="LockIndex">How often a lock was taken on the key.</param>
 internal sealed record KeyAttributes(ulong Flags, long LockIndex)
 {
-    public static KeyAttributes? Of(ulong flags, long lockIndex) => flags == 0 && lockIndex == 0 ? null : new KeyAttributes(flags, lockIndex);
+    public static KeyAttributes? Of(ulong flags, long lockIndex) =>
+        flags == 0 && lockIndex == 0 ? null : new KeyAttributes(flags, lockIndex);
 }
 
-/// <summary>The revision below which history may be gone from memory. All views of one state machine share it.</summary>
+/// <summary>
+/// The revision below which history may be gone from memory. All views of one state machine share it.
+/// </summary>
 internal sealed class TrimMark
 {
     private long _through = -1;
 
     /// <summary>
-    /// The applier raises it before the first cut of a trim. A reader checks it after its last look at the history: a read at a revision below it may have
-    /// met a cut.
+    /// The applier raises it before the first cut of a trim. A reader checks it after its last look at the history: a
+    /// read at a revision below it may have met a cut.
     /// </summary>
     public long Through
     {
@@ -113,10 +126,15 @@ internal sealed class TrimMark
         set => Volatile.Write(ref _through, value);
     }
 
-    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/> when a read at <paramref name="revision"/> may be incomplete.</exception>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.Compacted"/> when a read at <paramref name="revision"/> may be incomplete.
+    /// </exception>
     public void ThrowIfTrimmed(long revision)
     {
         var through = Through;
-        if (revision < through) throw new KvException(KvErrorCode.Compacted, compactRevision: through);
+        if (revision < through)
+        {
+            throw new KvException(KvErrorCode.Compacted, compactRevision: through);
+        }
     }
 }

@@ -3,12 +3,17 @@ using System.Numerics;
 
 namespace PaxosStore.Kv;
 
-/// <summary>A hash of the keys' history that operators compare between nodes. It reads the bytes themselves, not sums kept beside them.</summary>
+/// <summary>
+/// A hash of the keys' history that operators compare between nodes. It reads the bytes themselves, not sums kept
+/// beside them.
+/// </summary>
 internal static class KvHash
 {
     private const int FlushAt = 32 * 1024;
 
-    /// <summary>CRC-32C over all versions readable from the compact revision through <paramref name="revision"/>.</summary>
+    /// <summary>
+    /// CRC-32C over all versions readable from the compact revision through <paramref name="revision"/>.
+    /// </summary>
     public static uint Compute(KvView view, long revision)
     {
         var crc = ~0u;
@@ -18,9 +23,21 @@ internal static class KvHash
         KeyTree.ForEachHead(view.Root, head =>
         {
             var newest = head;
-            while (newest is not null && newest.ModRevision > revision) newest = newest.Previous;
-            if (newest is not null) StateDigest.AppendKey(newest, view.CompactRevision, writer);
-            if (writer.Length < FlushAt) return;
+            while (newest is not null && newest.ModRevision > revision)
+            {
+                newest = newest.Previous;
+            }
+
+            if (newest is not null)
+            {
+                StateDigest.AppendKey(newest, view.CompactRevision, writer);
+            }
+
+            if (writer.Length < FlushAt)
+            {
+                return;
+            }
+
             crc = Append(crc, writer.Written);
             writer.Clear();
         });
@@ -29,8 +46,16 @@ internal static class KvHash
 
     private static uint Append(uint crc, ReadOnlySpan<byte> bytes)
     {
-        for (; bytes.Length >= 8; bytes = bytes[8..]) crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
-        foreach (var b in bytes) crc = BitOperations.Crc32C(crc, b);
+        for (; bytes.Length >= 8; bytes = bytes[8..])
+        {
+            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
+        }
+
+        foreach (var b in bytes)
+        {
+            crc = BitOperations.Crc32C(crc, b);
+        }
+
         return crc;
     }
 }

@@ -12,7 +12,8 @@ internal sealed class KvState
 
     public ClientSessions Sessions { get; } = new();
 
-    public ImmutableSortedDictionary<ulong, MemberAttributes> Members { get; set; } = ImmutableSortedDictionary<ulong, MemberAttributes>.Empty;
+    public ImmutableSortedDictionary<ulong, MemberAttributes> Members { get; set; } =
+        ImmutableSortedDictionary<ulong, MemberAttributes>.Empty;
 
     /// <summary>The alarms that commands have raised, by member and kind.</summary>
     public ImmutableSortedSet<AlarmInfo> Alarms { get; set; } = Alarm.NoneUp;
@@ -39,7 +40,8 @@ internal sealed class KvState
     public TimeSpan LogTime { get; set; }
 
     /// <summary>
-    /// Index in its batch of the command being applied. Drawn ids depend on it and snapshots do not hold it, so each batch sets it before it draws an id.
+    /// Index in its batch of the command being applied. Drawn ids depend on it and snapshots do not hold it, so each
+    /// batch sets it before it draws an id.
     /// </summary>
     public int CommandInBatch { get; set; }
 
@@ -60,12 +62,19 @@ internal sealed class KvState
     /// <param name="attempt">Different for each that the same command asks for.</param>
     public long DrawLeaseId(int attempt = 0)
     {
-        for (var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50); ; seed += 0x9E3779B97F4A7C15)
+        for (
+            var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50);
+            ;
+            seed += 0x9E3779B97F4A7C15
+        )
         {
             var mixed = (seed ^ (seed >> 30)) * 0xBF58476D1CE4E5B9;
             mixed = (mixed ^ (mixed >> 27)) * 0x94D049BB133111EB;
             var id = (long)((mixed ^ (mixed >> 31)) & long.MaxValue);
-            if (id != 0 && !Store.Leases.Contains(id)) return id;
+            if (id != 0 && !Store.Leases.Contains(id))
+            {
+                return id;
+            }
         }
     }
 
@@ -94,8 +103,20 @@ internal sealed class KvState
     /// <summary>Makes this state the first one of a new cluster. Users and roles stay, tokens do not.</summary>
     public KvState Renew(RestoreOptions options)
     {
-        if (options.RevisionJump > 0) Store.CompactAll(options.RevisionJump);
+        if (options.RevisionJump > 0)
+        {
+            Store.CompactAll(options.RevisionJump);
+        }
+
         Store.Leases.Restart(LogTime);
-        return new KvState { Store = Store, Cluster = Cluster.ForNewCluster(), Auth = Auth.With(AuthTokens.None), Term = Term, Slot = options.Slot ?? Slot, LogTime = LogTime };
+        return new KvState
+        {
+            Store = Store,
+            Cluster = Cluster.ForNewCluster(),
+            Auth = Auth.With(AuthTokens.None),
+            Term = Term,
+            Slot = options.Slot ?? Slot,
+            LogTime = LogTime,
+        };
     }
 }

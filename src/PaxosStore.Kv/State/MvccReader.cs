@@ -15,7 +15,11 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Why <paramref name="revision"/> can't be read; <see cref="KvErrorCode.None"/> if it can.</summary>
     public KvErrorCode Check(long revision)
     {
-        if (revision > Revision) return KvErrorCode.FutureRevision;
+        if (revision > Revision)
+        {
+            return KvErrorCode.FutureRevision;
+        }
+
         return revision > 0 && revision < CompactRevision ? KvErrorCode.Compacted : KvErrorCode.None;
     }
 
@@ -24,11 +28,17 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     {
         var error = Check(op.Revision);
         if (error != KvErrorCode.None)
+        {
             throw new KvException(error, compactRevision: error == KvErrorCode.Compacted ? CompactRevision : 0);
+        }
 
         var at = op.Revision <= 0 ? Newest : op.Revision;
         var result = Range(op, at);
-        if (at != Newest) Trim.ThrowIfTrimmed(at);
+        if (at != Newest)
+        {
+            Trim.ThrowIfTrimmed(at);
+        }
+
         return result;
     }
 
@@ -38,23 +48,37 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
         if (range.IsSingle && !HasFilters(op))
         {
             var version = KeyTree.Find(Root, range.Start.Span)?.LiveAt(at);
-            if (version is null) return new RangeResult([], false, 0);
+            if (version is null)
+            {
+                return new RangeResult([], false, 0);
+            }
+
             return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(op.KeysOnly)], false, 1);
         }
 
         var count = KeyTree.Count(Root, range, at);
-        if (op.CountOnly || count == 0) return new RangeResult([], false, count);
+        if (op.CountOnly || count == 0)
+        {
+            return new RangeResult([], false, count);
+        }
 
         var sorted = op.Target != SortTarget.Key || op.Order == SortOrder.Descend;
         var collector = new Collector(op, count, unlimited: sorted);
         KeyTree.Walk(Root, range, at, ref collector);
         var versions = collector.Versions;
-        if (sorted) versions.Sort(new VersionOrder(op.Target, op.Order == SortOrder.Descend));
+        if (sorted)
+        {
+            versions.Sort(new VersionOrder(op.Target, op.Order == SortOrder.Descend));
+        }
 
         var more = op.Limit > 0 && versions.Count > op.Limit;
         var taken = more ? (int)op.Limit : versions.Count;
         var kvs = ImmutableArray.CreateBuilder<KeyValue>(taken);
-        for (var i = 0; i < taken; i++) kvs.Add(versions[i].ToKeyValue(op.KeysOnly));
+        for (var i = 0; i < taken; i++)
+        {
+            kvs.Add(versions[i].ToKeyValue(op.KeysOnly));
+        }
+
         return new RangeResult(kvs.MoveToImmutable(), more, count);
     }
 
@@ -66,8 +90,13 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     {
         var check = new ComparisonCheck(comparison);
         KeyTree.Walk(Root, comparison.Range.ToInner(), Newest, ref check);
-        if (check.Seen) return !check.Failed;
-        return comparison.Target != CompareTarget.Value && ComparisonCheck.Satisfies(comparison, 0L.CompareTo(comparison.Number));
+        if (check.Seen)
+        {
+            return !check.Failed;
+        }
+
+        return comparison.Target != CompareTarget.Value
+            && ComparisonCheck.Satisfies(comparison, 0L.CompareTo(comparison.Number));
     }
 
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
@@ -97,7 +126,11 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
             return Math.Max(KeyTree.Count(Root, range, op.Revision), KeyTree.Count(Root, range, Newest));
         }
 
-        if (op.CountOnly) return 1;
+        if (op.CountOnly)
+        {
+            return 1;
+        }
+
         var count = KeyTree.Count(Root, op.Range.ToInner(), Newest);
         var stopsEarly = op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
         return stopsEarly ? Math.Min(count, op.Limit) : count;
@@ -130,10 +163,26 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
 
         public bool Visit(KeyVersion version)
         {
-            if (_op.MaxModRevision != 0 && version.ModRevision > _op.MaxModRevision) return true;
-            if (_op.MinModRevision != 0 && version.ModRevision < _op.MinModRevision) return true;
-            if (_op.MaxCreateRevision != 0 && version.CreateRevision > _op.MaxCreateRevision) return true;
-            if (_op.MinCreateRevision != 0 && version.CreateRevision < _op.MinCreateRevision) return true;
+            if (_op.MaxModRevision != 0 && version.ModRevision > _op.MaxModRevision)
+            {
+                return true;
+            }
+
+            if (_op.MinModRevision != 0 && version.ModRevision < _op.MinModRevision)
+            {
+                return true;
+            }
+
+            if (_op.MaxCreateRevision != 0 && version.CreateRevision > _op.MaxCreateRevision)
+            {
+                return true;
+            }
+
+            if (_op.MinCreateRevision != 0 && version.CreateRevision < _op.MinCreateRevision)
+            {
+                return true;
+            }
+
             Versions.Add(version);
             return Versions.Count < _most;
         }
@@ -160,13 +209,14 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
             return !Failed;
         }
 
-        public static bool Satisfies(Comparison comparison, int order) => comparison.Result switch
-        {
-            CompareResult.Equal => order == 0,
-            CompareResult.NotEqual => order != 0,
-            CompareResult.Greater => order > 0,
-            _ => order < 0,
-        };
+        public static bool Satisfies(Comparison comparison, int order) =>
+            comparison.Result switch
+            {
+                CompareResult.Equal => order == 0,
+                CompareResult.NotEqual => order != 0,
+                CompareResult.Greater => order > 0,
+                _ => order < 0,
+            };
     }
 
     /// <summary>Order of a sorted range. Equal targets come in ascending key order.</summary>
@@ -182,7 +232,11 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
                 SortTarget.Value => x!.Value.Span.SequenceCompareTo(y!.Value.Span),
                 _ => x!.Key.AsSpan().SequenceCompareTo(y!.Key),
             };
-            if (order == 0) return x.Key.AsSpan().SequenceCompareTo(y.Key);
+            if (order == 0)
+            {
+                return x.Key.AsSpan().SequenceCompareTo(y.Key);
+            }
+
             return descending ? (order < 0 ? 1 : -1) : order;
         }
     }

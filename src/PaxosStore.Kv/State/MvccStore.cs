@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The keys as the applier changes them: tree, event history, revisions and leases. Single-threaded; views capture its root. Changes happen between
-/// <see cref="Begin"/> and <see cref="Commit"/>, all at one new revision.
+/// The keys as the applier changes them: tree, event history, revisions and leases. Single-threaded; views capture its
+/// root. Changes happen between <see cref="Begin"/> and <see cref="Commit"/>, all at one new revision.
 /// </summary>
 internal sealed class MvccStore
 {
@@ -32,7 +32,10 @@ internal sealed class MvccStore
     /// <summary>Rough size in bytes of all versions held in memory.</summary>
     public long HistoryBytes { get; private set; }
 
-    /// <summary>The size of the old versions that are still readable. Unlike <see cref="HistoryBytes"/>, it is equal on all nodes.</summary>
+    /// <summary>
+    /// The size of the old versions that are still readable. Unlike <see cref="HistoryBytes"/>, it is equal on all
+    /// nodes.
+    /// </summary>
     public long SupersededBytes { get; private set; }
 
     /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
@@ -50,7 +53,9 @@ internal sealed class MvccStore
     /// <summary>Reads the current state. A request gets it before anything of the request is written.</summary>
     public MvccReader Reader => new(Root, Revision, CompactRevision, Trim);
 
-    /// <summary>Starts a batch. Frees some memory of compacted history, but none at or above <paramref name="pinned"/>.</summary>
+    /// <summary>
+    /// Starts a batch. Frees some memory of compacted history, but none at or above <paramref name="pinned"/>.
+    /// </summary>
     public void BeginBatch(long wallClockUnixMs, long pinned)
     {
         Edit++;
@@ -69,26 +74,46 @@ internal sealed class MvccStore
     /// <summary>Ends a request. The revision grows by one if the request changed anything.</summary>
     public void Commit()
     {
-        if (Root is not null && Root.Newest > Revision) Revision = Root.Newest;
+        if (Root is not null && Root.Newest > Revision)
+        {
+            Revision = Root.Newest;
+        }
     }
 
     /// <summary>Writes a key. Returns the version before; null when there was none or it was a tombstone.</summary>
     public KeyVersion? Put(PutOp op)
     {
-        var (key, lease) = (KeyRange.Inner(op.Space, op.Key.Span), op.Lease);
+        var key = KeyRange.Inner(op.Space, op.Key.Span);
+        var lease = op.Lease;
         KeyVersion? kept = null;
         if (op.IgnoreValue || op.IgnoreLease)
         {
-            // The key existed before the transaction. If an earlier operation of the transaction deleted it, nothing is left to keep.
+            // The key existed before the transaction. If an earlier operation of the transaction deleted it, nothing is
+            // left to keep.
             kept = Find(key);
-            if (op.IgnoreLease) lease = kept?.Lease ?? 0;
+            if (op.IgnoreLease)
+            {
+                lease = kept?.Lease ?? 0;
+            }
         }
 
-        return Put(key, op.IgnoreValue ? kept?.Value ?? default : KeyVersion.Own(op.Value), lease, attributes: null, keepsAttributes: true);
+        return Put(
+            key,
+            op.IgnoreValue ? kept?.Value ?? default : KeyVersion.Own(op.Value),
+            lease,
+            attributes: null,
+            keepsAttributes: true
+        );
     }
 
     /// <summary>Writes a key with all it holds; the live version before, or null.</summary>
-    public KeyVersion? Put(byte[] key, ReadOnlyMemory<byte> value, long lease, KeyAttributes? attributes, bool keepsAttributes = false)
+    public KeyVersion? Put(
+        byte[] key,
+        ReadOnlyMemory<byte> value,
+        long lease,
+        KeyAttributes? attributes,
+        bool keepsAttributes = false
+    )
     {
         var version = new KeyVersion(key, value, _writing, isTombstone: false)
         {
@@ -106,7 +131,10 @@ internal sealed class MvccStore
             version.CreateRevision = previous.CreateRevision;
             version.Version = previous.Version + 1;
             version.CreatedAtUnixMs = previous.CreatedAtUnixMs;
-            if (keepsAttributes) version.Attributes = previous.Attributes;
+            if (keepsAttributes)
+            {
+                version.Attributes = previous.Attributes;
+            }
         }
 
         Count(version, previous);
@@ -118,28 +146,51 @@ internal sealed class MvccStore
     /// <summary>Deletes a live key.</summary>
     public void Delete(KeyVersion live)
     {
-        var tombstone = new KeyVersion(live.Key, default, _writing, isTombstone: true) { ModifiedAtUnixMs = WallClockUnixMs };
+        var tombstone = new KeyVersion(live.Key, default, _writing, isTombstone: true)
+        {
+            ModifiedAtUnixMs = WallClockUnixMs,
+        };
         Root = KeyTree.Put(Root, tombstone, Edit);
         Count(tombstone, live);
         Reattach(live.Key, live.Lease, 0);
         History.Append(tombstone);
     }
 
-    /// <summary>Ends a lease and deletes its keys in key order at one revision; null when there is no such lease.</summary>
+    /// <summary>
+    /// Ends a lease and deletes its keys in key order at one revision; null when there is no such lease.
+    /// </summary>
     public long? Revoke(long leaseId)
     {
-        if (Leases.Remove(leaseId) is not { } lease) return null;
+        if (Leases.Remove(leaseId) is not { } lease)
+        {
+            return null;
+        }
+
         Begin();
-        foreach (var key in lease.Keys) Delete(KeyTree.Find(Root, key)!);
+        foreach (var key in lease.Keys)
+        {
+            Delete(KeyTree.Find(Root, key)!);
+        }
+
         Commit();
         return lease.Keys.Count;
     }
 
-    /// <summary>Makes everything below <paramref name="revision"/> unreadable at once. Later batches free the memory.</summary>
+    /// <summary>
+    /// Makes everything below <paramref name="revision"/> unreadable at once. Later batches free the memory.
+    /// </summary>
     public KvErrorCode Compact(long revision)
     {
-        if (revision <= CompactRevision) return KvErrorCode.Compacted;
-        if (revision > Revision) return KvErrorCode.FutureRevision;
+        if (revision <= CompactRevision)
+        {
+            return KvErrorCode.Compacted;
+        }
+
+        if (revision > Revision)
+        {
+            return KvErrorCode.FutureRevision;
+        }
+
         var freed = Superseded(through: revision).Sum(change => change.Bytes);
         SupersededBytes -= freed;
         CompactedBytes += freed;
@@ -162,7 +213,9 @@ internal sealed class MvccStore
         }
     }
 
-    /// <summary>Adds a version that was live at the compact revision. These come before all events, one per key.</summary>
+    /// <summary>
+    /// Adds a version that was live at the compact revision. These come before all events, one per key.
+    /// </summary>
     public void RestoreBase(KeyVersion version)
     {
         Root = KeyTree.Put(Root, version, Edit);
@@ -180,31 +233,50 @@ internal sealed class MvccStore
     /// <summary>Sets the counters once all versions are added.</summary>
     public void FinishRestore(long revision, long compactRevision, long wallClockUnixMs)
     {
-        (Revision, CompactRevision, WallClockUnixMs) = (revision, compactRevision, wallClockUnixMs);
+        Revision = revision;
+        CompactRevision = compactRevision;
+        WallClockUnixMs = wallClockUnixMs;
         SupersededBytes = Superseded(through: Revision).Sum(change => change.Bytes);
 
         // The history below never existed here, which is as good as trimmed.
-        if (compactRevision > 0) Trim.Through = compactRevision;
+        if (compactRevision > 0)
+        {
+            Trim.Through = compactRevision;
+        }
     }
 
-    /// <summary>Attaches restored keys to the leases that they name. Returns the keys whose lease does not exist.</summary>
+    /// <summary>
+    /// Attaches restored keys to the leases that they name. Returns the keys whose lease does not exist.
+    /// </summary>
     public IReadOnlyList<KeyVersion> AttachKeys()
     {
         var byLease = new Dictionary<long, ImmutableSortedSet<byte[]>.Builder>();
         var orphans = new List<KeyVersion>();
         KeyTree.ForEachHead(Root, head =>
         {
-            if (head.Lease == 0) return;
+            if (head.Lease == 0)
+            {
+                return;
+            }
+
             if (!Leases.Contains(head.Lease))
             {
                 orphans.Add(head);
                 return;
             }
 
-            if (!byLease.TryGetValue(head.Lease, out var keys)) byLease.Add(head.Lease, keys = KeyLeases.NoKeys.ToBuilder());
+            if (!byLease.TryGetValue(head.Lease, out var keys))
+            {
+                byLease.Add(head.Lease, keys = KeyLeases.NoKeys.ToBuilder());
+            }
+
             keys.Add(head.Key);
         });
-        foreach (var (id, keys) in byLease) Leases.AttachAll(id, keys.ToImmutable());
+        foreach (var (id, keys) in byLease)
+        {
+            Leases.AttachAll(id, keys.ToImmutable());
+        }
+
         return orphans;
     }
 
@@ -225,8 +297,12 @@ internal sealed class MvccStore
         SupersededBytes = 0;
     }
 
-    /// <summary>The bytes that compacting a version's revision frees: the version that it replaced, and itself if it is a tombstone.</summary>
-    private static long SupersededBy(KeyVersion version) => (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
+    /// <summary>
+    /// The bytes that compacting a version's revision frees: the version that it replaced, and itself if it is a
+    /// tombstone.
+    /// </summary>
+    private static long SupersededBy(KeyVersion version) =>
+        (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
 
     private IEnumerable<(long Revision, long Bytes)> Superseded(long through)
     {
@@ -254,7 +330,11 @@ internal sealed class MvccStore
             Sum -= previous.Hash;
         }
 
-        if (version.IsTombstone) return;
+        if (version.IsTombstone)
+        {
+            return;
+        }
+
         DataBytes += version.LiveBytes;
         version.Hash = StateHash.Of(version);
         Sum += version.Hash;
@@ -262,27 +342,50 @@ internal sealed class MvccStore
 
     private void Reattach(byte[] key, long from, long to)
     {
-        if (from == to) return;
-        if (from != 0) Leases.Detach(from, key);
-        if (to != 0) Leases.Attach(to, key);
+        if (from == to)
+        {
+            return;
+        }
+
+        if (from != 0)
+        {
+            Leases.Detach(from, key);
+        }
+
+        if (to != 0)
+        {
+            Leases.Attach(to, key);
+        }
     }
 
     /// <summary>
-    /// Frees a bounded part of the compacted history. The bound is at least twice what the batch before added, so trimming always catches up.
+    /// Frees a bounded part of the compacted history. The bound is at least twice what the batch before added, so
+    /// trimming always catches up.
     /// </summary>
     private void TrimSlice(long through)
     {
         var slice = MinTrimPerBatch + (2 * (History.End - _trimmingFrom));
         _trimmingFrom = History.End;
-        if (through <= 0) return;
+        if (through <= 0)
+        {
+            return;
+        }
 
-        if (through > Trim.Through) Trim.Through = through;
+        if (through > Trim.Through)
+        {
+            Trim.Through = through;
+        }
+
         for (var i = 0L; i < slice && History.NextToCut(through) is { } version; i++)
         {
             // Whatever lies below the previous version was cut when that version's turn came.
             HistoryBytes -= version.Previous?.HeldBytes ?? 0;
             version.Previous = null;
-            if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version)) continue;
+            if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version))
+            {
+                continue;
+            }
+
             Root = KeyTree.Remove(Root, version.Key, Edit);
             HistoryBytes -= version.HeldBytes;
         }

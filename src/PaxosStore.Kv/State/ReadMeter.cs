@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Charges the reads of one transaction to its budget before it runs. A read is priced only when another one follows, so
-/// a single read always fits and costs nothing extra.
+/// Charges the reads of one transaction to its budget before it runs. A read is priced only when another one follows,
+/// so a single read always fits and costs nothing extra.
 /// </summary>
 /// <param name="before">The state before the transaction.</param>
 /// <param name="history">The history of that state.</param>
@@ -36,22 +36,36 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
     /// <summary>Counts the versions that a read at an old revision may have to skip.</summary>
     private long NewerVersions(RangeOp read)
     {
-        if (read.Revision <= 0) return 0;
-        if (!read.Range.IsSingle) return history.End - history.Seek(read.Revision + 1);
+        if (read.Revision <= 0)
+        {
+            return 0;
+        }
+
+        if (!read.Range.IsSingle)
+        {
+            return history.End - history.Seek(read.Revision + 1);
+        }
+
         var count = 0L;
         var version = KeyTree.Find(before.Root, read.Range.ToInner().Start.Span);
-        for (; version?.ModRevision > read.Revision; version = version.Previous) count++;
+        for (; version?.ModRevision > read.Revision; version = version.Previous)
+        {
+            count++;
+        }
+
         return count;
     }
 
     private long StoredBytes(RangeOp read)
     {
         // A sort by value compares the values of all keys, also of those that it does not return.
-        var touched = read.Target == SortTarget.Value ? read with { Target = SortTarget.Key, Limit = 0, KeysOnly = false } : read;
+        var touched =
+            read.Target == SortTarget.Value ? read with { Target = SortTarget.Key, Limit = 0, KeysOnly = false } : read;
         return before.Range(touched).Kvs.Sum(kv => (long)kv.Key.Length + kv.Value.Length);
     }
 
-    private long WrittenBytes(KeyRange range) => _puts
-        .Where(put => !range.IsSingle || put.Key.Span.SequenceEqual(range.Start.Span))
-        .Sum(put => (long)put.Key.Length + put.Value.Length);
+    private long WrittenBytes(KeyRange range) =>
+        _puts
+            .Where(put => !range.IsSingle || put.Key.Span.SequenceEqual(range.Start.Span))
+            .Sum(put => (long)put.Key.Length + put.Value.Length);
 }

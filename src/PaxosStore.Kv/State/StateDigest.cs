@@ -3,8 +3,8 @@ using System.Security.Cryptography;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Hashes what the log decided and nothing else. Of the keys it covers only versions that can still be read, so the result does not depend on how much
-/// compacted history a node still holds.
+/// Hashes what the log decided and nothing else. Of the keys it covers only versions that can still be read, so the
+/// result does not depend on how much compacted history a node still holds.
 /// </summary>
 internal static class StateDigest
 {
@@ -34,7 +34,11 @@ internal static class StateDigest
         }
 
         writer.Unsigned((uint)view.RaisedAlarms.Count);
-        foreach (var alarm in view.RaisedAlarms) alarm.Write(writer);
+        foreach (var alarm in view.RaisedAlarms)
+        {
+            alarm.Write(writer);
+        }
+
         AppendAuth(view.Auth, writer, hash);
         if (!view.Cluster.IsInitial)
         {
@@ -58,18 +62,26 @@ internal static class StateDigest
     }
 
     /// <summary>
-    /// Appends the versions of one key that a reader can still reach: those above the compact revision, and the newest at or below it unless that is a
-    /// tombstone.
+    /// Appends the versions of one key that a reader can still reach: those above the compact revision, and the newest
+    /// at or below it unless that is a tombstone.
     /// </summary>
     internal static void AppendKey(KeyVersion head, long compactRevision, ByteWriter writer)
     {
-        if (head.IsTombstone && head.ModRevision <= compactRevision) return;
+        if (head.IsTombstone && head.ModRevision <= compactRevision)
+        {
+            return;
+        }
+
         writer.Byte((byte)(1 + head.Space));
         writer.Bytes(head.Name.Span);
         for (var version = head; version is not null; version = version.Previous)
         {
             var oldest = version.ModRevision <= compactRevision;
-            if (oldest && version.IsTombstone) break;
+            if (oldest && version.IsTombstone)
+            {
+                break;
+            }
+
             writer.Flag(true);
             writer.Flag(version.IsTombstone);
             writer.Bytes(version.Value.Span);
@@ -86,7 +98,10 @@ internal static class StateDigest
                 writer.Signed(attributes.LockIndex);
             }
 
-            if (oldest) break;
+            if (oldest)
+            {
+                break;
+            }
         }
 
         writer.Flag(false);
@@ -102,7 +117,11 @@ internal static class StateDigest
             writer.Signed(lease.Deadline.Ticks);
             writer.Byte((byte)lease.Ending);
             writer.Unsigned((uint)lease.Keys.Count);
-            foreach (var key in lease.Keys) writer.Bytes(key);
+            foreach (var key in lease.Keys)
+            {
+                writer.Bytes(key);
+            }
+
             Flush(writer, hash, FlushAt);
         }
     }
@@ -129,10 +148,22 @@ internal static class StateDigest
 
     private static void AppendAuth(AuthState auth, ByteWriter writer, IncrementalHash hash)
     {
-        if (auth.IsUntouched) return;
+        if (auth.IsUntouched)
+        {
+            return;
+        }
+
         AuthRecord.WriteSwitch(writer, auth);
-        foreach (var user in auth.Users.Values) AuthRecord.Write(writer, user);
-        foreach (var role in auth.Roles.Values) AuthRecord.Write(writer, role);
+        foreach (var user in auth.Users.Values)
+        {
+            AuthRecord.Write(writer, user);
+        }
+
+        foreach (var role in auth.Roles.Values)
+        {
+            AuthRecord.Write(writer, role);
+        }
+
         foreach (var (id, token) in auth.Tokens.All)
         {
             AuthRecord.Write(writer, id, token);
@@ -142,7 +173,11 @@ internal static class StateDigest
 
     private static void Flush(ByteWriter writer, IncrementalHash hash, int from)
     {
-        if (writer.Length < from) return;
+        if (writer.Length < from)
+        {
+            return;
+        }
+
         hash.AppendData(writer.Written);
         writer.Clear();
     }

@@ -3,9 +3,10 @@ using System.Buffers.Binary;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// 128-bit hashes of single parts of the state, made to be added up. The sum over a set does not depend on its order, and a change of one member costs one
-/// subtraction and one addition. Snapshots hold the sum, so the hashed fields and the hash can never change. It consists of two lanes of multiply-and-fold,
-/// and finds accidental differences, not deliberate ones.
+/// 128-bit hashes of single parts of the state, made to be added up. The sum over a set does not depend on its order,
+/// and a change of one member costs one subtraction and one addition. Snapshots hold the sum, so the hashed fields and
+/// the hash can never change. It consists of two lanes of multiply-and-fold, and finds accidental differences, not
+/// deliberate ones.
 /// </summary>
 internal struct StateHash
 {
@@ -17,7 +18,11 @@ internal struct StateHash
     private ulong _a;
     private ulong _b;
 
-    private StateHash(ulong kind) => (_a, _b) = (kind ^ K1, kind ^ K3);
+    private StateHash(ulong kind)
+    {
+        _a = kind ^ K1;
+        _b = kind ^ K3;
+    }
 
     /// <summary>Covers everything that a live version holds.</summary>
     public static UInt128 Of(KeyVersion version)
@@ -79,8 +84,14 @@ internal struct StateHash
     private void Add(ReadOnlySpan<byte> bytes)
     {
         for (; bytes.Length >= 16; bytes = bytes[16..])
+        {
             Add(BinaryPrimitives.ReadUInt64LittleEndian(bytes), BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]));
-        if (bytes.IsEmpty) return;
+        }
+
+        if (bytes.IsEmpty)
+        {
+            return;
+        }
 
         // The lengths come first, so zeros at the end make a difference.
         Span<byte> rest = stackalloc byte[16];
@@ -89,7 +100,11 @@ internal struct StateHash
         Add(BinaryPrimitives.ReadUInt64LittleEndian(rest), BinaryPrimitives.ReadUInt64LittleEndian(rest[8..]));
     }
 
-    private void Add(ulong x, ulong y) => (_a, _b) = (Fold(x ^ _a, y ^ K0), Fold(y ^ _b, x ^ K2));
+    private void Add(ulong x, ulong y)
+    {
+        _a = Fold(x ^ _a, y ^ K0);
+        _b = Fold(y ^ _b, x ^ K2);
+    }
 
     private readonly UInt128 End() => new(Fold(_a ^ K1, _b ^ K2), Fold(_b ^ K3, _a ^ K0));
 

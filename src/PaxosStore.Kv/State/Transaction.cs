@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// One request while it is checked and run. Comparisons and refusals look at the state before it. Its operations see what the operations before them have
-/// changed.
+/// One request while it is checked and run. Comparisons and refusals look at the state before it. Its operations see
+/// what the operations before them have changed.
 /// </summary>
 internal sealed class Transaction
 {
@@ -37,7 +37,8 @@ internal sealed class Transaction
     public MvccReader Now => _store is null ? Before : Before with { Root = _store.Root };
 
     /// <summary>The store that operations write to.</summary>
-    public MvccStore Store => _store ?? throw new InvalidOperationException("A transaction that writes goes through the log.");
+    public MvccStore Store =>
+        _store ?? throw new InvalidOperationException("A transaction that writes goes through the log.");
 
     /// <summary>Whether the request has comparisons; else it is a single operation.</summary>
     public bool HasBranches => _outcomes is not null;
@@ -53,13 +54,21 @@ internal sealed class Transaction
     }
 
     private bool TryCharge(Comparison comparison) =>
-        comparison.Range.IsSingle || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value });
+        comparison.Range.IsSingle
+        || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value });
 
-    /// <summary>Whether the comparisons of <paramref name="txn"/> hold. Evaluated when first asked, which is before anything is written.</summary>
+    /// <summary>
+    /// Whether the comparisons of <paramref name="txn"/> hold. Evaluated when first asked, which is before anything is
+    /// written.
+    /// </summary>
     public bool Holds(TxnOp txn)
     {
         _outcomes ??= new Dictionary<TxnOp, bool>(ReferenceEqualityComparer.Instance);
-        if (_outcomes.TryGetValue(txn, out var holds)) return holds;
+        if (_outcomes.TryGetValue(txn, out var holds))
+        {
+            return holds;
+        }
+
         holds = txn.Compare.All(comparison => TryCharge(comparison) && Before.Holds(comparison));
         _outcomes.Add(txn, holds);
         return holds;

@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Range watchers by interval: a treap ordered by (start, end). Each node knows the highest end below it, so that a search for the intervals around a key
-/// skips the others. Priorities come from a mixed counter.
+/// Range watchers by interval: a treap ordered by (start, end). Each node knows the highest end below it, so that a
+/// search for the intervals around a key skips the others. Priorities come from a mixed counter.
 /// </summary>
 internal sealed class IntervalIndex
 {
@@ -27,9 +27,16 @@ internal sealed class IntervalIndex
     public void Remove(KvWatcher watcher)
     {
         var (start, end) = Interval(watcher);
-        if (Find(start, end) is not { } node) return;
+        if (Find(start, end) is not { } node)
+        {
+            return;
+        }
+
         node.Watchers.Remove(watcher);
-        if (node.Watchers.Count == 0) _root = Delete(_root!, node);
+        if (node.Watchers.Count == 0)
+        {
+            _root = Delete(_root!, node);
+        }
     }
 
     public void Wake(KeyVersion version, List<KvWatcher> woken) => Wake(_root, version, woken);
@@ -50,8 +57,16 @@ internal sealed class IntervalIndex
         while (node is not null && EndsAfter(node.MaxEnd, version.Key))
         {
             Wake(node.Left, version, woken);
-            if (version.Key.AsSpan().SequenceCompareTo(node.Start) < 0) return;
-            if (EndsAfter(node.End, version.Key)) node.Watchers.Wake(version, woken);
+            if (version.Key.AsSpan().SequenceCompareTo(node.Start) < 0)
+            {
+                return;
+            }
+
+            if (EndsAfter(node.End, version.Key))
+            {
+                node.Watchers.Wake(version, woken);
+            }
+
             node = node.Right;
         }
     }
@@ -81,7 +96,11 @@ internal sealed class IntervalIndex
         while (node is not null)
         {
             var order = Order(start, end, node);
-            if (order == 0) return node;
+            if (order == 0)
+            {
+                return node;
+            }
+
             node = order < 0 ? node.Left : node.Right;
         }
 
@@ -90,16 +109,26 @@ internal sealed class IntervalIndex
 
     private static Node Insert(Node? node, Node added)
     {
-        if (node is null) return added;
+        if (node is null)
+        {
+            return added;
+        }
+
         if (Order(added.Start, added.End, node) < 0)
         {
             node.Left = Insert(node.Left, added);
-            if (node.Left.Priority > node.Priority) return RotateRight(node);
+            if (node.Left.Priority > node.Priority)
+            {
+                return RotateRight(node);
+            }
         }
         else
         {
             node.Right = Insert(node.Right, added);
-            if (node.Right.Priority > node.Priority) return RotateLeft(node);
+            if (node.Right.Priority > node.Priority)
+            {
+                return RotateLeft(node);
+            }
         }
 
         node.Refresh();
@@ -109,17 +138,36 @@ internal sealed class IntervalIndex
     private static Node? Delete(Node node, Node gone)
     {
         var order = Order(gone.Start, gone.End, node);
-        if (order == 0) return Join(node.Left, node.Right);
-        if (order < 0) node.Left = Delete(node.Left!, gone);
-        else node.Right = Delete(node.Right!, gone);
+        if (order == 0)
+        {
+            return Join(node.Left, node.Right);
+        }
+
+        if (order < 0)
+        {
+            node.Left = Delete(node.Left!, gone);
+        }
+        else
+        {
+            node.Right = Delete(node.Right!, gone);
+        }
+
         node.Refresh();
         return node;
     }
 
     private static Node? Join(Node? left, Node? right)
     {
-        if (left is null) return right;
-        if (right is null) return left;
+        if (left is null)
+        {
+            return right;
+        }
+
+        if (right is null)
+        {
+            return left;
+        }
+
         if (left.Priority > right.Priority)
         {
             left.Right = Join(left.Right, right);
@@ -171,14 +219,26 @@ internal sealed class IntervalIndex
         public void Refresh()
         {
             var most = End;
-            if (Left is not null) most = Later(most, Left.MaxEnd);
-            if (Right is not null) most = Later(most, Right.MaxEnd);
+            if (Left is not null)
+            {
+                most = Later(most, Left.MaxEnd);
+            }
+
+            if (Right is not null)
+            {
+                most = Later(most, Right.MaxEnd);
+            }
+
             MaxEnd = most;
         }
 
         private static byte[] Later(byte[] x, byte[] y)
         {
-            if (x.Length == 0 || y.Length == 0) return [];
+            if (x.Length == 0 || y.Length == 0)
+            {
+                return [];
+            }
+
             return x.AsSpan().SequenceCompareTo(y) >= 0 ? x : y;
         }
     }

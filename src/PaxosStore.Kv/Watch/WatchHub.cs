@@ -1,12 +1,16 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Finds the watchers of each event. The cost of publishing a batch depends on its events and the watchers that they concern, not on the number of all
-/// watchers. The hub only wakes watchers, which then read the event history on their own threads.
+/// Finds the watchers of each event. The cost of publishing a batch depends on its events and the watchers that they
+/// concern, not on the number of all watchers. The hub only wakes watchers, which then read the event history on their
+/// own threads.
 /// </summary>
 public sealed class WatchHub
 {
-    /// <summary>Interval at which clients hear progress while history is compacted. Any sensible rule keeps history for longer than this.</summary>
+    /// <summary>
+    /// Interval at which clients hear progress while history is compacted. Any sensible rule keeps history for longer
+    /// than this.
+    /// </summary>
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(30);
 
     private readonly Lock _gate = new();
@@ -40,7 +44,10 @@ public sealed class WatchHub
     {
         get
         {
-            lock (_gate) return _byKey.Count == 0 && _byRange.IsEmpty;
+            lock (_gate)
+            {
+                return _byKey.Count == 0 && _byRange.IsEmpty;
+            }
         }
     }
 
@@ -51,11 +58,19 @@ public sealed class WatchHub
         {
             // The hub swaps the view and publishes its events under the gate, so here both stand at the same revision.
             var watcher = new KvWatcher(this, spec, _view.Revision);
-            if (spec.Progress) _wantProgress.Add(watcher);
+            if (spec.Progress)
+            {
+                _wantProgress.Add(watcher);
+            }
+
             if (spec.Range.IsSingle)
             {
                 var key = watcher.Range.Start.ToArray();
-                if (!_byKey.TryGetValue(key, out var set)) _byKey.Add(key, set = new WatcherSet());
+                if (!_byKey.TryGetValue(key, out var set))
+                {
+                    _byKey.Add(key, set = new WatcherSet());
+                }
+
                 set.Add(watcher);
             }
             else
@@ -70,11 +85,19 @@ public sealed class WatchHub
     /// <summary>Returns the state once it has reached <paramref name="revision"/>.</summary>
     public async ValueTask<KvView> ReachAsync(long revision, CancellationToken cancellationToken)
     {
-        if (View.Revision >= revision) return View;
+        if (View.Revision >= revision)
+        {
+            return View;
+        }
+
         var arrival = new Arrival(revision);
         lock (_gate)
         {
-            if (_view.Revision >= revision) return _view;
+            if (_view.Revision >= revision)
+            {
+                return _view;
+            }
+
             _awaited.Add(arrival);
         }
 
@@ -84,7 +107,10 @@ public sealed class WatchHub
         }
         finally
         {
-            lock (_gate) _awaited.Remove(arrival);
+            lock (_gate)
+            {
+                _awaited.Remove(arrival);
+            }
         }
     }
 
@@ -92,7 +118,11 @@ public sealed class WatchHub
     {
         lock (_gate)
         {
-            if (watcher.WantsProgress) _wantProgress.Remove(watcher);
+            if (watcher.WantsProgress)
+            {
+                _wantProgress.Remove(watcher);
+            }
+
             if (!watcher.Range.IsSingle)
             {
                 _byRange.Remove(watcher);
@@ -100,13 +130,23 @@ public sealed class WatchHub
             }
 
             var key = watcher.Range.Start.ToArray();
-            if (!_byKey.TryGetValue(key, out var set)) return;
+            if (!_byKey.TryGetValue(key, out var set))
+            {
+                return;
+            }
+
             set.Remove(watcher);
-            if (set.Count == 0) _byKey.Remove(key);
+            if (set.Count == 0)
+            {
+                _byKey.Remove(key);
+            }
         }
     }
 
-    /// <summary>Makes <paramref name="view"/> current and wakes the watchers of its events from <paramref name="firstEvent"/> on.</summary>
+    /// <summary>
+    /// Makes <paramref name="view"/> current and wakes the watchers of its events from <paramref name="firstEvent"/>
+    /// on.
+    /// </summary>
     internal void Publish(KvView view, long firstEvent)
     {
         lock (_gate)
@@ -115,19 +155,26 @@ public sealed class WatchHub
             if (_byKey.Count > 0 || !_byRange.IsEmpty)
             {
                 var history = view.History;
-                for (var position = firstEvent; position < history.End; position++) Wake(history[position]!);
+                for (var position = firstEvent; position < history.End; position++)
+                {
+                    Wake(history[position]!);
+                }
             }
 
             Volatile.Write(ref _published, view.Revision);
         }
 
-        foreach (var watcher in _woken) watcher.Notify();
+        foreach (var watcher in _woken)
+        {
+            watcher.Notify();
+        }
+
         _woken.Clear();
     }
 
     /// <summary>
-    /// Makes <paramref name="view"/> current, whose history does not continue the last one. The events between the two are unknown, so every watcher must
-    /// scan.
+    /// Makes <paramref name="view"/> current, whose history does not continue the last one. The events between the two
+    /// are unknown, so every watcher must scan.
     /// </summary>
     internal void Install(KvView view)
     {
@@ -135,12 +182,20 @@ public sealed class WatchHub
         {
             var since = _view.Revision + 1;
             MoveTo(view);
-            foreach (var set in _byKey.Values) set.WakeAll(since, view.Revision, _woken);
+            foreach (var set in _byKey.Values)
+            {
+                set.WakeAll(since, view.Revision, _woken);
+            }
+
             _byRange.WakeAll(since, view.Revision, _woken);
             Volatile.Write(ref _published, view.Revision);
         }
 
-        foreach (var watcher in _woken) watcher.Notify();
+        foreach (var watcher in _woken)
+        {
+            watcher.Notify();
+        }
+
         _woken.Clear();
     }
 
@@ -150,20 +205,31 @@ public sealed class WatchHub
         Volatile.Write(ref _view, view);
         foreach (var arrival in _awaited)
         {
-            if (arrival.Revision <= view.Revision) arrival.TrySetResult(view);
+            if (arrival.Revision <= view.Revision)
+            {
+                arrival.TrySetResult(view);
+            }
         }
     }
 
     /// <summary>
-    /// A client can resume only from a revision that it has heard of. So while history is compacted, clients that ask for progress regularly hear the current
-    /// revision: most compactions, by Kubernetes or by time, go up to a revision that was current minutes ago. They hear it at once when a compaction comes
-    /// close to what they know.
+    /// A client can resume only from a revision that it has heard of. So while history is compacted, clients that ask
+    /// for progress regularly hear the current revision: most compactions, by Kubernetes or by time, go up to a
+    /// revision that was current minutes ago. They hear it at once when a compaction comes close to what they know.
     /// </summary>
     private void RaiseProgress(KvView view)
     {
-        if (view.CompactRevision < 1 || view.Revision == _progressDue) return;
+        if (view.CompactRevision < 1 || view.Revision == _progressDue)
+        {
+            return;
+        }
+
         var middle = view.CompactRevision + ((view.Revision - view.CompactRevision) / 2);
-        if (_progressDue >= middle && view.LogTime - _progressDueSince < ProgressInterval) return;
+        if (_progressDue >= middle && view.LogTime - _progressDueSince < ProgressInterval)
+        {
+            return;
+        }
+
         _progressDueSince = view.LogTime;
         Volatile.Write(ref _progressDue, view.Revision);
         _woken.AddRange(_wantProgress);
@@ -171,12 +237,17 @@ public sealed class WatchHub
 
     private void Wake(KeyVersion version)
     {
-        if (_byKey.TryGetValue(version.Key, out var set)) set.Wake(version, _woken);
+        if (_byKey.TryGetValue(version.Key, out var set))
+        {
+            set.Wake(version, _woken);
+        }
+
         _byRange.Wake(version, _woken);
     }
 
     /// <summary>Completes when the state reaches a revision.</summary>
-    private sealed class Arrival(long revision) : TaskCompletionSource<KvView>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Arrival(long revision)
+        : TaskCompletionSource<KvView>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Revision => revision;
     }
@@ -190,7 +261,11 @@ public sealed class WatchHub
         public int GetHashCode(byte[] obj)
         {
             var hash = 2166136261u;
-            foreach (var b in obj) hash = (hash ^ b) * 16777619u;
+            foreach (var b in obj)
+            {
+                hash = (hash ^ b) * 16777619u;
+            }
+
             return (int)hash;
         }
     }
@@ -219,7 +294,11 @@ internal sealed class WatcherSet
 
     public void WakeAll(long since, long revision, List<KvWatcher> woken)
     {
-        foreach (var watcher in _watchers) watcher.WakeFrom(since, revision);
+        foreach (var watcher in _watchers)
+        {
+            watcher.WakeFrom(since, revision);
+        }
+
         woken.AddRange(_watchers);
     }
 
@@ -227,7 +306,10 @@ internal sealed class WatcherSet
     {
         foreach (var watcher in _watchers)
         {
-            if (watcher.Wake(version)) woken.Add(watcher);
+            if (watcher.Wake(version))
+            {
+                woken.Add(watcher);
+            }
         }
     }
 }

@@ -7,34 +7,49 @@ public enum ZnodeError
 {
     /// <summary>No error.</summary>
     None = 0,
+
     /// <summary>An earlier operation of the same multi failed.</summary>
     RuntimeInconsistency = -2,
+
     /// <summary>The server could not take the request. Clients try again.</summary>
     ConnectionLoss = -4,
+
     /// <summary>The request can't be parsed.</summary>
     Marshalling = -5,
+
     /// <summary>The server does not serve this kind of request.</summary>
     Unimplemented = -6,
+
     /// <summary>Path, flags or TTL are invalid.</summary>
     BadArguments = -8,
+
     /// <summary>The znode or its parent does not exist.</summary>
     NoNode = -101,
+
     /// <summary>The caller lacks the permission.</summary>
     NoAuth = -102,
+
     /// <summary>The znode has another version.</summary>
     BadVersion = -103,
+
     /// <summary>The parent is ephemeral.</summary>
     NoChildrenForEphemerals = -108,
+
     /// <summary>The znode exists already.</summary>
     NodeExists = -110,
+
     /// <summary>The znode has children.</summary>
     NotEmpty = -111,
+
     /// <summary>The ACL is empty or has an invalid entry.</summary>
     InvalidAcl = -114,
+
     /// <summary>The server does not know the scheme of the credentials.</summary>
     AuthFailed = -115,
+
     /// <summary>The connection has no such watch.</summary>
     NoWatcher = -121,
+
     /// <summary>The write would exceed a hard limit of a quota.</summary>
     QuotaExceeded = -125,
 }
@@ -44,25 +59,65 @@ public enum ZnodeChange
 {
     /// <summary>Nothing that fires a watch.</summary>
     None = 0,
+
     /// <summary>It was created.</summary>
     Created = 1,
+
     /// <summary>It was deleted.</summary>
     Deleted = 2,
+
     /// <summary>Its data was set.</summary>
     Data = 3,
+
     /// <summary>A child was created or deleted.</summary>
     Children = 4,
 }
 
-/// <summary>ZooKeeper's <c>Stat</c>. Zxids are revisions; times are the leader's wall clock in Unix milliseconds.</summary>
+/// <summary>
+/// ZooKeeper's <c>Stat</c>. Zxids are revisions; times are the leader's wall clock in Unix milliseconds.
+/// </summary>
 public readonly record struct ZnodeStat(
-    long Czxid, long Mzxid, long Ctime, long Mtime, int Version, int Cversion, int Aversion, long EphemeralOwner, int DataLength, int NumChildren, long Pzxid)
+    long Czxid,
+    long Mzxid,
+    long Ctime,
+    long Mtime,
+    int Version,
+    int Cversion,
+    int Aversion,
+    long EphemeralOwner,
+    int DataLength,
+    int NumChildren,
+    long Pzxid
+)
 {
     internal static ZnodeStat Read(ref ByteReader r) =>
-        new(r.Signed(), r.Signed(), r.Signed(), r.Signed(), r.Int(), r.Int(), r.Int(), r.Signed(), r.Int(), r.Int(), r.Signed());
+        new(
+            r.Signed(),
+            r.Signed(),
+            r.Signed(),
+            r.Signed(),
+            r.Int(),
+            r.Int(),
+            r.Int(),
+            r.Signed(),
+            r.Int(),
+            r.Int(),
+            r.Signed()
+        );
 
-    internal void Write(ByteWriter writer) => writer.Signed(Czxid).Signed(Mzxid).Signed(Ctime).Signed(Mtime).Signed(Version).Signed(Cversion).Signed(Aversion)
-        .Signed(EphemeralOwner).Signed(DataLength).Signed(NumChildren).Signed(Pzxid);
+    internal void Write(ByteWriter writer) =>
+        writer
+            .Signed(Czxid)
+            .Signed(Mzxid)
+            .Signed(Ctime)
+            .Signed(Mtime)
+            .Signed(Version)
+            .Signed(Cversion)
+            .Signed(Aversion)
+            .Signed(EphemeralOwner)
+            .Signed(DataLength)
+            .Signed(NumChildren)
+            .Signed(Pzxid);
 }
 
 /// <summary>A node of ZooKeeper's tree.</summary>
@@ -71,8 +126,20 @@ public readonly record struct ZnodeStat(
 public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> Acl)
 {
     /// <summary>Its metadata as clients see it.</summary>
-    public ZnodeStat Stat => new(
-        Czxid, Mzxid, Ctime, Mtime, Version, (2 * Children.Created) - Children.Count, Aversion, Owner, Length, Children.Count, Math.Max(Czxid, Children.Zxid));
+    public ZnodeStat Stat =>
+        new(
+            Czxid,
+            Mzxid,
+            Ctime,
+            Mtime,
+            Version,
+            (2 * Children.Created) - Children.Count,
+            Aversion,
+            Owner,
+            Length,
+            Children.Count,
+            Math.Max(Czxid, Children.Zxid)
+        );
 
     internal long Czxid { get; init; }
 
@@ -99,7 +166,9 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
 
     internal int Length => Data?.Length ?? 0;
 
-    /// <summary>The change that wrote a record. With it the history of keys is the history of ZooKeeper's events.</summary>
+    /// <summary>
+    /// The change that wrote a record. With it the history of keys is the history of ZooKeeper's events.
+    /// </summary>
     internal static ZnodeChange ChangeOf(ReadOnlyMemory<byte> record) => (ZnodeChange)record.Span[0];
 
     internal static Znode Decode(ReadOnlyMemory<byte> record, ChildCounters children = default)
@@ -120,8 +189,23 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
         };
     }
 
-    internal ReadOnlyMemory<byte> Encode(ZnodeChange change) => KeyVersion.Own(new ByteWriter(Length + 48).Byte((byte)change).OptionalBytes(Data).Acl(Acl)
-        .Signed(Czxid).Signed(Mzxid).Signed(Ctime).Signed(Mtime).Signed(Version).Signed(Aversion).Signed(Owner).Signed(TtlMs).Flag(IsContainer).WrittenMemory);
+    internal ReadOnlyMemory<byte> Encode(ZnodeChange change) =>
+        KeyVersion.Own(
+            new ByteWriter(Length + 48)
+                .Byte((byte)change)
+                .OptionalBytes(Data)
+                .Acl(Acl)
+                .Signed(Czxid)
+                .Signed(Mzxid)
+                .Signed(Ctime)
+                .Signed(Mtime)
+                .Signed(Version)
+                .Signed(Aversion)
+                .Signed(Owner)
+                .Signed(TtlMs)
+                .Flag(IsContainer)
+                .WrittenMemory
+        );
 }
 
 /// <summary>What a znode knows of its children.</summary>

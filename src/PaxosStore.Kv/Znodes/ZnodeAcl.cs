@@ -3,26 +3,36 @@ using System.Globalization;
 
 namespace PaxosStore.Kv;
 
-/// <summary>What an entry of an ACL allows. The numbers are the protocol's; other bits are stored as they are sent.</summary>
+/// <summary>
+/// What an entry of an ACL allows. The numbers are the protocol's; other bits are stored as they are sent.
+/// </summary>
 [Flags]
 public enum ZnodeRights
 {
     /// <summary>Read the data and list the children.</summary>
     Read = 1,
+
     /// <summary>Set the data.</summary>
     Write = 2,
+
     /// <summary>Create children.</summary>
     Create = 4,
+
     /// <summary>Delete children.</summary>
     Delete = 8,
+
     /// <summary>Set the ACL.</summary>
     Admin = 16,
+
     /// <summary>All of these.</summary>
     All = 31,
 }
 
 /// <summary>An identity that a connection has proved, or that an ACL names.</summary>
-/// <param name="Scheme"><c>world</c>, <c>ip</c>, <c>digest</c>, <c>x509</c>; in a request also <c>auth</c>, of a connection also <c>super</c>.</param>
+/// <param name="Scheme">
+/// <c>world</c>, <c>ip</c>, <c>digest</c>, <c>x509</c>; in a request also <c>auth</c>, of a connection also
+/// <c>super</c>.
+/// </param>
 /// <param name="Id">The identity within the scheme.</param>
 public readonly record struct AclId(string Scheme, string Id)
 {
@@ -46,7 +56,9 @@ public readonly record struct AclEntry(ZnodeRights Rights, AclId Id);
 /// <summary>ZooKeeper's rules for access control lists.</summary>
 public static class ZnodeAcl
 {
-    /// <summary>Bounds a stored list, because each write of a znode copies it and one multi holds thousands of writes.</summary>
+    /// <summary>
+    /// Bounds a stored list, because each write of a znode copies it and one multi holds thousands of writes.
+    /// </summary>
     private const int MaxBytes = 8 << 10;
 
     /// <summary>The list that allows everybody everything.</summary>
@@ -57,30 +69,67 @@ public static class ZnodeAcl
     {
         foreach (var (granted, named) in acl)
         {
-            if ((granted & rights) == 0) continue;
-            if (named == AclId.Anyone) return true;
+            if ((granted & rights) == 0)
+            {
+                continue;
+            }
+
+            if (named == AclId.Anyone)
+            {
+                return true;
+            }
+
             foreach (var id in ids)
             {
-                if (id.Scheme == named.Scheme && (id.Scheme == "ip" ? IsInNetwork(id.Id, named.Id) : id.Id == named.Id)) return true;
+                if (id.Scheme == named.Scheme && (id.Scheme == "ip" ? IsInNetwork(id.Id, named.Id) : id.Id == named.Id))
+                {
+                    return true;
+                }
             }
         }
 
         return ids.Contains(AclId.Super);
     }
 
-    /// <summary>The list to store: without repeats, and with the caller's identities in place of <c>auth</c>. Null when the list is invalid.</summary>
+    /// <summary>
+    /// The list to store: without repeats, and with the caller's identities in place of <c>auth</c>. Null when the list
+    /// is invalid.
+    /// </summary>
     internal static ImmutableArray<AclEntry>? Resolve(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids)
     {
-        if (IsOpen(acl)) return Open;
+        if (IsOpen(acl))
+        {
+            return Open;
+        }
+
         var proved = ids.RemoveAll(id => id.Scheme is not ("digest" or "x509"));
-        var (resolved, counted, bytes) = (new List<AclEntry>(), 0, 0);
+        var resolved = new List<AclEntry>();
+        var counted = 0;
+        var bytes = 0;
         foreach (var entry in acl.Distinct())
         {
-            if (entry.Id.Scheme == "auth" && !proved.IsEmpty) resolved.AddRange(proved.Select(id => entry with { Id = id }));
-            else if (IsValid(entry.Id)) resolved.Add(entry);
-            else return null;
-            while (counted < resolved.Count) bytes += resolved[counted++].Id.Size;
-            if (bytes > MaxBytes) return null;
+            if (entry.Id.Scheme == "auth" && !proved.IsEmpty)
+            {
+                resolved.AddRange(proved.Select(id => entry with { Id = id }));
+            }
+            else if (IsValid(entry.Id))
+            {
+                resolved.Add(entry);
+            }
+            else
+            {
+                return null;
+            }
+
+            while (counted < resolved.Count)
+            {
+                bytes += resolved[counted++].Id.Size;
+            }
+
+            if (bytes > MaxBytes)
+            {
+                return null;
+            }
         }
 
         return resolved.Count == 0 ? null : [.. resolved];
@@ -88,24 +137,32 @@ public static class ZnodeAcl
 
     /// <summary>Rough size in bytes of the resolved list.</summary>
     internal static long Size(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids) =>
-        IsOpen(acl) ? 0 : Math.Min(MaxBytes, acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size));
+        IsOpen(acl)
+            ? 0
+            : Math.Min(
+                MaxBytes,
+                acl.Sum(entry => entry.Id.Scheme == "auth" ? ids.Sum(id => (long)id.Size) : entry.Id.Size)
+            );
 
     internal static ImmutableArray<AclEntry> Read(ref ByteReader reader) =>
         reader.Flag() ? Open : reader.List(static (ref r) => new AclEntry((ZnodeRights)r.Int(), AclId.Read(ref r)));
 
     /// <summary>Most znodes have the open list, so it takes one byte.</summary>
     internal static ByteWriter Acl(this ByteWriter writer, ImmutableArray<AclEntry> acl) =>
-        IsOpen(acl) ? writer.Flag(true) : writer.Flag(false).List(acl, static (w, entry) => entry.Id.Write(w.Signed((int)entry.Rights)));
+        IsOpen(acl)
+            ? writer.Flag(true)
+            : writer.Flag(false).List(acl, static (w, entry) => entry.Id.Write(w.Signed((int)entry.Rights)));
 
     private static bool IsOpen(ImmutableArray<AclEntry> acl) => acl is [var only] && only == Open[0];
 
-    private static bool IsValid(AclId id) => id.Scheme switch
-    {
-        "ip" => Network(id.Id) is not null,
-        "digest" => id.Id.AsSpan().TrimEnd(':').Count(':') == 1,
-        "x509" => id.Id.Contains('=', StringComparison.Ordinal),
-        _ => id == AclId.Anyone,
-    };
+    private static bool IsValid(AclId id) =>
+        id.Scheme switch
+        {
+            "ip" => Network(id.Id) is not null,
+            "digest" => id.Id.AsSpan().TrimEnd(':').Count(':') == 1,
+            "x509" => id.Id.Contains('=', StringComparison.Ordinal),
+            _ => id == AclId.Anyone,
+        };
 
     private static bool IsInNetwork(string address, string network) =>
         Network(address) is var (one, _) && Network(network) is var (first, bits) && (one ^ first) >> (32 - bits) == 0;
@@ -114,9 +171,16 @@ public static class ZnodeAcl
     private static (long Address, int Bits)? Network(string text)
     {
         var parts = text.Split('/', 2);
-        if (Array.ConvertAll(parts[0].Split('.'), Octet) is not [{ } a, { } b, { } c, { } d]) return null;
-        return (parts.Length == 1 ? 32 : Octet(parts[1])) is { } bits and <= 32 ? (((long)a << 24) + (b << 16) + (c << 8) + d, bits) : null;
+        if (Array.ConvertAll(parts[0].Split('.'), Octet) is not [{ } a, { } b, { } c, { } d])
+        {
+            return null;
+        }
 
-        static int? Octet(string digits) => byte.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var value) ? value : null;
+        return (parts.Length == 1 ? 32 : Octet(parts[1])) is { } bits and <= 32
+            ? (((long)a << 24) + (b << 16) + (c << 8) + d, bits)
+            : null;
+
+        static int? Octet(string digits) =>
+            byte.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var value) ? value : null;
     }
 }

@@ -1,15 +1,18 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The changes of znodes that one request prepares, and then writes at one revision or drops. Later steps see earlier ones. Unlike <see cref="Edit"/> it
-/// writes every step in its order, because watchers get an event for each.
+/// The changes of znodes that one request prepares, and then writes at one revision or drops. Later steps see earlier
+/// ones. Unlike <see cref="Edit"/> it writes every step in its order, because watchers get an event for each.
 /// </summary>
 internal sealed class ZnodeEdit(KvState state)
 {
     // Counting a quota's subtree has a flat price: the ninth count exhausts the budget.
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
 
-    /// <summary>How long a container, or a TTL node whose time is up, stays after its last child. Recipes reuse their parents in that time.</summary>
+    /// <summary>
+    /// How long a container, or a TTL node whose time is up, stays after its last child. Recipes reuse their parents in
+    /// that time.
+    /// </summary>
     private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
 
     private readonly MvccStore _store = state.Store;
@@ -18,7 +21,10 @@ internal sealed class ZnodeEdit(KvState state)
     private SortedSet<string>? _usages;
     private int _leasesDrawn;
 
-    /// <summary>Whether a multi must stop, or it would stall every member. An operation of a few bytes may check and copy a long ACL, or count a subtree.</summary>
+    /// <summary>
+    /// Whether a multi must stop, or it would stall every member. An operation of a few bytes may check and copy a long
+    /// ACL, or count a subtree.
+    /// </summary>
     public bool IsTooCostly => state.Budget.IsExhausted;
 
     /// <summary>The revision at which the changes will be written.</summary>
@@ -27,14 +33,27 @@ internal sealed class ZnodeEdit(KvState state)
     /// <summary>The tree without the steps that are not written yet.</summary>
     private ZnodeTree Stored => new(_store.Reader, Zxid);
 
-    /// <summary>Ends a lease in one revision: a session goes with its ephemeral znodes, a timer with its znode if that has no children.</summary>
+    /// <summary>
+    /// Ends a lease in one revision: a session goes with its ephemeral znodes, a timer with its znode if that has no
+    /// children.
+    /// </summary>
     public static void EndLease(KvState state, long id)
     {
         var edit = new ZnodeEdit(state);
         foreach (var key in state.Store.Leases.Remove(id)!.Keys)
         {
-            if (key[1] != ZnodeKeys.Sessions && ZnodeKeys.PathOf(key) is var path && edit.Find(path) is { Children.Count: 0 }) edit.Delete(path);
-            else edit._steps.Add(() => edit.Remove(key));
+            if (
+                key[1] != ZnodeKeys.Sessions
+                && ZnodeKeys.PathOf(key) is var path
+                && edit.Find(path) is { Children.Count: 0 }
+            )
+            {
+                edit.Delete(path);
+            }
+            else
+            {
+                edit._steps.Add(() => edit.Remove(key));
+            }
         }
 
         edit.Commit();
@@ -43,8 +62,16 @@ internal sealed class ZnodeEdit(KvState state)
     /// <summary>The znode after the steps so far; null when there is none.</summary>
     public Znode? Find(string path)
     {
-        if (!_seen.TryGetValue(path, out var node)) _seen[path] = node = Stored.Find(path);
-        if (node is not null) state.Budget.ChargeBytes(ZnodeAcl.Size(node.Acl, []));
+        if (!_seen.TryGetValue(path, out var node))
+        {
+            _seen[path] = node = Stored.Find(path);
+        }
+
+        if (node is not null)
+        {
+            state.Budget.ChargeBytes(ZnodeAcl.Size(node.Acl, []));
+        }
+
         return node;
     }
 
@@ -55,7 +82,11 @@ internal sealed class ZnodeEdit(KvState state)
         Put(path, node, ZnodeChange.Created);
         CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
-        if (ZnodeQuota.CountedBy(path) is not { } counted) return node;
+        if (ZnodeQuota.CountedBy(path) is not { } counted)
+        {
+            return node;
+        }
+
         state.Budget.Charge(RecountUnits);
         SetUsage(path, ZnodeQuota.Usage(Stored, _seen, counted));
         return node;
@@ -65,13 +96,21 @@ internal sealed class ZnodeEdit(KvState state)
     public Znode SetData(string path, ReadOnlyMemory<byte>? data)
     {
         var before = Find(path)!;
-        var node = before with { Data = data, Version = before.Version + 1, Mzxid = Zxid, Mtime = _store.WallClockUnixMs };
+        var node = before with
+        {
+            Data = data,
+            Version = before.Version + 1,
+            Mzxid = Zxid,
+            Mtime = _store.WallClockUnixMs,
+        };
         Put(path, node, ZnodeChange.Data);
         ZnodeQuota.Charge(this, path, 0, node.Length - before.Length);
         return node;
     }
 
-    /// <summary>Sets the usage that a quota's znode shows. That fires no watch, so only the last usage is written.</summary>
+    /// <summary>
+    /// Sets the usage that a quota's znode shows. That fires no watch, so only the last usage is written.
+    /// </summary>
     public void SetUsage(string path, byte[] usage)
     {
         _seen[path] = Find(path)! with { Data = usage };
@@ -85,7 +124,10 @@ internal sealed class ZnodeEdit(KvState state)
         _steps.Add(() =>
         {
             Write(path, node, change);
-            if (node.TtlMs > 0 && change != ZnodeChange.None) StartTimer(path, TimeSpan.FromMilliseconds(node.TtlMs), restarts: true);
+            if (node.TtlMs > 0 && change != ZnodeChange.None)
+            {
+                StartTimer(path, TimeSpan.FromMilliseconds(node.TtlMs), restarts: true);
+            }
         });
     }
 
@@ -98,7 +140,10 @@ internal sealed class ZnodeEdit(KvState state)
         {
             Remove(ZnodeKeys.Node(path));
             Remove(ZnodeKeys.Of(ZnodeKeys.Counters, path));
-            if (Remove(ZnodeKeys.Of(ZnodeKeys.Timers, path)) is { } timer) _store.Leases.Remove(timer.Lease);
+            if (Remove(ZnodeKeys.Of(ZnodeKeys.Timers, path)) is { } timer)
+            {
+                _store.Leases.Remove(timer.Lease);
+            }
         });
         CountChildren(ZnodePaths.Parent(path), created: 0, added: -1);
         ZnodeQuota.Charge(this, path, -1, -node.Length);
@@ -108,10 +153,17 @@ internal sealed class ZnodeEdit(KvState state)
     public void Commit()
     {
         _store.Begin();
-        foreach (var step in _steps) step();
+        foreach (var step in _steps)
+        {
+            step();
+        }
+
         foreach (var path in _usages ?? Enumerable.Empty<string>())
         {
-            if (_seen[path] is { } stats) Write(path, stats, ZnodeChange.None);
+            if (_seen[path] is { } stats)
+            {
+                Write(path, stats, ZnodeChange.None);
+            }
         }
 
         _store.Commit();
@@ -126,16 +178,24 @@ internal sealed class ZnodeEdit(KvState state)
         _steps.Add(() =>
         {
             _store.Put(ZnodeKeys.Of(ZnodeKeys.Counters, path), counters.Encode(), 0, null);
-            if (counters.Count == 0 && (parent.IsContainer || parent.TtlMs > 0)) StartTimer(path, Linger, restarts: false);
+            if (counters.Count == 0 && (parent.IsContainer || parent.TtlMs > 0))
+            {
+                StartTimer(path, Linger, restarts: false);
+            }
         });
     }
 
-    private void Write(string path, Znode node, ZnodeChange change) => _store.Put(ZnodeKeys.Node(path), node.Encode(change), node.Owner, null);
+    private void Write(string path, Znode node, ZnodeChange change) =>
+        _store.Put(ZnodeKeys.Node(path), node.Encode(change), node.Owner, null);
 
     private KeyVersion? Remove(byte[] key)
     {
         var live = _store.Find(key);
-        if (live is not null) _store.Delete(live);
+        if (live is not null)
+        {
+            _store.Delete(live);
+        }
+
         return live;
     }
 
@@ -143,9 +203,16 @@ internal sealed class ZnodeEdit(KvState state)
     {
         var key = ZnodeKeys.Of(ZnodeKeys.Timers, path);
         var running = _store.Find(key);
-        if (running is not null && !restarts) return;
+        if (running is not null && !restarts)
+        {
+            return;
+        }
+
         var lease = running?.Lease ?? state.DrawLeaseId((int)Zxid + _leasesDrawn++);
         _store.Leases.Set(lease, state.LogTime + time, state.LogTime, LeaseEnding.Znodes);
-        if (running is null) _store.Put(key, default, lease, null);
+        if (running is null)
+        {
+            _store.Put(key, default, lease, null);
+        }
     }
 }

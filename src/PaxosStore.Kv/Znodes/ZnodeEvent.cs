@@ -14,17 +14,33 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
     public static List<ZnodeEvent> After(long revision, KvView view)
     {
         var events = new List<ZnodeEvent>();
-        var (history, before) = (view.History, new ZnodeTree(view, revision));
+        var history = view.History;
+        var before = new ZnodeTree(view, revision);
 
-        // One multi may delete a znode and create it with another ACL, so only the place in the history tells which ACL an event has.
+        // One multi may delete a znode and create it with another ACL, so only the place in the history tells which ACL
+        // an event has.
         var acls = new Dictionary<string, ImmutableArray<AclEntry>>();
         for (var position = history.Seek(revision + 1); position < history.End; position++)
         {
-            if (history[position] is not { Space: KeySpace.Znodes } version || ChangeOf(version) is not { } change) continue;
+            if (history[position] is not { Space: KeySpace.Znodes } version || ChangeOf(version) is not { } change)
+            {
+                continue;
+            }
+
             var path = ZnodeKeys.PathOf(version.Key);
-            if (change is not (ZnodeChange.Deleted or ZnodeChange.Children)) acls[path] = Znode.Decode(version.Value).Acl;
-            else if (!acls.ContainsKey(path)) acls[path] = before.Find(path)!.Acl;
-            if (change != ZnodeChange.None) events.Add(new ZnodeEvent(version.ModRevision, change, path, acls[path]));
+            if (change is not (ZnodeChange.Deleted or ZnodeChange.Children))
+            {
+                acls[path] = Znode.Decode(version.Value).Acl;
+            }
+            else if (!acls.ContainsKey(path))
+            {
+                acls[path] = before.Find(path)!.Acl;
+            }
+
+            if (change != ZnodeChange.None)
+            {
+                events.Add(new ZnodeEvent(version.ModRevision, change, path, acls[path]));
+            }
         }
 
         view.Trim.ThrowIfTrimmed(revision);
@@ -32,10 +48,13 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
     }
 
     /// <summary>Null for a version that changes neither a znode nor its children.</summary>
-    private static ZnodeChange? ChangeOf(KeyVersion version) => version.Key[1] switch
-    {
-        ZnodeKeys.Nodes or ZnodeKeys.BuiltIn => version.IsTombstone ? ZnodeChange.Deleted : Znode.ChangeOf(version.Value),
-        ZnodeKeys.Counters when !version.IsTombstone => ZnodeChange.Children,
-        _ => null,
-    };
+    private static ZnodeChange? ChangeOf(KeyVersion version) =>
+        version.Key[1] switch
+        {
+            ZnodeKeys.Nodes or ZnodeKeys.BuiltIn => version.IsTombstone
+                ? ZnodeChange.Deleted
+                : Znode.ChangeOf(version.Value),
+            ZnodeKeys.Counters when !version.IsTombstone => ZnodeChange.Children,
+            _ => null,
+        };
 }

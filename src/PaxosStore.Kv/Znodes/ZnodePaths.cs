@@ -16,7 +16,8 @@ internal static class ZnodePaths
     public static bool IsBuiltIn(string path) => path is Root or System or Quotas or Config;
 
     /// <summary>Whether the path can be split into parent and name. It may still be invalid.</summary>
-    public static bool HasParent(string path) => path.Contains('/', StringComparison.Ordinal) && !path.Contains('\0', StringComparison.Ordinal);
+    public static bool HasParent(string path) =>
+        path.Contains('/', StringComparison.Ordinal) && !path.Contains('\0', StringComparison.Ordinal);
 
     public static string Parent(string path) => path.LastIndexOf('/') is > 0 and var slash ? path[..slash] : Root;
 
@@ -25,17 +26,31 @@ internal static class ZnodePaths
 
     public static bool IsValid(string path)
     {
-        if (path == Root) return true;
-        if (!path.StartsWith('/')) return false;
+        if (path == Root)
+        {
+            return true;
+        }
+
+        if (!path.StartsWith('/'))
+        {
+            return false;
+        }
+
         var names = path.AsSpan(1);
         foreach (var name in names.Split('/'))
         {
-            if (names[name] is "" or "." or "..") return false;
+            if (names[name] is "" or "." or "..")
+            {
+                return false;
+            }
         }
 
         foreach (var letter in names)
         {
-            if (letter is <= '\u001F' or (>= '\u007F' and <= '\u009F') or (>= '\uD800' and <= '\uF8FF') or >= '\uFFF0') return false;
+            if (letter is <= '\u001F' or (>= '\u007F' and <= '\u009F') or (>= '\uD800' and <= '\uF8FF') or >= '\uFFF0')
+            {
+                return false;
+            }
         }
 
         return true;

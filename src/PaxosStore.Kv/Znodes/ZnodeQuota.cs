@@ -4,8 +4,8 @@ using System.Text;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// ZooKeeper's quotas. A client sets one on <c>/q</c> by creating <c>/zookeeper/quota/q/zookeeper_limits</c> and <c>zookeeper_stats</c> beside it. The state
-/// machine keeps the usage in the latter.
+/// ZooKeeper's quotas. A client sets one on <c>/q</c> by creating <c>/zookeeper/quota/q/zookeeper_limits</c> and
+/// <c>zookeeper_stats</c> beside it. The state machine keeps the usage in the latter.
 /// </summary>
 internal static class ZnodeQuota
 {
@@ -16,35 +16,71 @@ internal static class ZnodeQuota
     /// <summary>Whether so many more znodes and bytes at a path would exceed a hard limit.</summary>
     public static bool Exceeds(ZnodeEdit edit, string path, int count, int bytes)
     {
-        if ((count <= 0 && bytes <= 0) || Nearest(edit, path) is not { } quota || edit.Find(quota + Stats) is not { } stats) return false;
+        if (
+            (count <= 0 && bytes <= 0)
+            || Nearest(edit, path) is not { } quota
+            || edit.Find(quota + Stats) is not { } stats
+        )
+        {
+            return false;
+        }
+
         var limits = edit.Find(quota + Limits)!;
         return IsOver(count, "count", "countHardLimit") || IsOver(bytes, "bytes", "byteHardLimit");
 
-        bool IsOver(int added, string used, string limit) => added > 0 && Field(limits, limit) is >= 0 and var most && Field(stats, used) + added > most;
+        bool IsOver(int added, string used, string limit) =>
+            added > 0 && Field(limits, limit) is >= 0 and var most && Field(stats, used) + added > most;
     }
 
     /// <summary>Adds znodes and bytes at a path to the usage of its quota.</summary>
     public static void Charge(ZnodeEdit edit, string path, int count, int bytes)
     {
-        if ((count == 0 && bytes == 0) || Nearest(edit, path) is not { } quota || edit.Find(quota + Stats) is not { } stats) return;
+        if (
+            (count == 0 && bytes == 0)
+            || Nearest(edit, path) is not { } quota
+            || edit.Find(quota + Stats) is not { } stats
+        )
+        {
+            return;
+        }
+
         edit.SetUsage(quota + Stats, Text(Field(stats, "count") + count, Field(stats, "bytes") + bytes));
     }
 
     /// <summary>The path whose usage the znode at <paramref name="path"/> shows; null for an ordinary znode.</summary>
     public static string? CountedBy(string path) =>
-        path.StartsWith(ZnodePaths.Quotas + '/', StringComparison.Ordinal) && path.EndsWith(Stats, StringComparison.Ordinal)
+        path.StartsWith(ZnodePaths.Quotas + '/', StringComparison.Ordinal)
+        && path.EndsWith(Stats, StringComparison.Ordinal)
             ? path[ZnodePaths.Quotas.Length..^Stats.Length]
             : null;
 
-    /// <summary>Counts the usage of a subtree, in which the znodes of <paramref name="newer"/> replace those of <paramref name="tree"/>.</summary>
+    /// <summary>
+    /// Counts the usage of a subtree, in which the znodes of <paramref name="newer"/> replace those of
+    /// <paramref name="tree"/>.
+    /// </summary>
     public static byte[] Usage(ZnodeTree tree, Dictionary<string, Znode?> newer, string path)
     {
-        var (count, bytes) = tree.Find(path) is { } top ? (1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path)) : (0, 0);
+        var (count, bytes) = tree.Find(path) is { } top
+            ? (1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path))
+            : (0, 0);
         var below = path + '/';
-        foreach (var (changed, now) in newer.Where(node => node.Key == path || node.Key.StartsWith(below, StringComparison.Ordinal)))
+        foreach (
+            var (changed, now) in newer.Where(node =>
+                node.Key == path || node.Key.StartsWith(below, StringComparison.Ordinal)
+            )
+        )
         {
-            if (tree.Find(changed) is { } before) (count, bytes) = (count - 1, bytes - before.Length);
-            if (now is not null) (count, bytes) = (count + 1, bytes + now.Length);
+            if (tree.Find(changed) is { } before)
+            {
+                count = count - 1;
+                bytes = bytes - before.Length;
+            }
+
+            if (now is not null)
+            {
+                count = count + 1;
+                bytes = bytes + now.Length;
+            }
         }
 
         return Text(count, bytes);
@@ -53,13 +89,25 @@ internal static class ZnodeQuota
     /// <summary>The znode that holds the innermost quota over a path; null when there is none.</summary>
     private static string? Nearest(ZnodeEdit edit, string path)
     {
-        if (edit.Find(ZnodePaths.Quotas)!.Children.Count == 0) return null;
-        var (place, nearest) = (ZnodePaths.Quotas, default(string));
+        if (edit.Find(ZnodePaths.Quotas)!.Children.Count == 0)
+        {
+            return null;
+        }
+
+        var place = ZnodePaths.Quotas;
+        var nearest = default(string);
         foreach (var name in path.Split('/').Skip(1))
         {
             place += "/" + name;
-            if (edit.Find(place) is null) break;
-            if (edit.Find(place + Limits) is not null) nearest = place;
+            if (edit.Find(place) is null)
+            {
+                break;
+            }
+
+            if (edit.Find(place + Limits) is not null)
+            {
+                nearest = place;
+            }
         }
 
         return nearest;
@@ -68,10 +116,15 @@ internal static class ZnodeQuota
     /// <summary>A number from data such as <c>count=-1,bytes=-1=;byteHardLimit=5</c>; −1 when it is missing.</summary>
     private static long Field(Znode node, string name)
     {
-        var words = Encoding.UTF8.GetString(node.Data.GetValueOrDefault().Span[..Math.Min(node.Length, LongestText)]).Split(',', ';', '=');
+        var words = Encoding
+            .UTF8.GetString(node.Data.GetValueOrDefault().Span[..Math.Min(node.Length, LongestText)])
+            .Split(',', ';', '=');
         var value = words.SkipWhile(word => word != name).ElementAtOrDefault(1);
-        return long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number : -1;
+        return long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : -1;
     }
 
-    private static byte[] Text(long count, long bytes) => Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"count={count},bytes={bytes}"));
+    private static byte[] Text(long count, long bytes) =>
+        Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"count={count},bytes={bytes}"));
 }

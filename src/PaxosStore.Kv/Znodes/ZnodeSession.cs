@@ -1,17 +1,22 @@
 namespace PaxosStore.Kv;
 
-/// <summary>A connection's hold on a session. Each resume raises the epoch, and the state machine refuses the commands of earlier epochs.</summary>
+/// <summary>
+/// A connection's hold on a session. Each resume raises the epoch, and the state machine refuses the commands of
+/// earlier epochs.
+/// </summary>
 /// <param name="Id">The id of the session and of its lease.</param>
 /// <param name="Epoch">The revision at which the connection took the session.</param>
 public readonly record struct ZnodeSession(long Id, long Epoch)
 {
     /// <summary>The ids of all sessions of a view.</summary>
-    public static IEnumerable<long> All(KvView view) => view.Under(ZnodeKeys.Of(ZnodeKeys.Sessions, "")).Select(session => session.Lease);
+    public static IEnumerable<long> All(KvView view) =>
+        view.Under(ZnodeKeys.Of(ZnodeKeys.Sessions, "")).Select(session => session.Lease);
 
     /// <summary>The paths of a session's ephemeral znodes.</summary>
-    public static IEnumerable<string> Ephemerals(KvView view, long id) => view.Leases.GetValueOrDefault(id) is { Ending: LeaseEnding.Znodes } lease
-        ? lease.Keys.Where(key => key[1] == ZnodeKeys.Nodes).Select(ZnodeKeys.PathOf)
-        : [];
+    public static IEnumerable<string> Ephemerals(KvView view, long id) =>
+        view.Leases.GetValueOrDefault(id) is { Ending: LeaseEnding.Znodes } lease
+            ? lease.Keys.Where(key => key[1] == ZnodeKeys.Nodes).Select(ZnodeKeys.PathOf)
+            : [];
 
     internal static ZnodeSession Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
 

@@ -3,34 +3,54 @@ using System.Text;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// ZooKeeper's tree at one revision. Below the newest revision of its view, each method throws a <see cref="KvException"/> with
-/// <see cref="KvErrorCode.Compacted"/> once that history is gone.
+/// ZooKeeper's tree at one revision. Below the newest revision of its view, each method throws a
+/// <see cref="KvException"/> with <see cref="KvErrorCode.Compacted"/> once that history is gone.
 /// </summary>
 public readonly struct ZnodeTree
 {
     private static readonly Znode Empty = new(ReadOnlyMemory<byte>.Empty, ZnodeAcl.Open);
-    private static readonly Znode ReadOnly = Empty with { Acl = [new AclEntry(ZnodeRights.Read, AclId.Anyone)], Aversion = -1 };
+    private static readonly Znode ReadOnly = Empty with
+    {
+        Acl = [new AclEntry(ZnodeRights.Read, AclId.Anyone)],
+        Aversion = -1,
+    };
 
     private readonly MvccReader _reader;
 
     /// <summary>The tree of a view, at its newest revision or at an earlier one.</summary>
     public ZnodeTree(KvView view, long? revision = null)
-        : this(view.Reader, revision ?? view.Revision)
-    {
-    }
+        : this(view.Reader, revision ?? view.Revision) { }
 
-    internal ZnodeTree(MvccReader reader, long revision) => (_reader, Revision) = (reader, revision);
+    internal ZnodeTree(MvccReader reader, long revision)
+    {
+        _reader = reader;
+        Revision = revision;
+    }
 
     /// <summary>The revision, which clients know as the zxid.</summary>
     public long Revision { get; }
 
-    /// <summary>The znode at a path; null when there is none or the path is malformed. The empty path is the root.</summary>
+    /// <summary>
+    /// The znode at a path; null when there is none or the path is malformed. The empty path is the root.
+    /// </summary>
     public Znode? Find(string path)
     {
-        if (path.Length == 0) path = ZnodePaths.Root;
-        if (!ZnodePaths.HasParent(path)) return null;
+        if (path.Length == 0)
+        {
+            path = ZnodePaths.Root;
+        }
+
+        if (!ZnodePaths.HasParent(path))
+        {
+            return null;
+        }
+
         var record = Live(ZnodeKeys.Node(path));
-        if (record is null && !ZnodePaths.IsBuiltIn(path)) return null;
+        if (record is null && !ZnodePaths.IsBuiltIn(path))
+        {
+            return null;
+        }
+
         var children = CountersOf(path);
         return record is null ? Untouched(path) with { Children = children } : Znode.Decode(record.Value, children);
     }
@@ -40,15 +60,24 @@ public readonly struct ZnodeTree
     {
         var range = ZnodeKeys.Children(path);
         var names = Live(range).ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
-        foreach (var name in BuiltInChildren(path)) names.Add(Encoding.UTF8.GetBytes(name));
+        foreach (var name in BuiltInChildren(path))
+        {
+            names.Add(Encoding.UTF8.GetBytes(name));
+        }
+
         return names;
     }
 
     /// <summary>The number of all znodes below a znode.</summary>
     public long CountDescendants(string path)
     {
-        var stored = KeyTree.Count(_reader.Root, ZnodeKeys.Children(path), Revision) + KeyTree.Count(_reader.Root, ZnodeKeys.BelowChildren(path), Revision);
-        return Checked(stored) + ZnodePaths.BuiltIn.Count(builtIn => builtIn.StartsWith(ZnodePaths.Stem(path) + '/', StringComparison.Ordinal));
+        var stored =
+            KeyTree.Count(_reader.Root, ZnodeKeys.Children(path), Revision)
+            + KeyTree.Count(_reader.Root, ZnodeKeys.BelowChildren(path), Revision);
+        return Checked(stored)
+            + ZnodePaths.BuiltIn.Count(builtIn =>
+                builtIn.StartsWith(ZnodePaths.Stem(path) + '/', StringComparison.Ordinal)
+            );
     }
 
     /// <summary>A built-in znode that no client has changed.</summary>
@@ -56,25 +85,34 @@ public readonly struct ZnodeTree
 
     /// <summary>The bytes of data in all znodes below a znode. Reads them all.</summary>
     internal long BytesOfDescendants(string path) =>
-        Live(ZnodeKeys.Children(path)).Concat(Live(ZnodeKeys.BelowChildren(path))).Sum(version => (long)Znode.Decode(version.Value).Length);
+        Live(ZnodeKeys.Children(path))
+            .Concat(Live(ZnodeKeys.BelowChildren(path)))
+            .Sum(version => (long)Znode.Decode(version.Value).Length);
 
     internal ChildCounters CountersOf(string path) =>
-        Live(ZnodeKeys.Of(ZnodeKeys.Counters, path)) is { } counters ? ChildCounters.Decode(counters) : new ChildCounters(0, BuiltInChildren(path).Length, 0);
+        Live(ZnodeKeys.Of(ZnodeKeys.Counters, path)) is { } counters
+            ? ChildCounters.Decode(counters)
+            : new ChildCounters(0, BuiltInChildren(path).Length, 0);
 
     internal KeyVersion? Live(byte[] key) => Checked(KeyTree.Find(_reader.Root, key)?.LiveAt(Revision));
 
-    private static string[] BuiltInChildren(string path) => path switch
-    {
-        "" or ZnodePaths.Root => ["zookeeper"],
-        ZnodePaths.System => ["config", "quota"],
-        _ => [],
-    };
+    private static string[] BuiltInChildren(string path) =>
+        path switch
+        {
+            "" or ZnodePaths.Root => ["zookeeper"],
+            ZnodePaths.System => ["config", "quota"],
+            _ => [],
+        };
 
     private List<KeyVersion> Live(KeyRange range) => Checked(_reader.LiveAt(range, Revision));
 
     private T Checked<T>(T read)
     {
-        if (Revision < _reader.Revision) _reader.Trim.ThrowIfTrimmed(Revision);
+        if (Revision < _reader.Revision)
+        {
+            _reader.Trim.ThrowIfTrimmed(Revision);
+        }
+
         return read;
     }
 }

@@ -14,8 +14,8 @@ internal sealed record BeginAcceptor(Replica Replica);
 internal sealed record NodeFailure(string Reason);
 
 /// <summary>
-/// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node, because the content of the disk is then
-/// unknown. A full disk only delays the write.
+/// Drives the acceptor of a <see cref="Replica"/> and writes its journal. A failed or rejected write stops the node,
+/// because the content of the disk is then unknown. A full disk only delays the write.
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 {
@@ -33,8 +33,13 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private bool _begun;
     private bool _warnedOfOtherCluster;
 
-    public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log) =>
-        (_node, _parent, _hasRoom, _log) = (node, parent, hasRoom, log);
+    public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log)
+    {
+        _node = node;
+        _parent = parent;
+        _hasRoom = hasRoom;
+        _log = log;
+    }
 
     public override string PersistenceId => _node.Identity.PersistenceId;
 
@@ -45,7 +50,10 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     protected override void OnRecover(object message)
     {
-        if (message is RecoveryCompleted) _node.LastWrite = LastSequenceNr;
+        if (message is RecoveryCompleted)
+        {
+            _node.LastWrite = LastSequenceNr;
+        }
     }
 
     protected override void OnCommand(object message)
@@ -56,11 +64,21 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 _replica = m.Replica;
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
                 _node.TakesPart = _replica.Acceptor.Admitted;
-                if (!_node.TakesPart) _log.WithoutVote();
+                if (!_node.TakesPart)
+                {
+                    _log.WithoutVote();
+                }
+
                 Dispatch(_replica.Begin());
-                if (!_writing && _unwritten is null) SayBegun();
+                if (!_writing && _unwritten is null)
+                {
+                    SayBegun();
+                }
+
                 break;
-            case PeerMessage m when _replica is not null && Concerns(m): Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now)); break;
+            case PeerMessage m when _replica is not null && Concerns(m):
+                Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
+                break;
             case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_warnedOfOtherCluster:
                 _warnedOfOtherCluster = true;
                 _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
@@ -69,40 +87,76 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 Dispatch(_replica!.Tick(Role.Acceptor, _node.Now));
                 Write();
                 break;
-            case DeleteMessagesFailure m: _log.CutFailed(m.Cause.GetBaseException().Message); break;
+            case DeleteMessagesFailure m:
+                _log.CutFailed(m.Cause.GetBaseException().Message);
+                break;
         }
     }
 
     protected override void OnPersistFailure(Exception cause, object @event, long sequenceNr) =>
-        _parent.Tell(new NodeFailure($"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is unknown, so the node stops. "
-            + "Look at the disk or the database, then start the node again"));
+        _parent.Tell(
+            new NodeFailure(
+                $"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is "
+                    + "unknown, so the node stops. Look at the disk or the database, then start the node again"
+            )
+        );
 
     protected override void OnPersistRejected(Exception cause, object @event, long sequenceNr) =>
-        _parent.Tell(new NodeFailure($"the journal rejected a write ({cause.GetBaseException().Message}), so the node stops. Look at the database, then start the node again"));
+        _parent.Tell(
+            new NodeFailure(
+                $"the journal rejected a write ({cause.GetBaseException().Message}), so the node stops. Look "
+                    + "at the database, then start the node again"
+            )
+        );
 
     protected override void OnRecoveryFailure(Exception reason, object? message = null)
     {
         var cause = reason.GetBaseException();
-        _parent.Tell(new NodeFailure($"the journal can't be read ({cause.Message}): look at the disk or the database, then start the node again"));
+        _parent.Tell(
+            new NodeFailure(
+                $"the journal can't be read ({cause.Message}): look at the disk or the database, then start "
+                    + "the node again"
+            )
+        );
     }
 
-    /// <summary>Whether the acceptor handles a message. From a non-member it takes only one that shows that the cluster went on without this node.</summary>
+    /// <summary>
+    /// Whether the acceptor handles a message. From a non-member it takes only one that shows that the cluster went on
+    /// without this node.
+    /// </summary>
     private bool Concerns(PeerMessage m) =>
-        _node.Accepts(m) || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
+        _node.Accepts(m)
+        || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
 
     private void Dispatch(Ready ready)
     {
-        if (ready.Stop == StopReason.JournalLost) _parent.Tell(NodeFailures.JournalLost(_node));
+        if (ready.Stop == StopReason.JournalLost)
+        {
+            _parent.Tell(NodeFailures.JournalLost(_node));
+        }
+
         _node.Send(ready.Send);
         if (!ready.Write.IsEmpty)
         {
             // The identity must survive the deletion of all writes before the base.
-            _unwritten = new JournalBatch(ready.Write.Any(r => r is BaseRecord) ? [_node.Identity.ToRecord(_node.Settings.Name), .. ready.Write] : ready.Write);
+            _unwritten = new JournalBatch(
+                ready.Write.Any(r => r is BaseRecord)
+                    ? [_node.Identity.ToRecord(_node.Settings.Name), .. ready.Write]
+                    : ready.Write
+            );
             Write();
         }
 
-        if (ready.Delete > 0) DeleteMessages(ready.Delete);
-        if (_node.TakesPart || !_replica!.Acceptor.Admitted) return;
+        if (ready.Delete > 0)
+        {
+            DeleteMessages(ready.Delete);
+        }
+
+        if (_node.TakesPart || !_replica!.Acceptor.Admitted)
+        {
+            return;
+        }
+
         _node.TakesPart = true;
         _log.Votes();
     }
@@ -116,8 +170,13 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             _log.DiskRoom(isFull);
         }
 
-        if (isFull || _unwritten is not { } batch) return;
-        (_unwritten, _writing) = (null, true);
+        if (isFull || _unwritten is not { } batch)
+        {
+            return;
+        }
+
+        _unwritten = null;
+        _writing = true;
         var begun = _node.Elapsed;
         PersistAsync(batch, _ =>
         {
@@ -132,7 +191,11 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     /// <summary>Tells the supervisor once that the journal holds what the node starts from.</summary>
     private void SayBegun()
     {
-        if (!_begun) _parent.Tell(new AcceptorBegun());
+        if (!_begun)
+        {
+            _parent.Tell(new AcceptorBegun());
+        }
+
         _begun = true;
     }
 }

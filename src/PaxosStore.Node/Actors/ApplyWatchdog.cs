@@ -34,11 +34,13 @@ internal sealed class ApplyWatchdog
 }
 
 /// <summary>A log entry can't be decoded, or applying it threw. The message names the slot and the next step.</summary>
-internal sealed class ApplyFailedException(LogBatch batch, Exception cause) : Exception(
-    $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} If a newer version wrote it, run that "
-    + $"version. Otherwise save the state before it with 'paxosctl log export FILE --data-dir DIR --slot {batch.Slot - 1}' "
-    + "and give FILE to 'paxosctl snapshot restore'",
-    cause)
+internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
+    : Exception(
+        $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} If a newer version wrote "
+            + "it, run that version. Otherwise save the state before it with 'paxosctl log export FILE --data-dir "
+            + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl snapshot restore'",
+        cause
+    )
 {
     /// <summary>Applies a batch and wraps any failure. The state must not be used after one.</summary>
     public static IReadOnlyList<AppliedCommand> Guard(KvStateMachine state, in LogBatch batch)

@@ -13,10 +13,15 @@ internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> C
 /// <summary>A snapshot has replaced the state. Only the view shows the commands that it skipped.</summary>
 internal sealed record StateInstalled(KvView View);
 
-/// <summary>The learner has applied a configuration. It is void when another successor of the same configuration came first.</summary>
+/// <summary>
+/// The learner has applied a configuration. It is void when another successor of the same configuration came first.
+/// </summary>
 internal sealed record ConfigurationDecided(Configuration Configuration, bool Void);
 
-/// <summary>Drives the learner of a <see cref="Replica"/>, applies the chosen values to the key-value state, and requests snapshots of it.</summary>
+/// <summary>
+/// Drives the learner of a <see cref="Replica"/>, applies the chosen values to the key-value state, and requests
+/// snapshots of it.
+/// </summary>
 internal sealed class LearnerActor : UntypedActor, IWithTimers
 {
     private const int SlicesPerTick = 8;
@@ -35,32 +40,56 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private readonly ICancelable _watchdogTimer;
 
     /// <summary>
-    /// The first slot applied here. Its checksum is compared at once, because the nodes of a new cluster may have started from different backups.
+    /// The first slot applied here. Its checksum is compared at once, because the nodes of a new cluster may have
+    /// started from different backups.
     /// </summary>
     private readonly Slot _first;
     private ImmutableArray<Governing> _governing;
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
-        NodeContext node, Replica replica, long snapshotBytes, KvStateMachine state, NodeProgress progress, IActorRef facade, IActorRef snapshots, IActorRef parent, ILogger log)
+        NodeContext node,
+        Replica replica,
+        long snapshotBytes,
+        KvStateMachine state,
+        NodeProgress progress,
+        IActorRef facade,
+        IActorRef snapshots,
+        IActorRef parent,
+        ILogger log
+    )
     {
-        (_node, _replica, _state, _progress, _facade, _snapshots, _parent, _log) = (node, replica, state, progress, facade, snapshots, parent, log);
+        _node = node;
+        _replica = replica;
+        _state = state;
+        _progress = progress;
+        _facade = facade;
+        _snapshots = snapshots;
+        _parent = parent;
+        _log = log;
         var headStart = SnapshotTrigger.HeadStart(Learner.Governing[^1].Configuration, node.Self);
         _trigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
         _first = Learner.Delivered.Next;
 
         // The scheduler's thread runs this check, because a stuck learner handles no message.
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
-            WatchdogInterval, WatchdogInterval, () => progress.Watchdog.LogIfSlow(node.Elapsed, log));
+            WatchdogInterval,
+            WatchdogInterval,
+            () => progress.Watchdog.LogIfSlow(node.Elapsed, log)
+        );
         Follow();
-        foreach (var ready in replica.BeginLearner(node.Now)) Dispatch(ready);
+        foreach (var ready in replica.BeginLearner(node.Now))
+        {
+            Dispatch(ready);
+        }
     }
 
     private Learner Learner => _replica.Learner;
 
     public ITimerScheduler Timers { get; set; } = null!;
 
-    protected override void PreStart() => Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval / 2);
+    protected override void PreStart() =>
+        Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval / 2);
 
     protected override void PostStop() => _watchdogTimer.Cancel();
 
@@ -68,18 +97,26 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         switch (message)
         {
-            case PeerMessage m when _node.Accepts(m): OnPeer(m); break;
+            case PeerMessage m when _node.Accepts(m):
+                OnPeer(m);
+                break;
             case Tick:
                 Dispatch(_replica.Tick(Role.Learner, _node.Now));
                 GiveBack();
                 break;
-            case PieceStored m: Dispatch(_replica.Stored(m.Piece, _node.Elapsed)); break;
-            case SnapshotReceived m: Install(m); break;
+            case PieceStored m:
+                Dispatch(_replica.Stored(m.Piece, _node.Elapsed));
+                break;
+            case SnapshotReceived m:
+                Install(m);
+                break;
             case SnapshotUseless m:
                 _log.SnapshotUseless(m.Reason);
                 _replica.Abandon();
                 break;
-            case SnapshotTaken m: _trigger.Taken(m.Bytes); break;
+            case SnapshotTaken m:
+                _trigger.Taken(m.Bytes);
+                break;
         }
     }
 
@@ -90,26 +127,44 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             _checksums.Told(m.From, other.Slot, other.Checksum);
             CompareChecksums();
         }
-        else Dispatch(_replica.Step(Role.Learner, m.From, m.Message, _node.Now));
+        else
+        {
+            Dispatch(_replica.Step(Role.Learner, m.From, m.Message, _node.Now));
+        }
     }
 
     private void Dispatch(Ready ready)
     {
-        if (ready.Stop == StopReason.Removed) _parent.Tell(NodeFailures.Removed(_node));
+        if (ready.Stop == StopReason.Removed)
+        {
+            _parent.Tell(NodeFailures.Removed(_node));
+        }
+
         if (ready.Serve is var (to, request))
         {
             _trigger.Serving(request);
             _snapshots.Tell(new ServePiece(to, request));
         }
 
-        if (ready.Store is { } piece) _snapshots.Tell(new ReceivePiece(piece));
+        if (ready.Store is { } piece)
+        {
+            _snapshots.Tell(new ReceivePiece(piece));
+        }
 
         // Update the routes before announcing the change.
         Follow();
-        foreach (var chosen in ready.Apply) Apply(chosen);
+        foreach (var chosen in ready.Apply)
+        {
+            Apply(chosen);
+        }
+
         _progress.Chosen(Learner.Known.Number);
         _node.Send(ready.Send);
-        if (ready.Apply.Count == 0 || !_trigger.Due(_state.View.HistoryBytes)) return;
+        if (ready.Apply.Count == 0 || !_trigger.Due(_state.View.HistoryBytes))
+        {
+            return;
+        }
+
         _trigger.Begun();
         _snapshots.Tell(new TakeSnapshot(_state.PinView(), Learner.Base));
     }
@@ -126,33 +181,64 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         _progress.Applied(view, _node.Elapsed);
         _trigger.Applied(value.Size);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
-        if (value.Next is { } configuration) _facade.Tell(new ConfigurationDecided(configuration, next is null), ActorRefs.NoSender);
-        if (slot != _first && !ChecksumLedger.IsDue(slot)) return;
+        if (value.Next is { } configuration)
+        {
+            _facade.Tell(new ConfigurationDecided(configuration, next is null), ActorRefs.NoSender);
+        }
+
+        if (slot != _first && !ChecksumLedger.IsDue(slot))
+        {
+            return;
+        }
+
         _checksums.Own(slot, view.Checksum);
         foreach (var node in _governing.SelectMany(g => g.Configuration.Nodes).Distinct())
         {
-            if (node != _node.Self) _node.Send(new Outgoing(node, Role.Learner, new StateChecksum(slot, view.Checksum)));
+            if (node != _node.Self)
+            {
+                _node.Send(new Outgoing(node, Role.Learner, new StateChecksum(slot, view.Checksum)));
+            }
         }
 
         CompareChecksums();
     }
 
-    /// <summary>Updates the routes when other members govern. Routes to removed members stay, so that the node can tell them of their removal.</summary>
+    /// <summary>
+    /// Updates the routes when other members govern. Routes to removed members stay, so that the node can tell them of
+    /// their removal.
+    /// </summary>
     private void Follow()
     {
-        if (_governing == Learner.Governing) return;
+        if (_governing == Learner.Governing)
+        {
+            return;
+        }
+
         var newest = Learner.Governing[^1].Configuration;
-        if (!_governing.IsDefault && _governing[^1].Configuration.Version != newest.Version) _log.Configured(newest.ToString());
+        if (!_governing.IsDefault && _governing[^1].Configuration.Version != newest.Version)
+        {
+            _log.Configured(newest.ToString());
+        }
+
         _governing = Learner.Governing;
         _node.Govern(_governing);
     }
 
-    /// <summary>Frees memory that compaction left behind, a bounded amount with each tick. So an idle store shrinks too.</summary>
+    /// <summary>
+    /// Frees memory that compaction left behind, a bounded amount with each tick. So an idle store shrinks too.
+    /// </summary>
     private void GiveBack()
     {
         var slices = 0;
-        while (slices < SlicesPerTick && _state.GiveBack()) slices++;
-        if (slices > 0) _progress.Shrunk(_state.View);
+        while (slices < SlicesPerTick && _state.GiveBack())
+        {
+            slices++;
+        }
+
+        if (slices > 0)
+        {
+            _progress.Shrunk(_state.View);
+        }
     }
 
     private void Install(SnapshotReceived received)
@@ -177,13 +263,18 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         if (level > _node.Settings.MaxFeatureLevel)
         {
             throw new NodeStartupException(
-                $"the cluster is at feature level {level}, but this member supports only level {_node.Settings.MaxFeatureLevel}: run a newer version, or remove --max-feature-level");
+                $"the cluster is at feature level {level}, but this member supports only level "
+                    + $"{_node.Settings.MaxFeatureLevel}: run a newer version, or remove --max-feature-level"
+            );
         }
     }
 
     private void CompareChecksums()
     {
-        if (_checksums.Judge(_node.Self, _node.Newest) is { } slot) _parent.Tell(new StateDiffers(slot.Number));
+        if (_checksums.Judge(_node.Self, _node.Newest) is { } slot)
+        {
+            _parent.Tell(new StateDiffers(slot.Number));
+        }
     }
 }
 

@@ -3,7 +3,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>The health of the members as this node sees it. It serves probes only; quorums never depend on it.</summary>
+/// <summary>
+/// The health of the members as this node sees it. It serves probes only; quorums never depend on it.
+/// </summary>
 internal sealed class MemberHealth
 {
     private readonly ConcurrentDictionary<NodeId, bool> _unreachable = new();

@@ -7,20 +7,32 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>What the actors of one node share: its identity, its clock, its members, and the routes to every role of every member.</summary>
+/// <summary>
+/// What the actors of one node share: its identity, its clock, its members, and the routes to every role of every
+/// member.
+/// </summary>
 internal sealed class NodeContext
 {
-    // The configurations known at the start count until the applied log is as new. A new member starts from a snapshot that may be older than its own membership.
-    private sealed record Members(ImmutableArray<Governing> Governing, ImmutableArray<Governing> Known, ImmutableDictionary<NodeId, IActorRef[]> Routes)
+    // The configurations known at the start count until the applied log is as new. A new member starts from a snapshot
+    // that may be older than its own membership.
+    private sealed record Members(
+        ImmutableArray<Governing> Governing,
+        ImmutableArray<Governing> Known,
+        ImmutableDictionary<NodeId, IActorRef[]> Routes
+    )
     {
         public bool Has(NodeId node) =>
-            Has(Governing, node) || (Governing[^1].Configuration.Version < Known[^1].Configuration.Version && Has(Known, node));
+            Has(Governing, node)
+            || (Governing[^1].Configuration.Version < Known[^1].Configuration.Version && Has(Known, node));
 
         private static bool Has(ImmutableArray<Governing> governing, NodeId node)
         {
             foreach (var (_, configuration) in governing)
             {
-                if (configuration.Find(node) is not null) return true;
+                if (configuration.Find(node) is not null)
+                {
+                    return true;
+                }
             }
 
             return false;
@@ -41,7 +53,9 @@ internal sealed class NodeContext
     public NodeContext(NodeSettings settings, TimeProvider time, IMeterFactory? meters = null)
     {
         Metrics = new NodeMetrics(meters);
-        (Settings, _time, _start) = (settings, time, time.GetTimestamp());
+        Settings = settings;
+        _time = time;
+        _start = time.GetTimestamp();
         _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.Draw());
         ImmutableArray<Governing> first = [new Governing(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings))];
         _members = new Members(first, first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
@@ -71,8 +85,8 @@ internal sealed class NodeContext
     public Instant Now => new(Elapsed, _time.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>
-    /// Whether this node votes. A node whose journal lost records votes only after the other members have told it what it must know; until then it only serves
-    /// reads.
+    /// Whether this node votes. A node whose journal lost records votes only after the other members have told it what
+    /// it must know; until then it only serves reads.
     /// </summary>
     public bool TakesPart
     {
@@ -100,14 +114,19 @@ internal sealed class NodeContext
     /// <summary>Sets the configurations that the node starts with.</summary>
     public void Know(ImmutableArray<Governing> known)
     {
-        lock (_gate) Volatile.Write(ref _members, _members with { Governing = known, Known = known });
+        lock (_gate)
+        {
+            Volatile.Write(ref _members, _members with { Governing = known, Known = known });
+        }
+
         Govern(known);
     }
 
     /// <summary>
-    /// Sets the configurations that govern, and adds routes to their members. Routes to former members stay, so that the node can tell them of their removal. A
-    /// route is a path without incarnation, so it also finds a restarted process. Therefore an ActorSystem must never stop a role and create it again: the
-    /// receiver caches what a path resolved to.
+    /// Sets the configurations that govern, and adds routes to their members. Routes to former members stay, so that
+    /// the node can tell them of their removal. A route is a path without incarnation, so it also finds a restarted
+    /// process. Therefore an ActorSystem must never stop a role and create it again: the receiver caches what a path
+    /// resolved to.
     /// </summary>
     public void Govern(ImmutableArray<Governing> governing)
     {
@@ -116,7 +135,10 @@ internal sealed class NodeContext
             var routes = _members.Routes;
             foreach (var member in governing.SelectMany(g => g.Configuration.Members))
             {
-                if (member.Id != Self && Uri.TryCreate(member.Address, UriKind.Absolute, out var url)) routes = routes.SetItem(member.Id, [.. RolesAt(url)]);
+                if (member.Id != Self && Uri.TryCreate(member.Address, UriKind.Absolute, out var url))
+                {
+                    routes = routes.SetItem(member.Id, [.. RolesAt(url)]);
+                }
             }
 
             Volatile.Write(ref _members, _members with { Governing = governing, Routes = routes });
@@ -128,28 +150,42 @@ internal sealed class NodeContext
 
     public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
 
-    public static string ActorName(Role role) => role switch
-    {
-        Role.Proposer => "proposer",
-        Role.Acceptor => "acceptor",
-        Role.Learner => "learner",
-        _ => AkkaNames.FacadeActor,
-    };
+    public static string ActorName(Role role) =>
+        role switch
+        {
+            Role.Proposer => "proposer",
+            Role.Acceptor => "acceptor",
+            Role.Learner => "learner",
+            _ => AkkaNames.FacadeActor,
+        };
 
-    /// <summary>Sends all messages, those to this node's own roles first: the roles work while the others go on the wire.</summary>
+    /// <summary>
+    /// Sends all messages, those to this node's own roles first: the roles work while the others go on the wire.
+    /// </summary>
     public void Send(IReadOnlyList<Outgoing> messages)
     {
         foreach (var message in messages)
         {
-            if (message.To == Self) Send(message);
+            if (message.To == Self)
+            {
+                Send(message);
+            }
         }
 
         // The serializer encodes a PeerMessage once, so all receivers of a message share one.
         PeerMessage? last = null;
         foreach (var message in messages)
         {
-            if (message.To == Self) continue;
-            if (!ReferenceEquals(last?.Message, message.Message)) last = Wrap(message.Message);
+            if (message.To == Self)
+            {
+                continue;
+            }
+
+            if (!ReferenceEquals(last?.Message, message.Message))
+            {
+                last = Wrap(message.Message);
+            }
+
             Target(message)?.Tell(last, ActorRefs.NoSender);
         }
     }
@@ -159,22 +195,42 @@ internal sealed class NodeContext
     /// <summary>Passes a message on to another role of this node.</summary>
     public void HandOn(PeerMessage message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
-    /// <summary>Whether a message comes from a member of this cluster. A former member may still ask, so that it learns of its removal.</summary>
+    /// <summary>
+    /// Whether a message comes from a member of this cluster. A former member may still ask, so that it learns of its
+    /// removal.
+    /// </summary>
     public bool Accepts(PeerMessage message)
     {
-        if (message.ClusterId != ClusterId) return false;
-        if (message.From == Self) return true;
+        if (message.ClusterId != ClusterId)
+        {
+            return false;
+        }
+
+        if (message.From == Self)
+        {
+            return true;
+        }
+
         var members = Volatile.Read(ref _members);
-        return members.Has(message.From) || (message.Message is Probe or Fetch or SnapshotRequest or NotMember && members.Routes.ContainsKey(message.From));
+        return members.Has(message.From)
+            || (
+                message.Message is Probe or Fetch or SnapshotRequest or NotMember
+                && members.Routes.ContainsKey(message.From)
+            );
     }
 
     private PeerMessage Wrap(Message message) => new(ClusterId, Self, message);
 
-    private IActorRef? Target(Outgoing message) => message.To == Self ? _local[(int)message.Role]
-        : Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var roles) ? roles[(int)message.Role] : null;
+    private IActorRef? Target(Outgoing message) =>
+        message.To == Self ? _local[(int)message.Role]
+        : Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var roles) ? roles[(int)message.Role]
+        : null;
 
-    private IEnumerable<IActorRef> RolesAt(Uri url) => Enum.GetValues<Role>().Select(role => _provider!.ResolveActorRef((Root(url) / ActorName(role)).ToString()));
+    private IEnumerable<IActorRef> RolesAt(Uri url) =>
+        Enum.GetValues<Role>().Select(role => _provider!.ResolveActorRef((Root(url) / ActorName(role)).ToString()));
 
     private ActorPath Root(Uri url) =>
-        new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port)) / "user" / AkkaNames.RootActor;
+        new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))
+        / "user"
+        / AkkaNames.RootActor;
 }

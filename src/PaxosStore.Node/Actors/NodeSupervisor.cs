@@ -10,8 +10,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Starts the roles in order, journal and snapshots first, and stops the node when any role fails: a restarted role could hold a state that does not match its
-/// disk. Tells joining nodes their identity in this cluster.
+/// Starts the roles in order, journal and snapshots first, and stops the node when any role fails: a restarted role
+/// could hold a state that does not match its disk. Tells joining nodes their identity in this cluster.
 /// </summary>
 internal sealed class NodeSupervisor : UntypedActor
 {
@@ -25,61 +25,95 @@ internal sealed class NodeSupervisor : UntypedActor
 
     public NodeSupervisor(NodeContext node, NodeParts parts)
     {
-        (_node, _parts) = (node, parts);
+        _node = node;
+        _parts = parts;
         _files = parts.Start.Files;
-        _facade = Context.ActorOf(Props.Create(() => new KvFacadeActor(node, parts.Store)), NodeContext.ActorName(Role.Client));
+        _facade = Context.ActorOf(
+            Props.Create(() => new KvFacadeActor(node, parts.Store)),
+            NodeContext.ActorName(Role.Client)
+        );
         parts.Store.Attach(_facade);
         node.Register(Role.Client, _facade);
     }
 
-    protected override void PreStart() => Task.Run(() => _parts.Start.RunAsync(_node, _parts.Stopping))
-        .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
+    protected override void PreStart() =>
+        Task.Run(() => _parts.Start.RunAsync(_node, _parts.Stopping))
+            .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
 
-    protected override SupervisorStrategy SupervisorStrategy() => new OneForOneStrategy(e =>
-    {
-        _parts.Fail(Describe(e));
-        return Directive.Stop;
-    });
+    protected override SupervisorStrategy SupervisorStrategy() =>
+        new OneForOneStrategy(e =>
+        {
+            _parts.Fail(Describe(e));
+            return Directive.Stop;
+        });
 
-    private static string Describe(Exception failure) => failure switch
-    {
-        InvariantViolationException => $"an invariant of the protocol is broken: {failure.Message}",
-        NodeStartupException or ApplyFailedException => failure.Message,
+    private static string Describe(Exception failure) =>
+        failure switch
+        {
+            InvariantViolationException => $"an invariant of the protocol is broken: {failure.Message}",
+            NodeStartupException or ApplyFailedException => failure.Message,
 
-        // Akka wraps the failure of a constructor, which is where the learner replays the journal.
-        ActorInitializationException or TypeLoadException or TargetInvocationException when failure.InnerException is { } cause => Describe(cause),
-        _ => $"unexpected error: {failure}",
-    };
+            // Akka wraps the failure of a constructor, which is where the learner replays the journal.
+            ActorInitializationException
+            or TypeLoadException
+            or TargetInvocationException when failure.InnerException is { } cause => Describe(cause),
+            _ => $"unexpected error: {failure}",
+        };
 
     protected override void OnReceive(object message)
     {
         switch (message)
         {
-            case Prepared m: Start(m); break;
+            case Prepared m:
+                Start(m);
+                break;
             case AcceptorBegun when !_parts.Directory.Identity.HasJournal:
                 Task.Run(() => _parts.Directory.RequireWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
                 break;
-            case NodeFailure m: _parts.Fail(m.Reason); break;
-            case StateDiffers m when !_differs: RaiseCorrupt(m.Slot); break;
-            case JoinRequest m when _started: Sender.Tell(Answer(m)); break;
-            case Terminated m when m.ActorRef.Equals(_acceptor): _parts.Fail("the acceptor has stopped"); break;
+            case NodeFailure m:
+                _parts.Fail(m.Reason);
+                break;
+            case StateDiffers m when !_differs:
+                RaiseCorrupt(m.Slot);
+                break;
+            case JoinRequest m when _started:
+                Sender.Tell(Answer(m));
+                break;
+            case Terminated m when m.ActorRef.Equals(_acceptor):
+                _parts.Fail("the acceptor has stopped");
+                break;
         }
     }
 
-    private static NodeFailure StartFailed(Exception error) => new(error switch
-    {
-        NodeStartupException => error.Message,
-        IOException or UnauthorizedAccessException =>
-            $"the node can't start ({error.Message}): look at the disk, then start the node again",
-        _ => $"the node can't start: {error}",
-    });
+    private static NodeFailure StartFailed(Exception error) =>
+        new(
+            error switch
+            {
+                NodeStartupException => error.Message,
+                IOException or UnauthorizedAccessException =>
+                    $"the node can't start ({error.Message}): look at the disk, then start the node again",
+                _ => $"the node can't start: {error}",
+            }
+        );
 
     private void Start(Prepared m)
     {
-        var (replica, log, self) = (m.Replica, _parts.Log, Self);
+        var replica = m.Replica;
+        var log = _parts.Log;
+        var self = Self;
         var acceptor = replica.Acceptor;
-        log.Recovered(acceptor.Chosen.Number, acceptor.Last.Number, acceptor.Promised.ToString(), (long)_node.Elapsed.TotalMilliseconds);
-        log.Identity(_node.Self.ToString(), _node.ClusterId.ToString("x"), acceptor.Configurations[^1].Configuration.Members.Length, _node.Settings.DataDirectory);
+        log.Recovered(
+            acceptor.Chosen.Number,
+            acceptor.Last.Number,
+            acceptor.Promised.ToString(),
+            (long)_node.Elapsed.TotalMilliseconds
+        );
+        log.Identity(
+            _node.Self.ToString(),
+            _node.ClusterId.ToString("x"),
+            acceptor.Configurations[^1].Configuration.Members.Length,
+            _node.Settings.DataDirectory
+        );
         _parts.Progress.Chosen(acceptor.Chosen.Number);
         if (m.State is not null)
         {
@@ -91,33 +125,65 @@ internal sealed class NodeSupervisor : UntypedActor
 
         _node.Know(acceptor.Configurations);
         _acceptor = Context.ActorOf(
-            Props.Create(() => new AcceptorActor(_node, self, _parts.Directory.HasRoom, _parts.Log)), NodeContext.ActorName(Role.Acceptor));
+            Props.Create(() => new AcceptorActor(_node, self, _parts.Directory.HasRoom, _parts.Log)),
+            NodeContext.ActorName(Role.Acceptor)
+        );
         _node.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
-        var snapshots = Context.ActorOf(Props.Create(() => new SnapshotActor(_node, _files, m.Snapshots, _parts.Directory.HasRoom, log, _parts.Stopping)), "snapshots");
+        var snapshots = Context.ActorOf(
+            Props.Create(() =>
+                new SnapshotActor(_node, _files, m.Snapshots, _parts.Directory.HasRoom, log, _parts.Stopping)
+            ),
+            "snapshots"
+        );
         var bytes = m.State is null ? 0 : m.Snapshots[0].Bytes;
-        Register(Role.Learner, Props.Create(() => new LearnerActor(_node, replica, bytes, _parts.State, _parts.Progress, _facade, snapshots, self, log)));
+        Register(
+            Role.Learner,
+            Props.Create(() =>
+                new LearnerActor(_node, replica, bytes, _parts.State, _parts.Progress, _facade, snapshots, self, log)
+            )
+        );
         Register(Role.Proposer, Props.Create(() => new ProposerActor(_node, replica, _parts.Progress, _facade, log)));
         _acceptor.Tell(new BeginAcceptor(replica));
         _started = true;
     }
 
-    private void Register(Role role, Props props) => _node.Register(role, Context.ActorOf(props, NodeContext.ActorName(role)));
+    private void Register(Role role, Props props) =>
+        _node.Register(role, Context.ActorOf(props, NodeContext.ActorName(role)));
 
     /// <summary>Tells a joining node its identity, which follows from its peer URL.</summary>
     private JoinAnswer Answer(JoinRequest request)
     {
         string? refusal = null;
         var member = _node.Newest.Members.FirstOrDefault(m => m.Address == request.PeerUrl);
-        if (request.Token != _node.Settings.ClusterToken) refusal = "the cluster has another --initial-cluster-token: give this node the same as the other members";
-        else if (member is null) refusal = $"no member of the cluster is reached at {request.PeerUrl}: add it first (etcdctl member add NAME --peer-urls={request.PeerUrl})";
-        else if (_parts.Progress.View.Members.TryGetValue(member.Id.Value, out var known) && known.Incarnation != 0 && known.Incarnation != request.Incarnation)
+        if (request.Token != _node.Settings.ClusterToken)
         {
-            refusal = $"member {member.Id} has run before with another data directory: bring that one back, or remove the member and add it anew";
+            refusal = "the cluster has another --initial-cluster-token: give this node the same as the other members";
+        }
+        else if (member is null)
+        {
+            refusal =
+                $"no member of the cluster is reached at {request.PeerUrl}: add it first (etcdctl member add "
+                + $"NAME --peer-urls={request.PeerUrl})";
+        }
+        else if (
+            _parts.Progress.View.Members.TryGetValue(member.Id.Value, out var known)
+            && known.Incarnation != 0
+            && known.Incarnation != request.Incarnation
+        )
+        {
+            refusal =
+                $"member {member.Id} has run before with another data directory: bring that one back, or "
+                + "remove the member and add it anew";
         }
 
         return refusal is null
-            ? new JoinAnswer(_node.ClusterId, member!.Id.Value, new LogBase(Slot.Zero, TimeSpan.Zero, _node.Governing), "")
+            ? new JoinAnswer(
+                _node.ClusterId,
+                member!.Id.Value,
+                new LogBase(Slot.Zero, TimeSpan.Zero, _node.Governing),
+                ""
+            )
             : new JoinAnswer(_node.ClusterId, 0, null, refusal);
     }
 
@@ -127,8 +193,17 @@ internal sealed class NodeSupervisor : UntypedActor
         _differs = true;
         _parts.Log.StateDiffers(slot);
         var alarm = new AlarmCommand(true, _node.Self.Value, AlarmKind.Corrupt) { Caller = Caller.Node };
-        _parts.Store.ExecuteAsync(alarm, _parts.Stopping).AsTask().WaitAsync(TimeSpan.FromSeconds(2))
-            .ContinueWith(_ => NodeFailures.Corrupt(_node, slot), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default).PipeTo(Self);
+        _parts
+            .Store.ExecuteAsync(alarm, _parts.Stopping)
+            .AsTask()
+            .WaitAsync(TimeSpan.FromSeconds(2))
+            .ContinueWith(
+                _ => NodeFailures.Corrupt(_node, slot),
+                CancellationToken.None,
+                TaskContinuationOptions.None,
+                TaskScheduler.Default
+            )
+            .PipeTo(Self);
     }
 }
 
@@ -137,13 +212,24 @@ internal sealed record AcceptorBegun;
 
 /// <summary>What the supervisor needs to start the roles.</summary>
 internal sealed record NodeParts(
-    KvStateMachine State, NodeProgress Progress, PaxosKvStore Store, DataDirectory Directory, NodeStart Start,
-    ILogger Log, Action<string> Fail, CancellationToken Stopping)
+    KvStateMachine State,
+    NodeProgress Progress,
+    PaxosKvStore Store,
+    DataDirectory Directory,
+    NodeStart Start,
+    ILogger Log,
+    Action<string> Fail,
+    CancellationToken Stopping
+)
 {
     /// <summary>Serves a state loaded from disk, unless the node holds a newer one.</summary>
     public void Install(KvStateMachine loaded)
     {
-        if (loaded.View.AppliedSlot >= State.View.AppliedSlot) State.Install(loaded);
+        if (loaded.View.AppliedSlot >= State.View.AppliedSlot)
+        {
+            State.Install(loaded);
+        }
+
         Progress.Applied(State.View, TimeSpan.Zero);
     }
 }

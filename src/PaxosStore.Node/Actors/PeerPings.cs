@@ -5,8 +5,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Measures the round trip to each other member and counts the pings without an answer. Every Akka actor answers <see cref="Identify"/> by itself, so the
-/// members need no code for it.
+/// Measures the round trip to each other member and counts the pings without an answer. Every Akka actor answers
+/// <see cref="Identify"/> by itself, so the members need no code for it.
 /// </summary>
 internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
 {
@@ -25,10 +25,14 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
     {
         switch (message)
         {
-            case Tick: SendPings(); break;
+            case Tick:
+                SendPings();
+                break;
 
             // When a member is unreachable, this node's own ActorSystem answers, without a remote subject.
-            case ActorIdentity { MessageId: long number, Subject.Path.Address.HasGlobalScope: true }: OnAnswer(number); break;
+            case ActorIdentity { MessageId: long number, Subject.Path.Address.HasGlobalScope: true }:
+                OnAnswer(number);
+                break;
         }
     }
 
@@ -36,17 +40,29 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
     {
         var now = node.Elapsed;
         var peers = node.Newest.Members.Where(m => m.Id != node.Self).ToList();
-        foreach (var former in _unanswered.Keys.Except(peers.Select(m => m.Id)).ToList()) _unanswered.Remove(former);
+        foreach (var former in _unanswered.Keys.Except(peers.Select(m => m.Id)).ToList())
+        {
+            _unanswered.Remove(former);
+        }
+
         foreach (var peer in peers)
         {
             if (_unanswered.TryGetValue(peer.Id, out var ping))
             {
-                if (now - ping.Sent < MaxWait) continue;
+                if (now - ping.Sent < MaxWait)
+                {
+                    continue;
+                }
+
                 node.Health.SetUnreachable(peer.Id, true);
                 node.Metrics.PingFailed(peer.Id);
             }
 
-            if (!Uri.TryCreate(peer.Address, UriKind.Absolute, out var url)) continue;
+            if (!Uri.TryCreate(peer.Address, UriKind.Absolute, out var url))
+            {
+                continue;
+            }
+
             _unanswered[peer.Id] = new Ping(++_last, now);
             node.RootAt(url).Tell(new Identify(_last), Self);
             node.Send(new Outgoing(peer.Id, Role.Client, new DiskStatus(node.Health.IsDiskFull(node.Self))));
@@ -57,7 +73,11 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
     {
         foreach (var (peer, ping) in _unanswered)
         {
-            if (ping.Number != number) continue;
+            if (ping.Number != number)
+            {
+                continue;
+            }
+
             node.Health.SetUnreachable(peer, false);
             node.Metrics.PingAnswered(peer, node.Elapsed - ping.Sent);
             _unanswered.Remove(peer);

@@ -8,7 +8,9 @@ namespace PaxosStore.Node.Actors;
 /// <summary>The leader has changed, as far as this node knows; null = none.</summary>
 internal sealed record LeaderChange(NodeId? Leader);
 
-/// <summary>Drives the proposer of a <see cref="Replica"/>. While it leads, it also moves log time on when a key lease is due.</summary>
+/// <summary>
+/// Drives the proposer of a <see cref="Replica"/>. While it leads, it also moves log time on when a key lease is due.
+/// </summary>
 internal sealed class ProposerActor : UntypedActor, IWithTimers
 {
     private readonly NodeContext _node;
@@ -23,8 +25,14 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     // Time of the extra tick requested last; it ends the gathering of commands.
     private TimeSpan? _gathersUntil;
 
-    public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log) =>
-        (_node, _replica, _progress, _facade, _log) = (node, replica, progress, facade, log);
+    public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
+    {
+        _node = node;
+        _replica = replica;
+        _progress = progress;
+        _facade = facade;
+        _log = log;
+    }
 
     public ITimerScheduler Timers { get; set; } = null!;
 
@@ -40,10 +48,16 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     {
         switch (message)
         {
-            case PeerMessage m when _node.Accepts(m): Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, _node.Now)); break;
+            case PeerMessage m when _node.Accepts(m):
+                Dispatch(_replica.Step(Role.Proposer, m.From, m.Message, _node.Now));
+                break;
             // A probe from a non-member may show that this node has lost its journal. The acceptor decides that.
-            case PeerMessage { Message: Probe } m: _node.HandOn(m, Role.Acceptor); break;
-            case Tick: OnTick(); break;
+            case PeerMessage { Message: Probe } m:
+                _node.HandOn(m, Role.Acceptor);
+                break;
+            case Tick:
+                OnTick();
+                break;
         }
     }
 
@@ -52,30 +66,61 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
         var now = _node.Now;
         _gathersUntil = null;
         Dispatch(_replica.Tick(Role.Proposer, now));
-        if (_pace.IsDue(Proposer.LogTime(now), _progress.View)) Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
+        if (_pace.IsDue(Proposer.LogTime(now), _progress.View))
+        {
+            Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
+        }
     }
 
     private void Dispatch(Ready ready)
     {
         _node.Send(ready.Send);
-        if (Proposer.GathersUntil(_node.Now) is { } until && until != _gathersUntil) TickAt(until);
+        if (Proposer.GathersUntil(_node.Now) is { } until && until != _gathersUntil)
+        {
+            TickAt(until);
+        }
+
         if (Proposer.Phase != _phase)
         {
-            if (Proposer.Phase == ProposerPhase.Leading) _log.Leading(Proposer.Ballot.Round);
-            else if (_phase == ProposerPhase.Leading) _log.SteppedDown(Proposer.Ballot.Round);
+            if (Proposer.Phase == ProposerPhase.Leading)
+            {
+                _log.Leading(Proposer.Ballot.Round);
+            }
+            else if (_phase == ProposerPhase.Leading)
+            {
+                _log.SteppedDown(Proposer.Ballot.Round);
+            }
+
             _phase = Proposer.Phase;
         }
 
-        if (Proposer.Leader == _leader) return;
+        if (Proposer.Leader == _leader)
+        {
+            return;
+        }
+
         _leader = Proposer.Leader;
         _progress.Leader = _leader?.Value ?? 0;
-        if (_leader is not null) _node.Metrics.LeaderChanges.Add(1);
-        if (_leader is { } leader && leader != _node.Self) _log.Following(leader.ToString());
-        else if (_leader is null) _log.NoLeader();
+        if (_leader is not null)
+        {
+            _node.Metrics.LeaderChanges.Add(1);
+        }
+
+        if (_leader is { } leader && leader != _node.Self)
+        {
+            _log.Following(leader.ToString());
+        }
+        else if (_leader is null)
+        {
+            _log.NoLeader();
+        }
+
         _facade.Tell(new LeaderChange(_leader), ActorRefs.NoSender);
     }
 
-    /// <summary>Requests an extra tick. Commands gather for a few milliseconds, and the actors' timers are coarser than that.</summary>
+    /// <summary>
+    /// Requests an extra tick. Commands gather for a few milliseconds, and the actors' timers are coarser than that.
+    /// </summary>
     private void TickAt(TimeSpan time)
     {
         _gathersUntil = time;

@@ -27,8 +27,9 @@ internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long
 internal sealed record SnapshotUseless(string Reason);
 
 /// <summary>
-/// Keeps this node's snapshots: writes them while the learner goes on, sends their pieces to peers, and stores pieces from peers. It keeps two snapshots and
-/// truncates the log only up to the older one, so a damaged snapshot costs nothing while the one before it is sound.
+/// Keeps this node's snapshots: writes them while the learner goes on, sends their pieces to peers, and stores pieces
+/// from peers. It keeps two snapshots and truncates the log only up to the older one, so a damaged snapshot costs
+/// nothing while the one before it is sound.
 /// </summary>
 internal sealed class SnapshotActor : UntypedActor, IDisposable
 {
@@ -45,10 +46,19 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     private SnapshotIntake? _intake;
 
     public SnapshotActor(
-        NodeContext node, SnapshotFiles files, IReadOnlyList<SnapshotManifest> found, Func<long, bool> hasRoom, ILogger log,
-        CancellationToken stopping)
+        NodeContext node,
+        SnapshotFiles files,
+        IReadOnlyList<SnapshotManifest> found,
+        Func<long, bool> hasRoom,
+        ILogger log,
+        CancellationToken stopping
+    )
     {
-        (_node, _files, _hasRoom, _log, _stopping) = (node, files, hasRoom, log, stopping);
+        _node = node;
+        _files = files;
+        _hasRoom = hasRoom;
+        _log = log;
+        _stopping = stopping;
         _sealed = [.. found];
     }
 
@@ -61,11 +71,21 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         switch (message)
         {
-            case TakeSnapshot m: Take(m); break;
-            case Written m: OnWritten(m); break;
-            case ServePiece m: Serve(m); break;
-            case ReceivePiece m: Receive(m.Piece); break;
-            case Taken m: OnTaken(m); break;
+            case TakeSnapshot m:
+                Take(m);
+                break;
+            case Written m:
+                OnWritten(m);
+                break;
+            case ServePiece m:
+                Serve(m);
+                break;
+            case ReceivePiece m:
+                Receive(m.Piece);
+                break;
+            case Taken m:
+                OnTaken(m);
+                break;
         }
     }
 
@@ -82,14 +102,22 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
-        Task.Run(() => WriteAsync(_files, m.Pin, m.Base, _stopping)).PipeTo(
-            Self, ActorRefs.NoSender,
-            manifest => new Written(asker, view.AppliedSlot, manifest, ""),
-            error => new Written(asker, view.AppliedSlot, null, error.GetBaseException().Message));
+        Task.Run(() => WriteAsync(_files, m.Pin, m.Base, _stopping))
+            .PipeTo(
+                Self,
+                ActorRefs.NoSender,
+                manifest => new Written(asker, view.AppliedSlot, manifest, ""),
+                error => new Written(asker, view.AppliedSlot, null, error.GetBaseException().Message)
+            );
     }
 
     /// <summary>Writes a snapshot of a pinned state.</summary>
-    public static async Task<SnapshotManifest> WriteAsync(SnapshotFiles files, KvPin pin, LogBase covers, CancellationToken cancellation)
+    public static async Task<SnapshotManifest> WriteAsync(
+        SnapshotFiles files,
+        KvPin pin,
+        LogBase covers,
+        CancellationToken cancellation
+    )
     {
         using (pin)
         {
@@ -118,7 +146,10 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
         _log.SnapshotWritten(manifest.Slot, manifest.Bytes);
         Add(manifest);
-        if (_sealed.Count >= Generations) _node.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_sealed[Generations - 1].Base)));
+        if (_sealed.Count >= Generations)
+        {
+            _node.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_sealed[Generations - 1].Base)));
+        }
     }
 
     private void Add(SnapshotManifest manifest)
@@ -130,21 +161,39 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     private void Prune()
     {
-        foreach (var old in _sealed.Skip(Generations)) Forget(old.Slot);
-        if (_sealed.Count > Generations) _sealed.RemoveRange(Generations, _sealed.Count - Generations);
+        foreach (var old in _sealed.Skip(Generations))
+        {
+            Forget(old.Slot);
+        }
+
+        if (_sealed.Count > Generations)
+        {
+            _sealed.RemoveRange(Generations, _sealed.Count - Generations);
+        }
     }
 
-    private void Forget(long slot) => Task.Run(() => _files.Delete(slot)).ContinueWith(
-        failed => _log.SnapshotNotDeleted(slot, failed.Exception!.GetBaseException().Message), CancellationToken.None,
-        TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+    private void Forget(long slot) =>
+        Task.Run(() => _files.Delete(slot))
+            .ContinueWith(
+                failed => _log.SnapshotNotDeleted(slot, failed.Exception!.GetBaseException().Message),
+                CancellationToken.None,
+                TaskContinuationOptions.OnlyOnFaulted,
+                TaskScheduler.Default
+            );
 
     // Peers.
 
     private void Serve(ServePiece m)
     {
         var request = m.Request;
-        var manifest = request.Slot == Slot.Zero ? _sealed.FirstOrDefault() : _sealed.Find(s => s.Slot == request.Slot.Number);
-        if (manifest is null || manifest.Slot <= request.Above.Number || request.Index < 0 || request.Index >= manifest.Pieces)
+        var manifest =
+            request.Slot == Slot.Zero ? _sealed.FirstOrDefault() : _sealed.Find(s => s.Slot == request.Slot.Number);
+        if (
+            manifest is null
+            || manifest.Slot <= request.Above.Number
+            || request.Index < 0
+            || request.Index >= manifest.Pieces
+        )
         {
             _node.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(request.Slot)));
             return;
@@ -158,7 +207,13 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         Message answer;
         try
         {
-            answer = new SnapshotPiece(manifest.Base, manifest.Pieces, index, manifest.Sha256, _files.ReadPiece(manifest, index));
+            answer = new SnapshotPiece(
+                manifest.Base,
+                manifest.Pieces,
+                index,
+                manifest.Sha256,
+                _files.ReadPiece(manifest, index)
+            );
         }
         catch (SnapshotCorruptException e)
         {
@@ -184,13 +239,19 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
-        Task.Run(() => intake.Add(piece)).PipeTo(
-            Self, ActorRefs.NoSender, () => new Taken(learner, piece, null, ""), error => new Taken(learner, piece, null, error.GetBaseException().Message));
+        Task.Run(() => intake.Add(piece))
+            .PipeTo(
+                Self,
+                ActorRefs.NoSender,
+                () => new Taken(learner, piece, null, ""),
+                error => new Taken(learner, piece, null, error.GetBaseException().Message)
+            );
     }
 
     private void OnTaken(Taken m)
     {
-        var (slot, count) = (m.Piece.Base.Through.Number, m.Piece.Count);
+        var slot = m.Piece.Base.Through.Number;
+        var count = m.Piece.Count;
         if (m.Error.Length > 0 || _intake is not { } intake)
         {
             Forget(slot);
@@ -206,13 +267,24 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
         else
         {
-            if (m.Piece.Index % Math.Max(1, count / 10) == 0) _log.SnapshotPiece(slot, m.Piece.Index + 1, count);
+            if (m.Piece.Index % Math.Max(1, count / 10) == 0)
+            {
+                _log.SnapshotPiece(slot, m.Piece.Index + 1, count);
+            }
+
             m.Learner.Tell(new PieceStored(m.Piece));
-            if (m.Piece.Index + 1 < count) return;
-            Task.Run(intake.Complete).PipeTo(
-                Self, ActorRefs.NoSender,
-                done => new Taken(m.Learner, m.Piece, done, ""),
-                error => new Taken(m.Learner, m.Piece, null, error.GetBaseException().Message));
+            if (m.Piece.Index + 1 < count)
+            {
+                return;
+            }
+
+            Task.Run(intake.Complete)
+                .PipeTo(
+                    Self,
+                    ActorRefs.NoSender,
+                    done => new Taken(m.Learner, m.Piece, done, ""),
+                    error => new Taken(m.Learner, m.Piece, null, error.GetBaseException().Message)
+                );
         }
     }
 
@@ -224,7 +296,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 /// <summary>A complete snapshot from a peer: its state, and its manifest on this node's disk.</summary>
 internal sealed record WholeSnapshot(SnapshotManifest Manifest, KvStateMachine State);
 
-/// <summary>Receives the pieces of one snapshot. Each piece goes to the file and into the state that is being built.</summary>
+/// <summary>
+/// Receives the pieces of one snapshot. Each piece goes to the file and into the state that is being built.
+/// </summary>
 internal sealed class SnapshotIntake(SnapshotFiles files, SnapshotPiece first) : IDisposable
 {
     private readonly KvSnapshotReader _reader = new();
@@ -245,7 +319,11 @@ internal sealed class SnapshotIntake(SnapshotFiles files, SnapshotPiece first) :
         using (this)
         {
             var state = _reader.Complete();
-            if (state.View.AppliedSlot != first.Base.Through.Number) throw new FormatException($"it is of slot {state.View.AppliedSlot}, not {first.Base.Through}");
+            if (state.View.AppliedSlot != first.Base.Through.Number)
+            {
+                throw new FormatException($"it is of slot {state.View.AppliedSlot}, not {first.Base.Through}");
+            }
+
             return new WholeSnapshot(_writer.Complete(first.Base, first.Digest), state);
         }
     }

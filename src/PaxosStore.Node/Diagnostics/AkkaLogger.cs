@@ -25,13 +25,14 @@ internal sealed partial class AkkaLogger : ReceiveActor, IRequiresMessageQueue<I
         });
     }
 
-    private static LogLevel LevelOf(LogEvent entry) => entry.LogLevel() switch
-    {
-        AkkaLevel.DebugLevel => LogLevel.Debug,
-        AkkaLevel.InfoLevel => LogLevel.Information,
-        AkkaLevel.WarningLevel => LogLevel.Warning,
-        _ => LogLevel.Error,
-    };
+    private static LogLevel LevelOf(LogEvent entry) =>
+        entry.LogLevel() switch
+        {
+            AkkaLevel.DebugLevel => LogLevel.Debug,
+            AkkaLevel.InfoLevel => LogLevel.Information,
+            AkkaLevel.WarningLevel => LogLevel.Warning,
+            _ => LogLevel.Error,
+        };
 
     [LoggerMessage(EventId = 120, Message = "Akka: {Text} source={Source}")]
     private static partial void Write(ILogger logger, LogLevel level, Exception? cause, object text, string source);

@@ -22,14 +22,30 @@ internal sealed class NodeMetrics
         // etcd writes to a log and later to a database. The journal stands for both.
         const string JournalWrites = "Time until a write to the journal was durable.";
         _walFsync = Histogram("etcd_disk_wal_fsync_duration_seconds", JournalWrites, firstBucket: 0.001, buckets: 14);
-        _backendCommit = Histogram("etcd_disk_backend_commit_duration_seconds", JournalWrites, firstBucket: 0.001, buckets: 14);
-        _roundTrips = Histogram("etcd_network_peer_round_trip_time_seconds", "Round-trip time of pings to a member.", firstBucket: 0.0001, buckets: 16);
-        _failedPings = _meter.CreateCounter<long>("etcd_network_peer_sent_failures_total", description: "Pings that a member did not answer.");
+        _backendCommit = Histogram(
+            "etcd_disk_backend_commit_duration_seconds",
+            JournalWrites,
+            firstBucket: 0.001,
+            buckets: 14
+        );
+        _roundTrips = Histogram(
+            "etcd_network_peer_round_trip_time_seconds",
+            "Round-trip time of pings to a member.",
+            firstBucket: 0.0001,
+            buckets: 16
+        );
+        _failedPings = _meter.CreateCounter<long>(
+            "etcd_network_peer_sent_failures_total",
+            description: "Pings that a member did not answer."
+        );
         LeaderChanges = Counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.");
         ProposalsFailed = Counter("etcd_server_proposals_failed_total", "Writes that ended without a decision.");
         PeerBytesSent = Counter("etcd_network_peer_sent_bytes_total", "Bytes sent to other members.");
         PeerBytesReceived = Counter("etcd_network_peer_received_bytes_total", "Bytes received from other members.");
-        ProposalsPending = _meter.CreateUpDownCounter<long>("etcd_server_proposals_pending", description: "Writes that wait on this member.");
+        ProposalsPending = _meter.CreateUpDownCounter<long>(
+            "etcd_server_proposals_pending",
+            description: "Writes that wait on this member."
+        );
         ProposalsPending.Add(0);
     }
 
@@ -70,6 +86,11 @@ internal sealed class NodeMetrics
     private Histogram<double> Histogram(string name, string description, double firstBucket, int buckets)
     {
         double[] bounds = [.. Enumerable.Range(0, buckets).Select(i => firstBucket * (1 << i))];
-        return _meter.CreateHistogram<double>(name, "s", description, advice: new() { HistogramBucketBoundaries = bounds });
+        return _meter.CreateHistogram<double>(
+            name,
+            "s",
+            description,
+            advice: new() { HistogramBucketBoundaries = bounds }
+        );
     }
 }

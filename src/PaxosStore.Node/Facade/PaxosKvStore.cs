@@ -11,7 +11,9 @@ internal sealed record Submitted
     public static readonly Submitted Instance = new();
 }
 
-/// <summary>The store for the APIs in this process: bounded channels to the facade actor, and reads from immutable views.</summary>
+/// <summary>
+/// The store for the APIs in this process: bounded channels to the facade actor, and reads from immutable views.
+/// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
     private readonly NodeContext _node;
@@ -20,13 +22,18 @@ internal sealed class PaxosKvStore : IKvStore
     private readonly Func<long> _storageBytes;
     private readonly Channel<PendingWrite> _writes;
     private readonly Channel<PendingRead> _reads;
-    private readonly Channel<PendingChange> _changes = Channel.CreateBounded<PendingChange>(new BoundedChannelOptions(64) { SingleReader = true });
+    private readonly Channel<PendingChange> _changes = Channel.CreateBounded<PendingChange>(
+        new BoundedChannelOptions(64) { SingleReader = true }
+    );
     private IActorRef _facade = ActorRefs.Nobody;
     private int _signalled;
 
     public PaxosKvStore(NodeContext node, KvStateMachine state, NodeProgress progress, Func<long> storageBytes)
     {
-        (_node, _state, _progress, _storageBytes) = (node, state, progress, storageBytes);
+        _node = node;
+        _state = state;
+        _progress = progress;
+        _storageBytes = storageBytes;
         var bound = new BoundedChannelOptions(node.Settings.MaxPendingRequests) { SingleReader = true };
         _writes = Channel.CreateBounded<PendingWrite>(bound);
         _reads = Channel.CreateBounded<PendingRead>(bound);
@@ -39,8 +46,8 @@ internal sealed class PaxosKvStore : IKvStore
     public ChannelReader<PendingChange> Changes => _changes.Reader;
 
     /// <summary>
-    /// The first linearizable read opens the store. A replayed journal is not enough: it does not tell whether its last entries were chosen, and one of them may
-    /// have enabled authentication.
+    /// The first linearizable read opens the store. A replayed journal is not enough: it does not tell whether its last
+    /// entries were chosen, and one of them may have enabled authentication.
     /// </summary>
     public bool HasState => _progress.HasCaughtUp;
 
@@ -64,8 +71,18 @@ internal sealed class PaxosKvStore : IKvStore
             var configuration = _node.Newest;
             var isVoter = configuration.IsVoter(_node.Self);
             return new StoreStatus(
-                _node.ClusterId, _node.Self.Value, _progress.Leader, view.Term, _progress.ChosenSlot, view.AppliedSlot,
-                _storageBytes(), view.UsedBytes, !isVoter, isVoter && !_node.TakesPart, [.. configuration.Members.Select(m => Member(m, view))])
+                _node.ClusterId,
+                _node.Self.Value,
+                _progress.Leader,
+                view.Term,
+                _progress.ChosenSlot,
+                view.AppliedSlot,
+                _storageBytes(),
+                view.UsedBytes,
+                !isVoter,
+                isVoter && !_node.TakesPart,
+                [.. configuration.Members.Select(m => Member(m, view))]
+            )
             {
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),
             };
@@ -84,8 +101,16 @@ internal sealed class PaxosKvStore : IKvStore
 
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {
-        if (command.WritesRawRecords()) throw new KvException(KvErrorCode.PermissionDenied);
-        if (command.RequiredLevel() > AppliedView.Cluster.Settings.FeatureLevel) throw new KvException(KvErrorCode.FeatureLevelTooLow);
+        if (command.WritesRawRecords())
+        {
+            throw new KvException(KvErrorCode.PermissionDenied);
+        }
+
+        if (command.RequiredLevel() > AppliedView.Cluster.Settings.FeatureLevel)
+        {
+            throw new KvException(KvErrorCode.FeatureLevelTooLow);
+        }
+
         var write = new PendingWrite(command);
         Submit(_writes.Writer, write);
         _node.Metrics.ProposalsPending.Add(1);
@@ -109,7 +134,11 @@ internal sealed class PaxosKvStore : IKvStore
 
     public async ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        if (consistency == ReadConsistency.Serializable && HasState) return View;
+        if (consistency == ReadConsistency.Serializable && HasState)
+        {
+            return View;
+        }
+
         var read = new PendingRead();
         Submit(_reads.Writer, read);
         var view = await read.AnswerAsync(cancellationToken).ConfigureAwait(false);
@@ -120,7 +149,11 @@ internal sealed class PaxosKvStore : IKvStore
     public async ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken)
     {
         var view = await ReadAsync(ReadConsistency.Serializable, cancellationToken).ConfigureAwait(false);
-        if (view.Revision >= revision) return view;
+        if (view.Revision >= revision)
+        {
+            return view;
+        }
+
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(_node.Settings.RequestTimeout);
         try
@@ -137,8 +170,15 @@ internal sealed class PaxosKvStore : IKvStore
 
     private void Submit<T>(ChannelWriter<T> channel, T item)
     {
-        if (!channel.TryWrite(item)) throw new KvException(KvErrorCode.Overloaded);
-        if (Interlocked.Exchange(ref _signalled, 1) == 0) _facade.Tell(Submitted.Instance, ActorRefs.NoSender);
+        if (!channel.TryWrite(item))
+        {
+            throw new KvException(KvErrorCode.Overloaded);
+        }
+
+        if (Interlocked.Exchange(ref _signalled, 1) == 0)
+        {
+            _facade.Tell(Submitted.Instance, ActorRefs.NoSender);
+        }
     }
 
     /// <summary>Changes the members and returns the outcome.</summary>
@@ -153,7 +193,13 @@ internal sealed class PaxosKvStore : IKvStore
     private MemberInfo Member(Member member, KvView view)
     {
         var published = view.Members.GetValueOrDefault(member.Id.Value);
-        return new MemberInfo(member.Id.Value, published?.Name ?? "", [member.Address], published?.ClientUrls ?? [], member.Kind != MemberKind.Voter)
+        return new MemberInfo(
+            member.Id.Value,
+            published?.Name ?? "",
+            [member.Address],
+            published?.ClientUrls ?? [],
+            member.Kind != MemberKind.Voter
+        )
         {
             IsUnreachable = _node.Health.IsUnreachable(member.Id),
             IsDiskFull = _node.Health.IsDiskFull(member.Id),

@@ -10,10 +10,14 @@ internal abstract class Pending<T>
 
     public TimeSpan Deadline { get; set; }
 
-    /// <summary>Waits for the answer. Cancellation completes the request, so the tracker need not send it any more.</summary>
+    /// <summary>
+    /// Waits for the answer. Cancellation completes the request, so the tracker need not send it any more.
+    /// </summary>
     public async ValueTask<T> AnswerAsync(CancellationToken cancellationToken)
     {
-        await using var _ = cancellationToken.UnsafeRegister(static (state, token) => ((Pending<T>)state!).Completion.TrySetCanceled(token), this).ConfigureAwait(false);
+        await using var _ = cancellationToken
+            .UnsafeRegister(static (state, token) => ((Pending<T>)state!).Completion.TrySetCanceled(token), this)
+            .ConfigureAwait(false);
         return await Completion.Task.ConfigureAwait(false);
     }
 }
@@ -29,7 +33,9 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
 
     public ProposedBatch? Batch { get; set; }
 
-    /// <summary>How often the write went to a leader. After the first time, a failure leaves its outcome unknown.</summary>
+    /// <summary>
+    /// How often the write went to a leader. After the first time, a failure leaves its outcome unknown.
+    /// </summary>
     public int Attempts { get; set; }
 
     /// <summary>How often the write seemed lost on its way to the current leader.</summary>
@@ -55,9 +61,10 @@ internal sealed class ProposedBatch(long number, TimeSpan sentAt)
 }
 
 /// <summary>
-/// The client side of one node. It gives writes their client session and request number, sends them to the leader in batches, repeats them when a leader is
-/// lost, and fences reads with barriers. The session makes repeats harmless. Single-threaded; its only side effect is to complete tasks. A write is answered
-/// when this node has applied it, so a write without an answer is not applied here yet.
+/// The client side of one node. It gives writes their client session and request number, sends them to the leader in
+/// batches, repeats them when a leader is lost, and fences reads with barriers. The session makes repeats harmless.
+/// Single-threaded; its only side effect is to complete tasks. A write is answered when this node has applied it, so a
+/// write without an answer is not applied here yet.
 /// </summary>
 internal sealed class RequestTracker
 {
@@ -96,8 +103,12 @@ internal sealed class RequestTracker
 
     public RequestTracker(KvView view, TimeSpan requestTimeout, TimeSpan electionTimeout, Func<ulong> newClientId)
     {
-        (_view, _requestTimeout, _repeatAfter, _newClientId) = (view, requestTimeout, electionTimeout, newClientId);
-        // Random first numbers: a late answer to an earlier process of this node must match no request of this one. Its barrier would be too old.
+        _view = view;
+        _requestTimeout = requestTimeout;
+        _repeatAfter = electionTimeout;
+        _newClientId = newClientId;
+        // Random first numbers: a late answer to an earlier process of this node must match no request of this one. Its
+        // barrier would be too old.
         _lastBatch = _lastBarrier = (long)(newClientId() >> 2);
         _clientId = newClientId();
     }
@@ -126,9 +137,17 @@ internal sealed class RequestTracker
     /// <summary>Sends all requests that may go out. Call it after every group of inputs.</summary>
     public void Flush(TimeSpan now)
     {
-        if (_leader is not { } leader || now < _pausedUntil) return;
+        if (_leader is not { } leader || now < _pausedUntil)
+        {
+            return;
+        }
+
         FlushWrites(leader, now);
-        if (_readsWaiting.Count == 0 || _barriers.Count >= BarriersInFlight) return;
+        if (_readsWaiting.Count == 0 || _barriers.Count >= BarriersInFlight)
+        {
+            return;
+        }
+
         _barriers.Add((++_lastBarrier, now, false, [.. _readsWaiting]));
         _readsWaiting.Clear();
         Outbox.Add(new Outgoing(leader, Role.Proposer, new ReadBarrierRequest(_lastBarrier)));
@@ -136,9 +155,18 @@ internal sealed class RequestTracker
 
     public void LeaderChanged(NodeId? leader, TimeSpan now)
     {
-        (_leader, _pausedUntil) = (leader, TimeSpan.Zero);
-        foreach (var batch in _batches.ToArray()) Requeue(batch);
-        foreach (var write in _pending.Values) write.Repeats = 0;
+        _leader = leader;
+        _pausedUntil = TimeSpan.Zero;
+        foreach (var batch in _batches.ToArray())
+        {
+            Requeue(batch);
+        }
+
+        foreach (var write in _pending.Values)
+        {
+            write.Repeats = 0;
+        }
+
         RequeueReads(_ => true);
         Flush(now);
     }
@@ -148,8 +176,15 @@ internal sealed class RequestTracker
         switch (message)
         {
             case ProposeRejected m when _batches.Find(b => b.Number == m.Batch) is { } batch:
-                if (m.Reason == Rejection.Overloaded) Refuse(batch);
-                else Requeue(batch);
+                if (m.Reason == Rejection.Overloaded)
+                {
+                    Refuse(batch);
+                }
+                else
+                {
+                    Requeue(batch);
+                }
+
                 Pause(now);
                 break;
             case ReadBarrier m when _barriers.FindIndex(b => b.Number == m.Number) is >= 0 and var i:
@@ -158,10 +193,20 @@ internal sealed class RequestTracker
                 CompleteReads();
                 Flush(now);
                 break;
-            case ReadBarrierRejected m when m.Reason == Rejection.Overloaded && _barriers.FindIndex(b => b.Number == m.Number) is >= 0 and var i:
+            case ReadBarrierRejected m
+                when m.Reason == Rejection.Overloaded
+                    && _barriers.FindIndex(b => b.Number == m.Number) is >= 0 and var i:
                 // The full queue may still hold an earlier copy of a repeated request.
-                if (_barriers[i].Repeated) break;
-                foreach (var read in _barriers[i].Reads) read.Completion.TrySetException(new KvException(KvErrorCode.Overloaded));
+                if (_barriers[i].Repeated)
+                {
+                    break;
+                }
+
+                foreach (var read in _barriers[i].Reads)
+                {
+                    read.Completion.TrySetException(new KvException(KvErrorCode.Overloaded));
+                }
+
                 PendingReads -= _barriers[i].Reads.Count;
                 _barriers.RemoveAt(i);
                 break;
@@ -175,12 +220,20 @@ internal sealed class RequestTracker
     /// <summary>This node has applied a batch of the log.</summary>
     public void Applied(KvView view, IReadOnlyList<AppliedCommand> commands, TimeSpan now)
     {
-        (_view, _appliedAt) = (view, now);
+        _view = view;
+        _appliedAt = now;
         foreach (var command in commands)
         {
             // The first copy was answered when this node applied it.
-            if (command.ClientId != _clientId || command.Repeat) continue;
-            if (_pending.TryGetValue(command.RequestNumber, out var write)) Complete(write, command.Result, now);
+            if (command.ClientId != _clientId || command.Repeat)
+            {
+                continue;
+            }
+
+            if (_pending.TryGetValue(command.RequestNumber, out var write))
+            {
+                Complete(write, command.Result, now);
+            }
         }
 
         CompleteReads();
@@ -188,14 +241,18 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// A snapshot has replaced part of the log. The session in it remembers the results of the requests applied there; the others are still to come.
+    /// A snapshot has replaced part of the log. The session in it remembers the results of the requests applied there;
+    /// the others are still to come.
     /// </summary>
     public void Installed(KvView view, TimeSpan now)
     {
         _view = view;
         foreach (var write in _pending.Values.ToArray())
         {
-            if (view.RememberedResult(_clientId, write.Number) is { } result) Complete(write, result, now);
+            if (view.RememberedResult(_clientId, write.Number) is { } result)
+            {
+                Complete(write, result, now);
+            }
         }
 
         CompleteReads();
@@ -207,16 +264,27 @@ internal sealed class RequestTracker
         while (_deadlines.TryPeek(out var next) && (next.Write.Completion.Task.IsCompleted || now >= next.Deadline))
         {
             _deadlines.Dequeue();
-            // A write that its caller cancelled may still be pending in the session and would block the session's acknowledgements.
-            if (next.Write.Completion.Task.IsCompleted && !IsPending(next.Write)) continue;
-            next.Write.Completion.TrySetException(new KvException(KvErrorCode.Timeout, Outcome(next.Write.Attempts > 0)));
+            // A write that its caller cancelled may still be pending in the session and would block the session's
+            // acknowledgements.
+            if (next.Write.Completion.Task.IsCompleted && !IsPending(next.Write))
+            {
+                continue;
+            }
+
+            next.Write.Completion.TrySetException(
+                new KvException(KvErrorCode.Timeout, Outcome(next.Write.Attempts > 0))
+            );
             Forget(next.Write);
         }
 
         ExpireReads(now);
         foreach (var batch in _batches.Where(b => SeemsLost(b, now)).ToArray())
         {
-            foreach (var write in batch.Writes) write.Repeats++;
+            foreach (var write in batch.Writes)
+            {
+                write.Repeats++;
+            }
+
             Requeue(batch);
         }
 
@@ -233,36 +301,62 @@ internal sealed class RequestTracker
             write.Completion.TrySetException(new KvException(KvErrorCode.Stopped, Outcome(write.Attempts > 0)));
         }
 
-        foreach (var read in _readsWaiting.Concat(_barriers.SelectMany(b => b.Reads)).Concat(_fenced.SelectMany(f => f.Reads)))
+        foreach (
+            var read in _readsWaiting
+                .Concat(_barriers.SelectMany(b => b.Reads))
+                .Concat(_fenced.SelectMany(f => f.Reads))
+        )
         {
             read.Completion.TrySetException(new KvException(KvErrorCode.Stopped));
         }
     }
 
-    /// <summary>The supposed leader has refused, and another attempt at once would fail as well. A new leader ends the pause.</summary>
+    /// <summary>
+    /// The supposed leader has refused, and another attempt at once would fail as well. A new leader ends the pause.
+    /// </summary>
     private void Pause(TimeSpan now) => _pausedUntil = now + (_repeatAfter / 8);
 
     private void FlushWrites(NodeId leader, TimeSpan now)
     {
         if (!_sessionOpen)
         {
-            if (_opening is null && _unsent.Count > 0) OpenSession(now);
-            if (_opening is { Batch: null } opening) Send(leader, [opening], now);
+            if (_opening is null && _unsent.Count > 0)
+            {
+                OpenSession(now);
+            }
+
+            if (_opening is { Batch: null } opening)
+            {
+                Send(leader, [opening], now);
+            }
+
             return;
         }
 
         while (_unsent.Count > 0 && _batches.Count < BatchesInFlight)
         {
             var writes = new List<PendingWrite>();
-            for (var bytes = 0; bytes < BatchBytes && _unsent.TryDequeue(out var write);)
+            for (var bytes = 0; bytes < BatchBytes && _unsent.TryDequeue(out var write); )
             {
-                if (write.Completion.Task.IsCompleted) continue;
-                if (write.Number == 0) Enter(write, _lastNumber + 1);
+                if (write.Completion.Task.IsCompleted)
+                {
+                    continue;
+                }
+
+                if (write.Number == 0)
+                {
+                    Enter(write, _lastNumber + 1);
+                }
+
                 writes.Add(write);
                 bytes += write.Encoded.Length;
             }
 
-            if (writes.Count == 0) return;
+            if (writes.Count == 0)
+            {
+                return;
+            }
+
             _sessionUsedAt = now;
             Send(leader, writes, now);
         }
@@ -286,8 +380,9 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// Whether the message or its leader got lost: this node has applied nothing for an election time-out, or other batches but not this one for two. The wait
-    /// doubles with each repeat, because on slow disks repeats of large values would lengthen the log faster than the disks can follow.
+    /// Whether the message or its leader got lost: this node has applied nothing for an election time-out, or other
+    /// batches but not this one for two. The wait doubles with each repeat, because on slow disks repeats of large
+    /// values would lengthen the log faster than the disks can follow.
     /// </summary>
     private bool SeemsLost(ProposedBatch batch, TimeSpan now)
     {
@@ -299,9 +394,14 @@ internal sealed class RequestTracker
     /// <summary>Gives a write its number in the client session.</summary>
     private void Enter(PendingWrite write, long number)
     {
-        (_lastNumber, write.Number) = (number, number);
+        _lastNumber = number;
+        write.Number = number;
         _pending.Add(number, write);
-        while (!_pending.ContainsKey(_firstPending)) _firstPending++;
+        while (!_pending.ContainsKey(_firstPending))
+        {
+            _firstPending++;
+        }
+
         write.Encoded = CommandCodec.Encode(_clientId, number, _firstPending, write.Command);
     }
 
@@ -312,10 +412,16 @@ internal sealed class RequestTracker
         _sessionUsedAt = now;
     }
 
-    /// <summary>Uses the session now and then: the state machine forgets a session after an idle hour of log time.</summary>
+    /// <summary>
+    /// Uses the session now and then: the state machine forgets a session after an idle hour of log time.
+    /// </summary>
     private void KeepSession(TimeSpan now)
     {
-        if (!_sessionOpen || now - _sessionUsedAt < TimeSpan.FromMinutes(10)) return;
+        if (!_sessionOpen || now - _sessionUsedAt < TimeSpan.FromMinutes(10))
+        {
+            return;
+        }
+
         _sessionUsedAt = now;
         Write(new PendingWrite(new OpenClientSessionCommand()), now);
     }
@@ -329,24 +435,39 @@ internal sealed class RequestTracker
         }
 
         Forget(write);
-        if (write == _opening) (_opening, _sessionOpen) = (null, true);
+        if (write == _opening)
+        {
+            _opening = null;
+            _sessionOpen = true;
+        }
+
         write.Completion.TrySetResult(result);
     }
 
     /// <summary>
-    /// Repeats all pending writes under a new session. The old session is gone, so no copy sent in it can be applied any more. None was applied before either:
-    /// this node applies the whole log and would have answered it.
+    /// Repeats all pending writes under a new session. The old session is gone, so no copy sent in it can be applied
+    /// any more. None was applied before either: this node applies the whole log and would have answered it.
     /// </summary>
     private void RenewSession(TimeSpan now)
     {
-        var again = _pending.Values.Where(w => w != _opening).OrderBy(w => w.Number).Concat(_unsent).DistinctBy(w => w.Completion).ToArray();
+        var again = _pending
+            .Values.Where(w => w != _opening)
+            .OrderBy(w => w.Number)
+            .Concat(_unsent)
+            .DistinctBy(w => w.Completion)
+            .ToArray();
         _pending.Clear();
         _unsent.Clear();
         _batches.Clear();
-        (_clientId, _sessionOpen, _opening, _lastNumber, _firstPending) = (_newClientId(), false, null, 0, 1);
+        _clientId = _newClientId();
+        _sessionOpen = false;
+        _opening = null;
+        _lastNumber = 0;
+        _firstPending = 1;
         foreach (var write in again)
         {
-            (write.Number, write.Batch) = (0, null);
+            write.Number = 0;
+            write.Batch = null;
             _unsent.Enqueue(write);
         }
 
@@ -358,23 +479,45 @@ internal sealed class RequestTracker
     private void Forget(PendingWrite write)
     {
         _pending.Remove(write.Number);
-        if (write.Batch is not { } batch) return;
+        if (write.Batch is not { } batch)
+        {
+            return;
+        }
+
         write.Batch = null;
-        if (--batch.Remaining > 0) return;
+        if (--batch.Remaining > 0)
+        {
+            return;
+        }
+
         var index = _batches.IndexOf(batch);
-        if (index < 0) return;
+        if (index < 0)
+        {
+            return;
+        }
+
         _batches.RemoveAt(index);
         // The leader handles the messages of one sender in order, so an older batch without an answer got lost.
-        foreach (var older in _batches.Take(index).ToArray()) Requeue(older);
+        foreach (var older in _batches.Take(index).ToArray())
+        {
+            Requeue(older);
+        }
     }
 
     private void Requeue(ProposedBatch batch)
     {
-        if (!_batches.Remove(batch)) return;
+        if (!_batches.Remove(batch))
+        {
+            return;
+        }
+
         foreach (var write in batch.Writes.Where(w => w.Batch == batch))
         {
             write.Batch = null;
-            if (write != _opening) _unsent.Enqueue(write);
+            if (write != _opening)
+            {
+                _unsent.Enqueue(write);
+            }
         }
     }
 
@@ -384,21 +527,34 @@ internal sealed class RequestTracker
         foreach (var write in batch.Writes.Where(w => w.Batch == batch))
         {
             write.Batch = null;
-            if (write == _opening) continue;
+            if (write == _opening)
+            {
+                continue;
+            }
+
             _pending.Remove(write.Number);
             // The leader refused this message as a whole, but an earlier copy may still be under way.
             write.Completion.TrySetException(new KvException(KvErrorCode.Overloaded, Outcome(write.Attempts > 1)));
         }
     }
 
-    private static KvOutcome Outcome(bool mayHaveHappened) => mayHaveHappened ? KvOutcome.Unknown : KvOutcome.DidNotHappen;
+    private static KvOutcome Outcome(bool mayHaveHappened) =>
+        mayHaveHappened ? KvOutcome.Unknown : KvOutcome.DidNotHappen;
 
     private void CompleteReads()
     {
         _fenced.RemoveAll(fence =>
         {
-            if (fence.Slot.Number > _view.AppliedSlot) return false;
-            foreach (var read in fence.Reads) read.Completion.TrySetResult(_view);
+            if (fence.Slot.Number > _view.AppliedSlot)
+            {
+                return false;
+            }
+
+            foreach (var read in fence.Reads)
+            {
+                read.Completion.TrySetResult(_view);
+            }
+
             PendingReads -= fence.Reads.Count;
             return true;
         });
@@ -408,23 +564,35 @@ internal sealed class RequestTracker
     {
         _barriers.RemoveAll(barrier =>
         {
-            if (!which(barrier.Number)) return false;
+            if (!which(barrier.Number))
+            {
+                return false;
+            }
+
             _readsWaiting.AddRange(barrier.Reads);
             return true;
         });
     }
 
     /// <summary>
-    /// Repeats barrier requests under the same number. Either answer will do, since all reads that wait for it began before the first request. So reads succeed
-    /// even where every answer takes longer than the repeat interval.
+    /// Repeats barrier requests under the same number. Either answer will do, since all reads that wait for it began
+    /// before the first request. So reads succeed even where every answer takes longer than the repeat interval.
     /// </summary>
     private void RepeatBarriers(TimeSpan now)
     {
         _barriers.RemoveAll(b => b.Reads.Count == 0);
-        if (_leader is not { } leader) return;
+        if (_leader is not { } leader)
+        {
+            return;
+        }
+
         for (var i = 0; i < _barriers.Count; i++)
         {
-            if (now - _barriers[i].SentAt < _repeatAfter / 2) continue;
+            if (now - _barriers[i].SentAt < _repeatAfter / 2)
+            {
+                continue;
+            }
+
             _barriers[i] = _barriers[i] with { SentAt = now, Repeated = true };
             Outbox.Add(new Outgoing(leader, Role.Proposer, new ReadBarrierRequest(_barriers[i].Number)));
         }
@@ -433,14 +601,26 @@ internal sealed class RequestTracker
     private void ExpireReads(TimeSpan now)
     {
         Expire(_readsWaiting);
-        foreach (var barrier in _barriers) Expire(barrier.Reads);
-        foreach (var (_, reads) in _fenced) Expire(reads);
-
-        void Expire(List<PendingRead> reads) => PendingReads -= reads.RemoveAll(read =>
+        foreach (var barrier in _barriers)
         {
-            if (now < read.Deadline) return false;
-            read.Completion.TrySetException(new KvException(KvErrorCode.Timeout));
-            return true;
-        });
+            Expire(barrier.Reads);
+        }
+
+        foreach (var (_, reads) in _fenced)
+        {
+            Expire(reads);
+        }
+
+        void Expire(List<PendingRead> reads) =>
+            PendingReads -= reads.RemoveAll(read =>
+            {
+                if (now < read.Deadline)
+                {
+                    return false;
+                }
+
+                read.Completion.TrySetException(new KvException(KvErrorCode.Timeout));
+                return true;
+            });
     }
 }

@@ -10,38 +10,69 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
-    public async ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken)
+    public async ValueTask<MemberInfo> AddMemberAsync(
+        string peerUrl,
+        bool nonVoting,
+        CancellationToken cancellationToken
+    )
     {
         var address = Address(peerUrl);
 
         var attempts = new List<NodeId>();
         Member? added = null;
         await ChangeAsync(
-            (current, _) =>
-            {
-                added = current.Members.FirstOrDefault(m => attempts.Contains(m.Id));
-                if (added is not null) return null;
-                RequireFree(current, address, except: default);
-                if (nonVoting && current.Members.Count(m => m.Kind == MemberKind.NonVoting) >= node.Settings.MaxNonVoting) throw new KvException(KvErrorCode.TooManyNonVoting);
+                (current, _) =>
+                {
+                    added = current.Members.FirstOrDefault(m => attempts.Contains(m.Id));
+                    if (added is not null)
+                    {
+                        return null;
+                    }
 
-                // A new id for each attempt: ids of removed members are never used again, and the member of an earlier attempt may have been removed since.
-                added = new Member(new NodeId(NodeIdentity.Draw() & long.MaxValue), nonVoting ? MemberKind.NonVoting : MemberKind.Candidate, address);
-                attempts.Add(added.Id);
-                return [.. current.Members, added];
-            },
-            cancellationToken).ConfigureAwait(false);
+                    RequireFree(current, address, except: default);
+                    if (
+                        nonVoting
+                        && current.Members.Count(m => m.Kind == MemberKind.NonVoting) >= node.Settings.MaxNonVoting
+                    )
+                    {
+                        throw new KvException(KvErrorCode.TooManyNonVoting);
+                    }
+
+                    // A new id for each attempt: ids of removed members are never used again, and the member of an
+                    // earlier attempt may have been removed since.
+                    added = new Member(
+                        new NodeId(NodeIdentity.Draw() & long.MaxValue),
+                        nonVoting ? MemberKind.NonVoting : MemberKind.Candidate,
+                        address
+                    );
+                    attempts.Add(added.Id);
+                    return [.. current.Members, added];
+                },
+                cancellationToken
+            )
+            .ConfigureAwait(false);
         return new MemberInfo(added!.Id.Value, "", [address], [], IsNonVoting: true);
     }
 
-    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken) => ChangeAsync(
-        (current, isRepeat) =>
-        {
-            if (isRepeat && current.Find(new NodeId(id)) is null) return null;
-            var member = Find(current, id);
-            if (current.Voters is [var last] && last == member.Id) throw new KvException(KvErrorCode.UnhealthyCluster);
-            return current.Members.Where(m => m.Id != member.Id);
-        },
-        cancellationToken);
+    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken) =>
+        ChangeAsync(
+            (current, isRepeat) =>
+            {
+                if (isRepeat && current.Find(new NodeId(id)) is null)
+                {
+                    return null;
+                }
+
+                var member = Find(current, id);
+                if (current.Voters is [var last] && last == member.Id)
+                {
+                    throw new KvException(KvErrorCode.UnhealthyCluster);
+                }
+
+                return current.Members.Where(m => m.Id != member.Id);
+            },
+            cancellationToken
+        );
 
     public ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken)
     {
@@ -53,67 +84,126 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                 RequireFree(current, address, except: member.Id);
                 return current.Members.Select(m => m.Id == member.Id ? m with { Address = address } : m);
             },
-            cancellationToken);
+            cancellationToken
+        );
     }
 
-    public ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken) => ChangeAsync(
-        (current, isRepeat) =>
-        {
-            var member = Find(current, id);
-            if (isRepeat && member.Kind == MemberKind.Voter) return null;
-            if (member.Kind == MemberKind.Voter) throw new KvException(KvErrorCode.MemberVotesAlready);
-            return current.Members.Select(m => m.Id == member.Id ? m with { Kind = MemberKind.Voter } : m);
-        },
-        cancellationToken);
+    public ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken) =>
+        ChangeAsync(
+            (current, isRepeat) =>
+            {
+                var member = Find(current, id);
+                if (isRepeat && member.Kind == MemberKind.Voter)
+                {
+                    return null;
+                }
+
+                if (member.Kind == MemberKind.Voter)
+                {
+                    throw new KvException(KvErrorCode.MemberVotesAlready);
+                }
+
+                return current.Members.Select(m => m.Id == member.Id ? m with { Kind = MemberKind.Voter } : m);
+            },
+            cancellationToken
+        );
 
     public async ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken)
     {
-        if (progress.Leader != node.Self.Value) throw new KvException(KvErrorCode.NotLeader);
-        if (!node.Newest.IsVoter(new NodeId(target))) throw new KvException(KvErrorCode.BadLeaderTarget);
-        var deadline = node.Elapsed + node.Settings.RequestTimeout;
-        for (var asked = TimeSpan.MinValue; progress.Leader != target; await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false))
+        if (progress.Leader != node.Self.Value)
         {
-            if (node.Elapsed > deadline) throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
-            if (progress.Leader != node.Self.Value || (asked != TimeSpan.MinValue && node.Elapsed - asked < node.Settings.ElectionTimeout)) continue;
+            throw new KvException(KvErrorCode.NotLeader);
+        }
+
+        if (!node.Newest.IsVoter(new NodeId(target)))
+        {
+            throw new KvException(KvErrorCode.BadLeaderTarget);
+        }
+
+        var deadline = node.Elapsed + node.Settings.RequestTimeout;
+        for (
+            var asked = TimeSpan.MinValue;
+            progress.Leader != target;
+            await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false)
+        )
+        {
+            if (node.Elapsed > deadline)
+            {
+                throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+            }
+
+            if (
+                progress.Leader != node.Self.Value
+                || (asked != TimeSpan.MinValue && node.Elapsed - asked < node.Settings.ElectionTimeout)
+            )
+            {
+                continue;
+            }
+
             asked = node.Elapsed;
             node.Send(new Outgoing(node.Self, Role.Proposer, new HandOver(new NodeId(target))));
         }
     }
 
-    // Operators expect free space after compaction and defragmentation. So this waits, for a limited time, for a snapshot that still holds compacted data.
+    // Operators expect free space after compaction and defragmentation. So this waits, for a limited time, for a
+    // snapshot that still holds compacted data.
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
         var deadline = node.Elapsed + SnapshotTimeout;
-        while (progress.View.HoldsCompacted && node.Elapsed < deadline) await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
+        while (progress.View.HoldsCompacted && node.Elapsed < deadline)
+        {
+            await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     public IStoreBackup OpenBackup() => new KvBackup(store.Pin());
 
-    /// <summary>Replaces the newest configuration by a successor. When another change comes first, waits for it and tries again.</summary>
+    /// <summary>
+    /// Replaces the newest configuration by a successor. When another change comes first, waits for it and tries again.
+    /// </summary>
     /// <param name="change">
-    /// Returns the members after the change, or null when they are in place already. Its second argument tells whether this is a repeat: an earlier attempt may
-    /// have succeeded without this node knowing.
+    /// Returns the members after the change, or null when they are in place already. Its second argument tells whether
+    /// this is a repeat: an earlier attempt may have succeeded without this node knowing.
     /// </param>
     /// <param name="cancellationToken">Ends the wait; the change may still happen.</param>
-    private async ValueTask ChangeAsync(Func<Configuration, bool, IEnumerable<Member>?> change, CancellationToken cancellationToken)
+    private async ValueTask ChangeAsync(
+        Func<Configuration, bool, IEnumerable<Member>?> change,
+        CancellationToken cancellationToken
+    )
     {
         var deadline = node.Elapsed + node.Settings.RequestTimeout;
 
-        // The leader learns from its next heartbeats that a member has caught up, so its first refusal may be out of date.
+        // The leader learns from its next heartbeats that a member has caught up, so its first refusal may be out of
+        // date.
         var heardBy = node.Elapsed + node.Settings.ElectionTimeout;
         for (var isRepeat = false; ; isRepeat = true)
         {
             await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
             var current = node.Newest;
-            if (change(current, isRepeat) is not { } members) return;
-            switch (await store.ChangeAsync(current.With(members, NodeIdentity.Draw()), cancellationToken).ConfigureAwait(false))
+            if (change(current, isRepeat) is not { } members)
             {
-                case ChangeOutcome.Done: return;
-                case ChangeOutcome.NotCaughtUp when node.Elapsed >= heardBy || node.Elapsed >= deadline: throw new KvException(KvErrorCode.NonVotingNotReady);
-                case ChangeOutcome.TooFewAlive: throw new KvException(KvErrorCode.UnhealthyCluster);
+                return;
             }
 
-            if (node.Elapsed >= deadline) throw new KvException(KvErrorCode.ReconfigurationInProgress);
+            switch (
+                await store
+                    .ChangeAsync(current.With(members, NodeIdentity.Draw()), cancellationToken)
+                    .ConfigureAwait(false)
+            )
+            {
+                case ChangeOutcome.Done:
+                    return;
+                case ChangeOutcome.NotCaughtUp when node.Elapsed >= heardBy || node.Elapsed >= deadline:
+                    throw new KvException(KvErrorCode.NonVotingNotReady);
+                case ChangeOutcome.TooFewAlive:
+                    throw new KvException(KvErrorCode.UnhealthyCluster);
+            }
+
+            if (node.Elapsed >= deadline)
+            {
+                throw new KvException(KvErrorCode.ReconfigurationInProgress);
+            }
+
             await Task.Delay(RetryAfter, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -123,8 +213,14 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     private static void RequireFree(Configuration configuration, string address, NodeId except)
     {
-        if (configuration.Members.Any(m => m.Address == address && m.Id != except)) throw new KvException(KvErrorCode.PeerUrlExists);
+        if (configuration.Members.Any(m => m.Address == address && m.Id != except))
+        {
+            throw new KvException(KvErrorCode.PeerUrlExists);
+        }
     }
 
-    private static string Address(string peerUrl) => OptionValue.Url(peerUrl) is { } url ? NodeSettings.Text(url) : throw new KvException(KvErrorCode.InvalidPeerUrl);
+    private static string Address(string peerUrl) =>
+        OptionValue.Url(peerUrl) is { } url
+            ? NodeSettings.Text(url)
+            : throw new KvException(KvErrorCode.InvalidPeerUrl);
 }

@@ -3,8 +3,9 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Node.Integrity;
 
 /// <summary>
-/// Compares the checksum of this node's state with those of the other members at the same slots. Equal logs give equal states, so a difference means that a
-/// state is damaged: the one that a majority of the voters contradicts. When no majority agrees, every state in doubt counts as damaged.
+/// Compares the checksum of this node's state with those of the other members at the same slots. Equal logs give equal
+/// states, so a difference means that a state is damaged: the one that a majority of the voters contradicts. When no
+/// majority agrees, every state in doubt counts as damaged.
 /// </summary>
 internal sealed class ChecksumLedger
 {
@@ -21,32 +22,59 @@ internal sealed class ChecksumLedger
     public void Own(Slot slot, UInt128 checksum)
     {
         _own[slot] = checksum;
-        if (_own.Count > MaxSlots) _own.Remove(_own.Keys.First());
+        if (_own.Count > MaxSlots)
+        {
+            _own.Remove(_own.Keys.First());
+        }
     }
 
     public void Told(NodeId node, Slot slot, UInt128 checksum)
     {
-        if (!_others.TryGetValue(slot, out var told)) _others[slot] = told = [];
+        if (!_others.TryGetValue(slot, out var told))
+        {
+            _others[slot] = told = [];
+        }
+
         told[node] = checksum;
-        if (_others.Count > MaxSlots) _others.Remove(_others.Keys.First());
+        if (_others.Count > MaxSlots)
+        {
+            _others.Remove(_others.Keys.First());
+        }
     }
 
-    /// <summary>The first slot at which this node's state counts as damaged, or null. Forgets slots at which all agree.</summary>
+    /// <summary>
+    /// The first slot at which this node's state counts as damaged, or null. Forgets slots at which all agree.
+    /// </summary>
     public Slot? Judge(NodeId self, Configuration configuration)
     {
         foreach (var (slot, told) in _others.ToArray())
         {
-            if (!_own.TryGetValue(slot, out var own)) continue;
+            if (!_own.TryGetValue(slot, out var own))
+            {
+                continue;
+            }
+
             var votes = configuration.Voters.Where(v => v != self && told.ContainsKey(v)).Select(v => told[v]).ToList();
-            if (configuration.IsVoter(self)) votes.Add(own);
+            if (configuration.IsVoter(self))
+            {
+                votes.Add(own);
+            }
+
             if (votes.Count(v => v == own) >= configuration.QuorumSize || told.Values.All(v => v == own))
             {
-                if (votes.Count == configuration.Voters.Length) _others.Remove(slot);
+                if (votes.Count == configuration.Voters.Length)
+                {
+                    _others.Remove(slot);
+                }
+
                 continue;
             }
 
             var contradicted = votes.GroupBy(v => v).Any(g => g.Key != own && g.Count() >= configuration.QuorumSize);
-            if (contradicted || votes.Count == configuration.Voters.Length) return slot;
+            if (contradicted || votes.Count == configuration.Voters.Length)
+            {
+                return slot;
+            }
         }
 
         return null;

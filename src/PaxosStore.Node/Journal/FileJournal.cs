@@ -14,41 +14,71 @@ internal sealed class FileJournalSetup(DataDirectory directory) : Setup
 }
 
 /// <summary>
-/// An Akka.Persistence journal in the files of one directory, for the one acceptor of a node. It blocks while it writes, so its dispatcher must have a thread
-/// of its own.
+/// An Akka.Persistence journal in the files of one directory, for the one acceptor of a node. It blocks while it
+/// writes, so its dispatcher must have a thread of its own.
 /// </summary>
 internal sealed class FileJournal(Config config) : AsyncWriteJournal
 {
-    private static readonly Task<IImmutableList<Exception>> NoneRejected = Task.FromResult<IImmutableList<Exception>>(null!);
+    private static readonly Task<IImmutableList<Exception>> NoneRejected = Task.FromResult<IImmutableList<Exception>>(
+        null!
+    );
 
     private readonly DataDirectory _directory = Context.System.Settings.Setup.Get<FileJournalSetup>().Value.Directory;
     private readonly int _fileBytes = (int)config.GetByteSize("file-size")!;
     private SegmentLog? _log;
 
-    public override Task<long> ReadHighestSequenceNrAsync(string persistenceId, long fromSequenceNr, CancellationToken cancellationToken)
+    public override Task<long> ReadHighestSequenceNrAsync(
+        string persistenceId,
+        long fromSequenceNr,
+        CancellationToken cancellationToken
+    )
     {
-        _log ??= SegmentLog.Open(new SegmentDirectory(DataDirectory.JournalIn(_directory.Path)), (_, _) => { }, _fileBytes);
+        _log ??= SegmentLog.Open(
+            new SegmentDirectory(DataDirectory.JournalIn(_directory.Path)),
+            (_, _) => { },
+            _fileBytes
+        );
         return Task.FromResult(_log.Last);
     }
 
     /// <summary>The start reads the files itself, through <see cref="JournalContents.ReadFiles"/>.</summary>
     public override Task ReplayMessagesAsync(
-        IActorContext context, string persistenceId, long fromSequenceNr, long toSequenceNr, long max, Action<IPersistentRepresentation> recoveryCallback) =>
-        throw new NotSupportedException("The journal of files is not replayed through Akka.Persistence.");
+        IActorContext context,
+        string persistenceId,
+        long fromSequenceNr,
+        long toSequenceNr,
+        long max,
+        Action<IPersistentRepresentation> recoveryCallback
+    ) => throw new NotSupportedException("The journal of files is not replayed through Akka.Persistence.");
 
-    protected override Task<IImmutableList<Exception>> WriteMessagesAsync(IEnumerable<AtomicWrite> messages, CancellationToken cancellationToken)
+    protected override Task<IImmutableList<Exception>> WriteMessagesAsync(
+        IEnumerable<AtomicWrite> messages,
+        CancellationToken cancellationToken
+    )
     {
         foreach (var write in messages)
         {
-            foreach (var @event in (IImmutableList<IPersistentRepresentation>)write.Payload) Append(_log!, @event.SequenceNr, (JournalBatch)@event.Payload);
+            foreach (var @event in (IImmutableList<IPersistentRepresentation>)write.Payload)
+            {
+                Append(_log!, @event.SequenceNr, (JournalBatch)@event.Payload);
+            }
         }
 
         return NoneRejected;
     }
 
-    protected override Task DeleteMessagesToAsync(string persistenceId, long toSequenceNr, CancellationToken cancellationToken)
+    protected override Task DeleteMessagesToAsync(
+        string persistenceId,
+        long toSequenceNr,
+        CancellationToken cancellationToken
+    )
     {
-        _directory.UpdateExtent(extent => extent with { DeletedThrough = Math.Max(extent.DeletedThrough, toSequenceNr) });
+        _directory.UpdateExtent(extent =>
+            extent with
+            {
+                DeletedThrough = Math.Max(extent.DeletedThrough, toSequenceNr),
+            }
+        );
         _log!.Truncate(toSequenceNr);
         return Task.CompletedTask;
     }
@@ -70,10 +100,19 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         }
 
         log.Append(number, bytes);
-        if (log.TailFirst == identity.Extent.Segment) return;
+        if (log.TailFirst == identity.Extent.Segment)
+        {
+            return;
+        }
 
         // The loss of the newest file leaves no gap, so the identity file must know of it before a vote leaves.
-        _directory.UpdateExtent(
-            extent => extent with { LastWrite = number, Segment = log.TailFirst, SegmentBytes = log.TailBytes });
+        _directory.UpdateExtent(extent =>
+            extent with
+            {
+                LastWrite = number,
+                Segment = log.TailFirst,
+                SegmentBytes = log.TailBytes,
+            }
+        );
     }
 }

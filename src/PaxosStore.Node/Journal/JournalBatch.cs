@@ -12,16 +12,25 @@ namespace PaxosStore.Node.Journal;
 internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 
 /// <summary>
-/// The owner of a journal. It is the journal's first record and is written again whenever the journal is truncated. A node refuses a journal of another node.
+/// The owner of a journal. It is the journal's first record and is written again whenever the journal is truncated. A
+/// node refuses a journal of another node.
 /// </summary>
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the member.</param>
 /// <param name="Name">Name of the member when it wrote the record.</param>
 /// <param name="Incarnation">Random number drawn when the node created the journal.</param>
-/// <param name="Forgetful">The journal replaces a damaged one. The node has voted before and may have forgotten votes.</param>
+/// <param name="Forgetful">
+/// The journal replaces a damaged one. The node has voted before and may have forgotten votes.
+/// </param>
 /// <param name="JournalId">Tells the journal from earlier and later ones of the same member.</param>
 internal sealed record IdentityRecord(
-    ulong ClusterId, ulong MemberId, string Name, ulong Incarnation = 0, bool Forgetful = false, ulong JournalId = 0) : JournalRecord;
+    ulong ClusterId,
+    ulong MemberId,
+    string Name,
+    ulong Incarnation = 0,
+    bool Forgetful = false,
+    ulong JournalId = 0
+) : JournalRecord;
 
 /// <summary>A journal record fails its checksum or can't be decoded: the storage is damaged.</summary>
 internal sealed class JournalCorruptException(string message) : Exception(message);
@@ -29,7 +38,9 @@ internal sealed class JournalCorruptException(string message) : Exception(messag
 /// <summary>Encodes journal batches. Every record has a CRC-32C, which decoding verifies.</summary>
 internal static class JournalCodec
 {
-    private static readonly MessageParser<WireJournalBatch> Batches = WireJournalBatch.Parser.WithDiscardUnknownFields(true);
+    private static readonly MessageParser<WireJournalBatch> Batches = WireJournalBatch.Parser.WithDiscardUnknownFields(
+        true
+    );
 
     public static byte[] Encode(JournalBatch batch)
     {
@@ -43,7 +54,13 @@ internal static class JournalCodec
             {
                 var bytes = rest[..entry.CalculateSize()];
                 entry.WriteTo(bytes.Span);
-                wire.Records.Add(new WireJournalRecord { Entry = UnsafeByteOperations.UnsafeWrap(bytes), Checksum = Checksum(bytes.Span) });
+                wire.Records.Add(
+                    new WireJournalRecord
+                    {
+                        Entry = UnsafeByteOperations.UnsafeWrap(bytes),
+                        Checksum = Checksum(bytes.Span),
+                    }
+                );
                 rest = rest[bytes.Length..];
             }
 
@@ -60,13 +77,22 @@ internal static class JournalCodec
     {
         try
         {
-            // A damaged tag could turn a whole record into an unknown field. So nothing unknown may stand outside the checksummed entries.
+            // A damaged tag could turn a whole record into an unknown field. So nothing unknown may stand outside the
+            // checksummed entries.
             var wire = Batches.ParseFrom(bytes);
-            if (wire.CalculateSize() != bytes.Length) throw new JournalCorruptException("a journal event holds more than its records");
+            if (wire.CalculateSize() != bytes.Length)
+            {
+                throw new JournalCorruptException("a journal event holds more than its records");
+            }
+
             var records = ImmutableArray.CreateBuilder<JournalRecord>(wire.Records.Count);
             foreach (var record in wire.Records)
             {
-                if (Checksum(record.Entry.Span) != record.Checksum) throw new JournalCorruptException("a journal record fails its checksum");
+                if (Checksum(record.Entry.Span) != record.Checksum)
+                {
+                    throw new JournalCorruptException("a journal record fails its checksum");
+                }
+
                 records.Add(FromWire(WireJournalEntry.Parser.ParseFrom(record.Entry)));
             }
 
@@ -78,59 +104,113 @@ internal static class JournalCodec
         }
     }
 
-    private static WireJournalEntry ToWire(JournalRecord record) => record switch
-    {
-        PromiseRecord r => new WireJournalEntry { Promise = WireCodec.ToWire(r.Ballot) },
-        AcceptRecord r => new WireJournalEntry { Accept = WireCodec.ToWire(new AcceptedEntry(r.Slot, r.Ballot, r.Value)) },
-        LearnRecord r => new WireJournalEntry { Learn = new WireVote { Slot = r.Slot.Number, Value = WireCodec.ToWire(r.Value) } },
-        ChosenRecord r => new WireJournalEntry { Chosen = r.Chosen.Number },
-        IdentityRecord r => new WireJournalEntry
+    private static WireJournalEntry ToWire(JournalRecord record) =>
+        record switch
         {
-            Identity = new WireIdentity { Cluster = r.ClusterId, Member = r.MemberId, Name = r.Name, Incarnation = r.Incarnation, Forgetful = r.Forgetful, Journal = r.JournalId },
-        },
-        BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
-        MetRecord r => new WireJournalEntry { Met = ToWire(r) },
-        AdmittedRecord => new WireJournalEntry { Admitted = true },
-        _ => throw new ArgumentException($"no form on disk for {record.GetType().Name}", nameof(record)),
-    };
+            PromiseRecord r => new WireJournalEntry { Promise = WireCodec.ToWire(r.Ballot) },
+            AcceptRecord r => new WireJournalEntry
+            {
+                Accept = WireCodec.ToWire(new AcceptedEntry(r.Slot, r.Ballot, r.Value)),
+            },
+            LearnRecord r => new WireJournalEntry
+            {
+                Learn = new WireVote { Slot = r.Slot.Number, Value = WireCodec.ToWire(r.Value) },
+            },
+            ChosenRecord r => new WireJournalEntry { Chosen = r.Chosen.Number },
+            IdentityRecord r => new WireJournalEntry
+            {
+                Identity = new WireIdentity
+                {
+                    Cluster = r.ClusterId,
+                    Member = r.MemberId,
+                    Name = r.Name,
+                    Incarnation = r.Incarnation,
+                    Forgetful = r.Forgetful,
+                    Journal = r.JournalId,
+                },
+            },
+            BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
+            MetRecord r => new WireJournalEntry { Met = ToWire(r) },
+            AdmittedRecord => new WireJournalEntry { Admitted = true },
+            _ => throw new ArgumentException($"no form on disk for {record.GetType().Name}", nameof(record)),
+        };
 
-    private static JournalRecord FromWire(WireJournalEntry entry) => entry.BodyCase switch
-    {
-        WireJournalEntry.BodyOneofCase.Promise => new PromiseRecord(WireCodec.FromWire(entry.Promise)),
-        WireJournalEntry.BodyOneofCase.Accept => Accept(WireCodec.FromWire(entry.Accept)),
-        WireJournalEntry.BodyOneofCase.Learn => new LearnRecord(new Slot(entry.Learn.Slot), WireCodec.FromWire(entry.Learn.Value)),
-        WireJournalEntry.BodyOneofCase.Chosen => new ChosenRecord(new Slot(entry.Chosen)),
-        WireJournalEntry.BodyOneofCase.Identity => new IdentityRecord(
-            entry.Identity.Cluster, entry.Identity.Member, entry.Identity.Name, entry.Identity.Incarnation, entry.Identity.Forgetful, entry.Identity.Journal),
-        WireJournalEntry.BodyOneofCase.Base => new BaseRecord(
-            WireCodec.FromWire(entry.Base.Base), WireCodec.FromWire(entry.Base.Promised), new Slot(entry.Base.Chosen), [.. entry.Base.Met.Select(FromWire)],
-            entry.Base.HasJoinedAt ? entry.Base.JoinedAt : null),
-        WireJournalEntry.BodyOneofCase.Met => FromWire(entry.Met),
-        WireJournalEntry.BodyOneofCase.Admitted => new AdmittedRecord(),
-        _ => throw new JournalCorruptException("a journal record of a kind this version does not know"),
-    };
+    private static JournalRecord FromWire(WireJournalEntry entry) =>
+        entry.BodyCase switch
+        {
+            WireJournalEntry.BodyOneofCase.Promise => new PromiseRecord(WireCodec.FromWire(entry.Promise)),
+            WireJournalEntry.BodyOneofCase.Accept => Accept(WireCodec.FromWire(entry.Accept)),
+            WireJournalEntry.BodyOneofCase.Learn => new LearnRecord(
+                new Slot(entry.Learn.Slot),
+                WireCodec.FromWire(entry.Learn.Value)
+            ),
+            WireJournalEntry.BodyOneofCase.Chosen => new ChosenRecord(new Slot(entry.Chosen)),
+            WireJournalEntry.BodyOneofCase.Identity => new IdentityRecord(
+                entry.Identity.Cluster,
+                entry.Identity.Member,
+                entry.Identity.Name,
+                entry.Identity.Incarnation,
+                entry.Identity.Forgetful,
+                entry.Identity.Journal
+            ),
+            WireJournalEntry.BodyOneofCase.Base => new BaseRecord(
+                WireCodec.FromWire(entry.Base.Base),
+                WireCodec.FromWire(entry.Base.Promised),
+                new Slot(entry.Base.Chosen),
+                [.. entry.Base.Met.Select(FromWire)],
+                entry.Base.HasJoinedAt ? entry.Base.JoinedAt : null
+            ),
+            WireJournalEntry.BodyOneofCase.Met => FromWire(entry.Met),
+            WireJournalEntry.BodyOneofCase.Admitted => new AdmittedRecord(),
+            _ => throw new JournalCorruptException("a journal record of a kind this version does not know"),
+        };
 
     private static WireBaseRecord ToWire(BaseRecord r)
     {
-        var wire = new WireBaseRecord { Base = WireCodec.ToWire(r.Base), Promised = WireCodec.ToWire(r.Promised), Chosen = r.Chosen.Number };
+        var wire = new WireBaseRecord
+        {
+            Base = WireCodec.ToWire(r.Base),
+            Promised = WireCodec.ToWire(r.Promised),
+            Chosen = r.Chosen.Number,
+        };
         wire.Met.AddRange(r.Met.Select(ToWire));
-        if (r.JoinedAt is { } joinedAt) wire.JoinedAt = joinedAt;
+        if (r.JoinedAt is { } joinedAt)
+        {
+            wire.JoinedAt = joinedAt;
+        }
+
         return wire;
     }
 
-    private static WireMet ToWire(MetRecord r) => new() { Node = r.Node.Value, Incarnation = r.Incarnation, Configuration = r.Configuration };
+    private static WireMet ToWire(MetRecord r) =>
+        new()
+        {
+            Node = r.Node.Value,
+            Incarnation = r.Incarnation,
+            Configuration = r.Configuration,
+        };
 
     private static MetRecord FromWire(WireMet m) => new(new NodeId(m.Node), m.Incarnation, m.Configuration);
 
     private static AcceptRecord Accept(AcceptedEntry e) => new(e.Slot, e.Ballot, e.Value);
 
-    /// <summary>CRC-32C (Castagnoli), eight bytes at a time. <paramref name="before"/> is the checksum of the preceding bytes.</summary>
+    /// <summary>
+    /// CRC-32C (Castagnoli), eight bytes at a time. <paramref name="before"/> is the checksum of the preceding bytes.
+    /// </summary>
     internal static uint Checksum(ReadOnlySpan<byte> bytes, uint before = 0)
     {
         var crc = ~before;
         var words = MemoryMarshal.Cast<byte, ulong>(bytes);
-        foreach (var word in words) crc = BitOperations.Crc32C(crc, word);
-        foreach (var b in bytes[(words.Length * sizeof(ulong))..]) crc = BitOperations.Crc32C(crc, b);
+        foreach (var word in words)
+        {
+            crc = BitOperations.Crc32C(crc, word);
+        }
+
+        foreach (var b in bytes[(words.Length * sizeof(ulong))..])
+        {
+            crc = BitOperations.Crc32C(crc, b);
+        }
+
         return ~crc;
     }
 }

@@ -28,17 +28,25 @@ internal sealed record JournalContents
     public IEnumerable<JournalRecord> Records => Salvaged ?? Writes.SelectMany(write => write.Records);
 
     /// <summary>Separates the identity records from the other records of consecutive writes.</summary>
-    public static JournalContents From(IReadOnlyList<JournalWrite> writes) => new()
-    {
-        Writes = [.. writes.Select(write => write with { Records = write.Records.RemoveAll(r => r is IdentityRecord) })],
-        Owners = OwnersOf(writes.SelectMany(write => write.Records)),
-    };
+    public static JournalContents From(IReadOnlyList<JournalWrite> writes) =>
+        new()
+        {
+            Writes =
+            [
+                .. writes.Select(write => write with { Records = write.Records.RemoveAll(r => r is IdentityRecord) }),
+            ],
+            Owners = OwnersOf(writes.SelectMany(write => write.Records)),
+        };
 
     /// <summary>Reads the journal in a directory of segment files. Changes nothing.</summary>
     /// <exception cref="FormatException">A record has a right checksum, but its content is not understood.</exception>
     public static JournalContents ReadFiles(string path)
     {
-        if (!Directory.Exists(path)) return new JournalContents();
+        if (!Directory.Exists(path))
+        {
+            return new JournalContents();
+        }
+
         var disk = new SegmentDirectory(path, FileAccess.Read);
         var segments = SegmentLog.Lengths(disk);
         var writes = new List<JournalWrite>();

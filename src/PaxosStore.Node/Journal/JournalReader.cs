@@ -62,6 +62,10 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
 
     private void Complete() => result.TrySetResult(JournalContents.From(_writes) with { Damage = _damage });
 
-    private void Fail(string cause) => result.TrySetException(new NodeStartupException(
-        $"the journal can't be read ({cause}): look at the disk or the database, then start the node again"));
+    private void Fail(string cause) =>
+        result.TrySetException(
+            new NodeStartupException(
+                $"the journal can't be read ({cause}): look at the disk or the database, then start the node again"
+            )
+        );
 }

@@ -13,7 +13,10 @@ internal sealed class SegmentDirectory : ISegmentDisk
     {
         _path = path;
         _access = access;
-        if (access != FileAccess.Read) Durable.CreateDirectory(path);
+        if (access != FileAccess.Read)
+        {
+            Durable.CreateDirectory(path);
+        }
     }
 
     public IReadOnlyList<string> List() => [.. Directory.EnumerateFiles(_path).Select(f => Path.GetFileName(f))];
@@ -56,7 +59,11 @@ internal sealed class SegmentDirectory : ISegmentDisk
             while (into.Length > 0)
             {
                 var read = RandomAccess.Read(_file, into, offset);
-                if (read == 0) throw new EndOfStreamException($"{_path} ends at {offset}");
+                if (read == 0)
+                {
+                    throw new EndOfStreamException($"{_path} ends at {offset}");
+                }
+
                 offset += read;
                 into = into[read..];
             }

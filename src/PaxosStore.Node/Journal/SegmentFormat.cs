@@ -3,10 +3,13 @@ using System.Buffers.Binary;
 namespace PaxosStore.Node.Journal;
 
 /// <summary>
-/// The format of a record in a file: length, CRC-32C and number, then the content, padded to eight bytes. A record without content is a mark: it proves that
-/// the record before it was durable.
+/// The format of a record in a file: length, CRC-32C and number, then the content, padded to eight bytes. A record
+/// without content is a mark: it proves that the record before it was durable.
 /// </summary>
-/// <param name="first">Number of the file's first record. The checksum covers it, so that records from an earlier use of the file are invalid.</param>
+/// <param name="first">
+/// Number of the file's first record. The checksum covers it, so that records from an earlier use of the file are
+/// invalid.
+/// </param>
 internal readonly struct SegmentFormat(long first)
 {
     public const int HeaderBytes = 16;
@@ -29,7 +32,8 @@ internal readonly struct SegmentFormat(long first)
     }
 
     /// <summary>Whether a record matches its checksum.</summary>
-    public bool IsSound(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == Checksum(record);
+    public bool IsSound(ReadOnlySpan<byte> record) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == Checksum(record);
 
     private uint Checksum(ReadOnlySpan<byte> record)
     {

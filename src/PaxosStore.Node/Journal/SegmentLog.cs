@@ -3,8 +3,9 @@ using System.Globalization;
 namespace PaxosStore.Node.Journal;
 
 /// <summary>
-/// Numbered records in preallocated files. A record is durable when <see cref="Append"/> returns, and only then the next one is written. So anything after an
-/// unreadable record proves that the record was durable, and that it is damaged. Without such a proof, a crash cut the write off before anyone relied on it.
+/// Numbered records in preallocated files. A record is durable when <see cref="Append"/> returns, and only then the
+/// next one is written. So anything after an unreadable record proves that the record was durable, and that it is
+/// damaged. Without such a proof, a crash cut the write off before anyone relied on it.
 /// </summary>
 internal sealed class SegmentLog : IDisposable
 {
@@ -25,7 +26,8 @@ internal sealed class SegmentLog : IDisposable
 
     private SegmentLog(ISegmentDisk disk, int fileBytes = UsualFileBytes)
     {
-        (_disk, _fileBytes) = (disk, fileBytes);
+        _disk = disk;
+        _fileBytes = fileBytes;
         var names = disk.List();
         _hasSpare = names.Contains(Spare);
         _segments = [.. names.Select(First).OfType<long>().Order()];
@@ -45,13 +47,21 @@ internal sealed class SegmentLog : IDisposable
     /// <param name="onRecord">Gets each record's number and content. The content is valid only during the call.</param>
     /// <param name="fileBytes">Length of new files, unless one record needs more.</param>
     /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
-    public static SegmentLog Open(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord, int fileBytes = UsualFileBytes)
+    public static SegmentLog Open(
+        ISegmentDisk disk,
+        Action<long, ReadOnlyMemory<byte>> onRecord,
+        int fileBytes = UsualFileBytes
+    )
     {
         var log = new SegmentLog(disk, fileBytes);
         try
         {
             var lastAt = log.Replay(onRecord);
-            if (log._tail is not null) log.WriteAgain(lastAt);
+            if (log._tail is not null)
+            {
+                log.WriteAgain(lastAt);
+            }
+
             return log;
         }
         catch
@@ -73,11 +83,14 @@ internal sealed class SegmentLog : IDisposable
     public static Dictionary<long, long> Lengths(ISegmentDisk disk)
     {
         using var log = new SegmentLog(disk);
-        return log._segments.ToDictionary(first => first, first =>
-        {
-            using var file = disk.Open(Name(first));
-            return file.Length;
-        });
+        return log._segments.ToDictionary(
+            first => first,
+            first =>
+            {
+                using var file = disk.Open(Name(first));
+                return file.Length;
+            }
+        );
     }
 
     /// <summary>Reads all readable records of a damaged log, oldest first.</summary>
@@ -88,7 +101,10 @@ internal sealed class SegmentLog : IDisposable
         {
             using var file = disk.Open(Name(first));
             var reader = new SegmentReader(file, new SegmentFormat(first));
-            while (reader.FindNext(first)) yield return reader.Record;
+            while (reader.FindNext(first))
+            {
+                yield return reader.Record;
+            }
         }
     }
 
@@ -104,8 +120,16 @@ internal sealed class SegmentLog : IDisposable
         ArgumentOutOfRangeException.ThrowIfNotEqual(number, Last + 1);
         ArgumentOutOfRangeException.ThrowIfZero(bytes.Length);
         var size = SegmentFormat.SizeOf(bytes.Length);
-        if (NeedsNewFile(bytes.Length)) Begin(number, size + SegmentFormat.HeaderBytes);
-        if (_buffer.Length < size) _buffer = new byte[Math.Max(size, _buffer.Length * 2)];
+        if (NeedsNewFile(bytes.Length))
+        {
+            Begin(number, size + SegmentFormat.HeaderBytes);
+        }
+
+        if (_buffer.Length < size)
+        {
+            _buffer = new byte[Math.Max(size, _buffer.Length * 2)];
+        }
+
         var record = _buffer.AsSpan(0, size);
         _format.Write(record, number, bytes);
         _tail!.Write(_end, record);
@@ -113,7 +137,8 @@ internal sealed class SegmentLog : IDisposable
         _end += size;
         Last = number;
 
-        // The mark proves that the record was durable. It needs no flush: while the machine runs, the system's memory keeps it. The next record overwrites it.
+        // The mark proves that the record was durable. It needs no flush: while the machine runs, the system's memory
+        // keeps it. The next record overwrites it.
         var mark = _buffer.AsSpan(0, SegmentFormat.HeaderBytes);
         _format.Write(mark, number, []);
         _tail.Write(_end, mark);
@@ -125,8 +150,15 @@ internal sealed class SegmentLog : IDisposable
         while (_segments.Count > 1 && _segments[1] <= through + 1)
         {
             var name = Name(_segments[0]);
-            if (_hasSpare) _disk.Delete(name);
-            else _disk.Rename(name, Spare);
+            if (_hasSpare)
+            {
+                _disk.Delete(name);
+            }
+            else
+            {
+                _disk.Rename(name, Spare);
+            }
+
             _hasSpare = true;
             _segments.RemoveAt(0);
         }
@@ -140,7 +172,12 @@ internal sealed class SegmentLog : IDisposable
     private static long? First(string name)
     {
         var digits = Path.GetFileNameWithoutExtension(name.AsSpan());
-        var isNumber = long.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var first);
+        var isNumber = long.TryParse(
+            digits,
+            NumberStyles.AllowHexSpecifier,
+            CultureInfo.InvariantCulture,
+            out var first
+        );
         return isNumber && name == Name(first) ? first : null;
     }
 
@@ -149,15 +186,24 @@ internal sealed class SegmentLog : IDisposable
     /// <summary>Reads all records and returns the offset of the last one in the last file.</summary>
     private long Replay(Action<long, ReadOnlyMemory<byte>> onRecord)
     {
-        if (_segments.Count == 0) return 0;
+        if (_segments.Count == 0)
+        {
+            return 0;
+        }
+
         Last = _segments[0] - 1;
         var lastAt = 0L;
         foreach (var first in _segments)
         {
-            if (first != Last + 1) throw new JournalCorruptException($"records {Last + 1} to {first - 1} are missing or damaged");
+            if (first != Last + 1)
+            {
+                throw new JournalCorruptException($"records {Last + 1} to {first - 1} are missing or damaged");
+            }
+
             _tail?.Dispose();
             _tail = _disk.Open(Name(first));
-            (_format, _end) = (new SegmentFormat(first), 0);
+            _format = new SegmentFormat(first);
+            _end = 0;
             var reader = new SegmentReader(_tail, _format);
             for (lastAt = 0; reader.TryRead(Last + 1); _end = reader.Position)
             {
@@ -165,15 +211,18 @@ internal sealed class SegmentLog : IDisposable
                 onRecord(++Last, reader.Record);
             }
 
-            if (reader.FindNext(Last + 1)) throw new JournalCorruptException($"record {Last + 1} is damaged");
+            if (reader.FindNext(Last + 1))
+            {
+                throw new JournalCorruptException($"record {Last + 1} is damaged");
+            }
         }
 
         return lastAt;
     }
 
     /// <summary>
-    /// Writes the last record again. It may exist only in the system's memory, because the disk never got it or refused it, but from here on it counts as
-    /// durable.
+    /// Writes the last record again. It may exist only in the system's memory, because the disk never got it or refused
+    /// it, but from here on it counts as durable.
     /// </summary>
     private void WriteAgain(long at)
     {
@@ -195,7 +244,11 @@ internal sealed class SegmentLog : IDisposable
         }
 
         _tail ??= _disk.Create(Name(number), Math.Max(least, _fileBytes));
-        (_format, _end) = (new SegmentFormat(number), 0);
-        if (_segments.Count == 0 || _segments[^1] != number) _segments.Add(number);
+        _format = new SegmentFormat(number);
+        _end = 0;
+        if (_segments.Count == 0 || _segments[^1] != number)
+        {
+            _segments.Add(number);
+        }
     }
 }

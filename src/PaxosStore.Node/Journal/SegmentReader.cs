@@ -25,7 +25,10 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
         {
             // Numbers grow by one with each record.
             var (_, number) = SegmentFormat.Header(At(Position, SegmentFormat.HeaderBytes).Span);
-            if (number >= least && number - least <= file.Length && Find(number)) return Take();
+            if (number >= least && number - least <= file.Length && Find(number))
+            {
+                return Take();
+            }
         }
 
         return false;
@@ -33,13 +36,29 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
 
     private bool Find(long expected)
     {
-        if (Position + SegmentFormat.HeaderBytes > file.Length) return false;
+        if (Position + SegmentFormat.HeaderBytes > file.Length)
+        {
+            return false;
+        }
+
         var (length, number) = SegmentFormat.Header(At(Position, SegmentFormat.HeaderBytes).Span);
-        if (number != expected || length < 0 || length > file.Length - Position - SegmentFormat.HeaderBytes) return false;
+        if (number != expected || length < 0 || length > file.Length - Position - SegmentFormat.HeaderBytes)
+        {
+            return false;
+        }
+
         var size = SegmentFormat.SizeOf(length);
-        if (Position + size > file.Length) return false;
+        if (Position + size > file.Length)
+        {
+            return false;
+        }
+
         var record = At(Position, size);
-        if (!format.IsSound(record.Span)) return false;
+        if (!format.IsSound(record.Span))
+        {
+            return false;
+        }
+
         Record = record.Slice(SegmentFormat.HeaderBytes, length);
         return true;
     }
@@ -54,8 +73,13 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
     {
         if (offset < _start || offset + count > _start + _length)
         {
-            if (count > _window.Length) _window = new byte[count];
-            (_start, _length) = (offset, (int)Math.Min(_window.Length, file.Length - offset));
+            if (count > _window.Length)
+            {
+                _window = new byte[count];
+            }
+
+            _start = offset;
+            _length = (int)Math.Min(_window.Length, file.Length - offset);
             file.Read(offset, _window.AsSpan(0, _length));
         }
 

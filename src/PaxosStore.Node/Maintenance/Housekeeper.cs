@@ -14,7 +14,12 @@ namespace PaxosStore.Node.Maintenance;
 /// and holds the level down, or refuses the directory.
 /// </remarks>
 internal sealed partial class Housekeeper(
-    NodeContext node, IKvStore store, NodeProgress progress, DataDirectory directory, ILogger log)
+    NodeContext node,
+    IKvStore store,
+    NodeProgress progress,
+    DataDirectory directory,
+    ILogger log
+)
 {
     private readonly CompactionSchedule _compaction = new();
     private ClusterSettings _loggedSettings;
@@ -83,7 +88,8 @@ internal sealed partial class Housekeeper(
         }
 
         ImmutableArray<string> urls = [.. node.Settings.AdvertiseClientUrls.Select(NodeSettings.Text)];
-        var isPublished = view.Members.TryGetValue(self, out var known)
+        var isPublished =
+            view.Members.TryGetValue(self, out var known)
             && known.Name == node.Settings.Name
             && known.Incarnation == node.Identity.Incarnation
             && known.ClientUrls.SequenceEqual(urls);
@@ -148,18 +154,27 @@ internal sealed partial class Housekeeper(
         _loggedFull = isFull;
     }
 
-    [LoggerMessage(110, LogLevel.Information,
-        "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention}")]
+    [LoggerMessage(
+        110,
+        LogLevel.Information,
+        "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention}"
+    )]
     private static partial void LogSettings(ILogger log, int level, long quotaBytes, Retention retention);
 
-    [LoggerMessage(111, LogLevel.Warning,
+    [LoggerMessage(
+        111,
+        LogLevel.Warning,
         "this member's quota={QuotaBytes} retention={Retention} differ from the cluster's, which uses the smallest "
-        + "quota and the longest automatic retention of its members: give all members the same options")]
+            + "quota and the longest automatic retention of its members: give all members the same options"
+    )]
     private static partial void LogSettingsDiffer(ILogger log, long quotaBytes, Retention retention);
 
-    [LoggerMessage(112, LogLevel.Warning,
+    [LoggerMessage(
+        112,
+        LogLevel.Warning,
         "alarm NOSPACE: the store refuses new data used={UsedBytes} quota={QuotaBytes}; delete data and compact, "
-        + "or raise --quota-backend-bytes on all members")]
+            + "or raise --quota-backend-bytes on all members"
+    )]
     private static partial void LogFull(ILogger log, long usedBytes, long quotaBytes);
 
     [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]

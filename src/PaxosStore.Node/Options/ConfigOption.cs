@@ -14,10 +14,24 @@ public readonly record struct Given(object Value, string Source);
 /// <param name="Help">Meaning, and when to change it.</param>
 /// <param name="Expected">Description of a valid value, as the end of a sentence.</param>
 /// <param name="Read">Parses a text; returns null or throws a <see cref="FormatException"/> if it is invalid.</param>
-public record ConfigOption(string Group, string Name, string Placeholder, string Help, string Expected, Func<string, object?> Read)
+public record ConfigOption(
+    string Group,
+    string Name,
+    string Placeholder,
+    string Help,
+    string Expected,
+    Func<string, object?> Read
+)
 {
-    /// <summary>The default as text, for a node's options from <c>reference.conf</c>. Empty if there is none or it depends on other options.</summary>
-    public string Default { get => NodeDefaults.Reference.GetString($"{NodeDefaults.Root}.{Name}", field); init; } = "";
+    /// <summary>
+    /// The default as text, for a node's options from <c>reference.conf</c>. Empty if there is none or it depends on
+    /// other options.
+    /// </summary>
+    public string Default
+    {
+        get => NodeDefaults.Reference.GetString($"{NodeDefaults.Root}.{Name}", field);
+        init;
+    } = "";
 
     /// <summary>Describes the value in force when <see cref="Default"/> is empty.</summary>
     public string DerivedDefault { get; init; } = "";
@@ -36,18 +50,34 @@ public record ConfigOption(string Group, string Name, string Placeholder, string
 
     /// <summary>The options in the static fields of a class, in their order.</summary>
     public static IReadOnlyList<ConfigOption> In(Type table) =>
-        [.. table.GetFields(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic).Select(field => field.GetValue(null)).OfType<ConfigOption>()];
+        [
+            .. table
+                .GetFields(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic)
+                .Select(field => field.GetValue(null))
+                .OfType<ConfigOption>(),
+        ];
 
     /// <summary>Parses a text; returns null if it counts as no value.</summary>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>
     public Given? Parse(string text, string source)
     {
         var value = OptionValue.Unquoted(text);
-        if (value.Length == 0 && (IsVerbatim || Default.Length == 0)) return null;
-        if (IsVerbatim) value = text.Trim();
+        if (value.Length == 0 && (IsVerbatim || Default.Length == 0))
+        {
+            return null;
+        }
+
+        if (IsVerbatim)
+        {
+            value = text.Trim();
+        }
+
         try
         {
-            return new Given((value.Length == 0 ? null : Read(value)) ?? throw OptionKind.Unusable(text, Expected), source);
+            return new Given(
+                (value.Length == 0 ? null : Read(value)) ?? throw OptionKind.Unusable(text, Expected),
+                source
+            );
         }
         catch (FormatException e)
         {
@@ -58,8 +88,14 @@ public record ConfigOption(string Group, string Name, string Placeholder, string
 
 /// <summary>An option with values of one type.</summary>
 /// <inheritdoc/>
-public sealed record ConfigOption<T>(string Group, string Name, string Placeholder, string Help, string Expected, Func<string, object?> Read)
-    : ConfigOption(Group, Name, Placeholder, Help, Expected, Read)
+public sealed record ConfigOption<T>(
+    string Group,
+    string Name,
+    string Placeholder,
+    string Help,
+    string Expected,
+    Func<string, object?> Read
+) : ConfigOption(Group, Name, Placeholder, Help, Expected, Read)
 {
     /// <inheritdoc/>
     public override string ToString() => Name;

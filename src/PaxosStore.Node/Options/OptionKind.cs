@@ -16,7 +16,11 @@ public static class OptionKind
 
     /// <summary>Words separated by commas.</summary>
     public static ConfigOption<string[]> Words(string group, string name, string placeholder, string help) =>
-        new(group, name, placeholder, help, "some text", OptionValue.Split) { DerivedDefault = "any", IsVerbatim = true };
+        new(group, name, placeholder, help, "some text", OptionValue.Split)
+        {
+            DerivedDefault = "any",
+            IsVerbatim = true,
+        };
 
     /// <summary>A file, a directory, or another text without quotation marks.</summary>
     public static ConfigOption<string> Path(string group, string name, string placeholder, string help) =>
@@ -24,28 +28,60 @@ public static class OptionKind
 
     /// <summary>True or false.</summary>
     public static ConfigOption<bool> Switch(string group, string name, string help) =>
-        new(group, name, "BOOL", help, "true or false", text => OptionValue.Switch(text)) { Default = "false", IsSwitch = true };
+        new(group, name, "BOOL", help, "true or false", text => OptionValue.Switch(text))
+        {
+            Default = "false",
+            IsSwitch = true,
+        };
 
     /// <summary>One of a few words.</summary>
-    public static ConfigOption<T> Choice<T>(string group, string name, string placeholder, string help, params (string Word, T Value)[] choices) =>
-        new(group, name, placeholder, help, string.Join(" or ", choices.Select(choice => choice.Word)),
-            text => text.Length == 0 ? default(T) : choices.Where(choice => choice.Word == text).Select(choice => (object?)choice.Value).FirstOrDefault());
+    public static ConfigOption<T> Choice<T>(
+        string group,
+        string name,
+        string placeholder,
+        string help,
+        params (string Word, T Value)[] choices
+    ) =>
+        new(group, name, placeholder, help, string.Join(" or ", choices.Select(choice => choice.Word)), text =>
+            text.Length == 0
+                ? default(T)
+                : choices.Where(choice => choice.Word == text).Select(choice => (object?)choice.Value).FirstOrDefault()
+        );
 
     /// <summary>A whole number.</summary>
-    public static ConfigOption<T> Number<T>(string group, string name, string placeholder, string help, long least = 1, T? most = null)
+    public static ConfigOption<T> Number<T>(
+        string group,
+        string name,
+        string placeholder,
+        string help,
+        long least = 1,
+        T? most = null
+    )
         where T : struct, IBinaryInteger<T>, IMinMaxValue<T> =>
-        new(group, name, placeholder, help, most is null ? $"a whole number of at least {least}" : $"a whole number from {least} to {most}",
-            text => T.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-                && number >= T.CreateChecked(least) && number <= (most ?? T.MaxValue) ? number : null);
+        new(
+            group,
+            name,
+            placeholder,
+            help,
+            most is null ? $"a whole number of at least {least}" : $"a whole number from {least} to {most}",
+            text =>
+                T.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+                && number >= T.CreateChecked(least)
+                && number <= (most ?? T.MaxValue)
+                    ? number
+                    : null
+        );
 
     /// <summary>A duration. A bare number means milliseconds, as in etcd's flags.</summary>
     public static ConfigOption<TimeSpan> Duration(string group, string name, string help, bool allowsZero = false) =>
         new(group, name, "TIME", help, UsualDuration, text => OptionValue.Duration(text) switch
-        {
-            { } time when (time == TimeSpan.Zero && allowsZero) || (time.TotalMilliseconds >= 1 && time <= LongestDuration) => time,
-            null => null,
-            _ => throw Unusable(text, "a duration from 1ms to 24h"),
-        });
+            {
+                { } time
+                    when (time == TimeSpan.Zero && allowsZero)
+                        || (time.TotalMilliseconds >= 1 && time <= LongestDuration) => time,
+                null => null,
+                _ => throw Unusable(text, "a duration from 1ms to 24h"),
+            });
 
     /// <summary>URLs, separated by commas. A URL to listen on needs an IP address or localhost.</summary>
     public static ConfigOption<Uri[]> Urls(string group, string name, string placeholder, string help, bool listens)
@@ -53,27 +89,40 @@ public static class OptionKind
         var expected = listens
             ? "URLs with an IP address or localhost, separated by commas, such as http://127.0.0.1:2379"
             : "URLs separated by commas, such as http://10.0.0.1:2379";
-        return new(group, name, placeholder, help, expected, text => List(text, part => Url(part, expected) is var url && (!listens || HasAddress(url)) ? url : throw Unusable(part, expected)));
+        return new(group, name, placeholder, help, expected, text =>
+            List(text, part =>
+                Url(part, expected) is var url && (!listens || HasAddress(url)) ? url : throw Unusable(part, expected)
+            )
+        );
     }
 
     /// <summary>Members as <c>name=url,name=url</c>.</summary>
     public static ConfigOption<(string Name, Uri Url)[]> Members(string group, string name, string help)
     {
-        const string expected = "members as name=url separated by commas, such as n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380";
-        return new(group, name, "NAME=URL,...", help, expected, text => List(text, part =>
-            part.Split('=', 2, StringSplitOptions.TrimEntries) is [{ Length: > 0 } member, var url] ? (member, Url(url, expected)) : throw Unusable(part, expected)));
+        const string expected =
+            "members as name=url separated by commas, such as n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380";
+        return new(group, name, "NAME=URL,...", help, expected, text =>
+            List(text, part =>
+                part.Split('=', 2, StringSplitOptions.TrimEntries) is [{ Length: > 0 } member, var url]
+                    ? (member, Url(url, expected))
+                    : throw Unusable(part, expected)
+            )
+        );
     }
 
     /// <summary>The error for an invalid value.</summary>
-    internal static FormatException Unusable(string text, string expected) => new($"'{text}' is not usable; expected {expected}");
+    internal static FormatException Unusable(string text, string expected) =>
+        new($"'{text}' is not usable; expected {expected}");
 
     private static T[]? List<T>(string text, Func<string, T> read) =>
         OptionValue.Split(text) is var parts && (parts.Length > 0 || text.Length == 0) ? [.. parts.Select(read)] : null;
 
     /// <summary>Whether a server can listen on the URL without looking up a name.</summary>
-    public static bool HasAddress(Uri url) => url.DnsSafeHost == "localhost" || IPAddress.TryParse(url.DnsSafeHost, out _);
+    public static bool HasAddress(Uri url) =>
+        url.DnsSafeHost == "localhost" || IPAddress.TryParse(url.DnsSafeHost, out _);
 
     private static Uri Url(string text, string expected) =>
-        !text.Contains("://", StringComparison.Ordinal) ? throw new FormatException($"'{text}' lacks its scheme; expected http://{text} or https://{text}")
-        : OptionValue.Url(text.TrimEnd('/')) ?? throw Unusable(text, expected);
+        !text.Contains("://", StringComparison.Ordinal)
+            ? throw new FormatException($"'{text}' lacks its scheme; expected http://{text} or https://{text}")
+            : OptionValue.Url(text.TrimEnd('/')) ?? throw Unusable(text, expected);
 }

@@ -9,53 +9,71 @@ public static partial class OptionValue
 {
     private const double Longest = 1e14;
 
-    /// <summary>Removes surrounding blanks and quotation marks, which compose files and environment files leave around a value.</summary>
+    /// <summary>
+    /// Removes surrounding blanks and quotation marks, which compose files and environment files leave around a value.
+    /// </summary>
     public static string Unquoted(string text)
     {
         var trimmed = text.Trim();
-        return trimmed.Length > 1 && trimmed[0] is '"' or '\'' && trimmed[^1] == trimmed[0] ? trimmed[1..^1].Trim() : trimmed;
+        return trimmed.Length > 1 && trimmed[0] is '"' or '\'' && trimmed[^1] == trimmed[0]
+            ? trimmed[1..^1].Trim()
+            : trimmed;
     }
 
     /// <summary>Splits a list at its commas.</summary>
-    public static string[] Split(string text) => text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+    public static string[] Split(string text) =>
+        text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
     /// <summary>Parses a switch as Go's programs do; null if it is invalid.</summary>
-    public static bool? Switch(string text) => text switch
-    {
-        "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
-        "0" or "f" or "F" or "false" or "FALSE" or "False" => false,
-        _ => null,
-    };
+    public static bool? Switch(string text) =>
+        text switch
+        {
+            "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
+            "0" or "f" or "F" or "false" or "FALSE" or "False" => false,
+            _ => null,
+        };
 
-    /// <summary>Parses a duration in the form of Go or HOCON; a bare number means milliseconds. Null if it is invalid.</summary>
+    /// <summary>
+    /// Parses a duration in the form of Go or HOCON; a bare number means milliseconds. Null if it is invalid.
+    /// </summary>
     public static TimeSpan? Duration(string text)
     {
         var match = DurationPattern().Match(text);
-        if (!match.Success) return null;
-        var numbers = match.Groups["number"].Captures.Select(number => double.Parse(number.Value, CultureInfo.InvariantCulture));
+        if (!match.Success)
+        {
+            return null;
+        }
+
+        var numbers = match
+            .Groups["number"]
+            .Captures.Select(number => double.Parse(number.Value, CultureInfo.InvariantCulture));
         var units = match.Groups["unit"].Captures.Select(unit => Milliseconds(unit.Value)).DefaultIfEmpty(1);
         return TimeSpan.FromMilliseconds(Math.Min(numbers.Zip(units, (number, unit) => number * unit).Sum(), Longest));
     }
 
     /// <summary>Parses <c>http://host:port</c> or <c>https://host:port</c>; null for anything else.</summary>
-    public static Uri? Url(string text) => UrlPattern().IsMatch(text) && Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Port > 0 ? url : null;
+    public static Uri? Url(string text) =>
+        UrlPattern().IsMatch(text) && Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Port > 0 ? url : null;
 
     /// <summary>Whether an address means every interface.</summary>
     public static bool IsWildcard(Uri url) =>
-        IPAddress.TryParse(url.DnsSafeHost, out var address) && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
+        IPAddress.TryParse(url.DnsSafeHost, out var address)
+        && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
-    private static double Milliseconds(string unit) => unit switch
-    {
-        "ns" => 1e-6,
-        "us" or "µs" => 1e-3,
-        "ms" or ['m', 'i', 'l', ..] => 1,
-        ['s', ..] => 1_000,
-        ['m', ..] => 60_000,
-        _ => 3_600_000,
-    };
+    private static double Milliseconds(string unit) =>
+        unit switch
+        {
+            "ns" => 1e-6,
+            "us" or "µs" => 1e-3,
+            "ms" or ['m', 'i', 'l', ..] => 1,
+            ['s', ..] => 1_000,
+            ['m', ..] => 60_000,
+            _ => 3_600_000,
+        };
 
     [GeneratedRegex(
-        @"^(?:(?<number>\d{1,12}(?:\.\d{1,9})?)\s*(?<unit>ns|us|µs|ms|milli(?:s|seconds?)?|s|seconds?|m|min|minutes?|h|hours?))+$|^(?<number>\d{1,12}(?:\.\d{1,6})?)$")]
+        @"^(?:(?<number>\d{1,12}(?:\.\d{1,9})?)\s*(?<unit>ns|us|µs|ms|milli(?:s|seconds?)?|s|seconds?|m|min|minutes?|h|hours?))+$|^(?<number>\d{1,12}(?:\.\d{1,6})?)$"
+    )]
     private static partial Regex DurationPattern();
 
     // The port is mandatory, because HTTP's default, 80, is hardly ever meant.

@@ -6,18 +6,22 @@ namespace PaxosStore.Node.Options;
 public sealed class OptionValues : Dictionary<string, Given>
 {
     /// <summary>Creates an empty set.</summary>
-    public OptionValues() : base(StringComparer.Ordinal)
-    {
-    }
+    public OptionValues()
+        : base(StringComparer.Ordinal) { }
 
     /// <summary>Merges layers, the weakest first.</summary>
-    public OptionValues(params IEnumerable<OptionValues> layers) : this()
+    public OptionValues(params IEnumerable<OptionValues> layers)
+        : this()
     {
-        foreach (var (name, given) in layers.SelectMany(layer => layer)) this[name] = given;
+        foreach (var (name, given) in layers.SelectMany(layer => layer))
+        {
+            this[name] = given;
+        }
     }
 
     /// <summary>The given value, or else the default.</summary>
-    public T Get<T>(ConfigOption<T> option) => (T)(TryGetValue(option.Name, out var given) ? given.Value : option.Read(option.Default))!;
+    public T Get<T>(ConfigOption<T> option) =>
+        (T)(TryGetValue(option.Name, out var given) ? given.Value : option.Read(option.Default))!;
 
     /// <summary>Whether a value was given.</summary>
     public bool Has(ConfigOption option) => ContainsKey(option.Name);
@@ -30,15 +34,31 @@ public sealed class OptionValues : Dictionary<string, Given>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>
     public void Read(ConfigOption option, string text, string source)
     {
-        if (option.Parse(text, source) is { } given) this[option.Name] = given;
-        else Remove(option.Name);
+        if (option.Parse(text, source) is { } given)
+        {
+            this[option.Name] = given;
+        }
+        else
+        {
+            Remove(option.Name);
+        }
     }
 
     /// <summary>Sets a value from a configuration file: one value, or a list.</summary>
     /// <exception cref="NodeStartupException">The value is invalid.</exception>
     public void Read(ConfigOption option, HoconValue value, string source)
     {
-        if (value.IsArray()) Read(option, string.Join(',', value.GetStringList()), source);
-        else Read(option, value.IsString() ? value.GetString() : throw new NodeStartupException($"{source} must be one value"), source);
+        if (value.IsArray())
+        {
+            Read(option, string.Join(',', value.GetStringList()), source);
+        }
+        else
+        {
+            Read(
+                option,
+                value.IsString() ? value.GetString() : throw new NodeStartupException($"{source} must be one value"),
+                source
+            );
+        }
     }
 }

@@ -28,14 +28,21 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         try
         {
             facts = facts with { Identity = directory.ReadIdentity() };
-            if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel) return new DirectorySurvey(facts, snapshots);
+            if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel)
+            {
+                return new DirectorySurvey(facts, snapshots);
+            }
 
             reading = "the journal";
             facts = facts with { Journal = ReadJournal(settings, facts.Identity ?? flags.Founder) };
 
             reading = "a snapshot";
             var owner = facts.Identity?.Node ?? (facts.Journal.Owners is [var only] ? only : null);
-            if (owner is not null) snapshots = SnapshotSurvey.Read(files, owner.Incarnation, log);
+            if (owner is not null)
+            {
+                snapshots = SnapshotSurvey.Read(files, owner.Incarnation, log);
+            }
+
             facts = facts with { Snapshot = snapshots.Newest?.Base };
         }
         catch (FormatException e)
@@ -48,15 +55,26 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static ForeignStore FindForeignStore(DataDirectory directory)
     {
-        if (directory.Has("member/snap") || directory.Has("member/wal")) return ForeignStore.Etcd;
-        if (directory.Has("raft")) return ForeignStore.Consul;
+        if (directory.Has("member/snap") || directory.Has("member/wal"))
+        {
+            return ForeignStore.Etcd;
+        }
+
+        if (directory.Has("raft"))
+        {
+            return ForeignStore.Consul;
+        }
+
         return directory.Has("version-2") ? ForeignStore.ZooKeeper : ForeignStore.None;
     }
 
     private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity)
     {
         var inFiles = JournalContents.ReadFiles(DataDirectory.JournalIn(settings.DataDirectory));
-        if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql) return inFiles;
+        if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
+        {
+            return inFiles;
+        }
 
         // The node's own ActorSystem depends on the decision, so a local one reads the database.
         using var system = AkkaConfig.StartLocal(settings, settings.Sql);
@@ -67,7 +85,11 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     {
         using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
         var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
-        if (options.RevisionJump < 0) throw new FormatException("the revision bump is negative");
+        if (options.RevisionJump < 0)
+        {
+            throw new FormatException("the revision bump is negative");
+        }
+
         using var stream = File.OpenRead(directory.PathOf(DataDirectory.BackupName));
         KvBackupReader.CheckHash(ReadAt, stream.Length);
         return new KvBackupReader(ReadAt, stream.Length).Restore(options);
@@ -81,7 +103,11 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private DirectorySurvey WithBackup(DataDirectory directory)
     {
-        if (!directory.Has(DataDirectory.RestoreName) && !directory.Has(DataDirectory.BackupName)) return this;
+        if (!directory.Has(DataDirectory.RestoreName) && !directory.Has(DataDirectory.BackupName))
+        {
+            return this;
+        }
+
         try
         {
             var backup = ReadBackup(directory);
@@ -89,8 +115,14 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term);
             return this with { Facts = Facts with { Backup = position }, Backup = backup };
         }
-        catch (Exception e) when (e is FormatException or IOException or JsonException or KeyNotFoundException
-            or InvalidOperationException)
+        catch (Exception e)
+            when (e
+                    is FormatException
+                        or IOException
+                        or JsonException
+                        or KeyNotFoundException
+                        or InvalidOperationException
+            )
         {
             return this with { Facts = Facts with { BackupError = e.Message } };
         }

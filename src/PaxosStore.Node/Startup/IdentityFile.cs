@@ -19,9 +19,12 @@ internal static class IdentityFile
     /// <summary>Returns the text for an identity.</summary>
     public static string Encode(DirectoryIdentity identity)
     {
-        var peers = identity.InitialCluster.Select(
-            member => $"{Uri.EscapeDataString(member.Key)}={NodeSettings.Text(member.Value)}");
-        var body = string.Create(CultureInfo.InvariantCulture, $"""
+        var peers = identity.InitialCluster.Select(member =>
+            $"{Uri.EscapeDataString(member.Key)}={NodeSettings.Text(member.Value)}"
+        );
+        var body = string.Create(
+            CultureInfo.InvariantCulture,
+            $"""
             format={Format}
             feature-level={identity.FeatureLevel}
             cluster={identity.Node.ClusterId:x}
@@ -41,7 +44,8 @@ internal static class IdentityFile
             joined-at={identity.JoinedAt}
             start={WireCodec.ToWire(identity.Start).ToByteString().ToBase64()}
 
-            """);
+            """
+        );
         return WithChecksum(body.ReplaceLineEndings("\n"));
     }
 
@@ -50,7 +54,11 @@ internal static class IdentityFile
     public static DirectoryIdentity? Decode(string text)
     {
         var end = text.LastIndexOf(ChecksumKey, StringComparison.Ordinal);
-        if (end < 0 || WithChecksum(text[..end]) != text) return null;
+        if (end < 0 || WithChecksum(text[..end]) != text)
+        {
+            return null;
+        }
+
         if (!text.StartsWith($"format={Format}\n", StringComparison.Ordinal))
         {
             throw new FormatException($"it has {text.Split('\n')[0]}, this program reads format {Format}");
@@ -60,8 +68,14 @@ internal static class IdentityFile
         {
             return FromFields(Pairs(text, '\n'));
         }
-        catch (Exception e) when (e is KeyNotFoundException or ArgumentException or OverflowException
-            or InvalidProtocolBufferException or InvalidDataException)
+        catch (Exception e)
+            when (e
+                    is KeyNotFoundException
+                        or ArgumentException
+                        or OverflowException
+                        or InvalidProtocolBufferException
+                        or InvalidDataException
+            )
         {
             throw new FormatException(e.Message, e);
         }
@@ -70,7 +84,12 @@ internal static class IdentityFile
     private static DirectoryIdentity FromFields(Dictionary<string, string> fields)
     {
         var node = new NodeIdentity(
-            Id("cluster"), new NodeId(Id("member")), Id("incarnation"), bool.Parse(fields["repair"]), Id("journal"));
+            Id("cluster"),
+            new NodeId(Id("member")),
+            Id("incarnation"),
+            bool.Parse(fields["repair"]),
+            Id("journal")
+        );
         var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
         var peers = Pairs(fields["initial-cluster"], ',')
             .ToDictionary(peer => Uri.UnescapeDataString(peer.Key), peer => new Uri(peer.Value));
@@ -79,7 +98,11 @@ internal static class IdentityFile
             FeatureLevel = checked((int)Number("feature-level")),
             Storage = Enum.Parse<JournalKind>(fields["storage"]),
             Extent = new JournalExtent(
-                Number("last-write"), Number("deleted-through"), Number("segment"), Number("segment-bytes")),
+                Number("last-write"),
+                Number("deleted-through"),
+                Number("segment"),
+                Number("segment-bytes")
+            ),
             Token = Uri.UnescapeDataString(fields["token"]),
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
             JoinedAt = fields["joined-at"].Length == 0 ? null : Number("joined-at"),
@@ -91,10 +114,10 @@ internal static class IdentityFile
         long Number(string key) => long.Parse(fields[key], CultureInfo.InvariantCulture);
     }
 
-    private static Dictionary<string, string> Pairs(string text, char separator) => text
-        .Split(separator, StringSplitOptions.RemoveEmptyEntries)
-        .Select(pair => pair.Split('=', 2))
-        .ToDictionary(pair => pair[0], pair => pair[^1]);
+    private static Dictionary<string, string> Pairs(string text, char separator) =>
+        text.Split(separator, StringSplitOptions.RemoveEmptyEntries)
+            .Select(pair => pair.Split('=', 2))
+            .ToDictionary(pair => pair[0], pair => pair[^1]);
 
     private static string WithChecksum(string body) =>
         $"{body}{ChecksumKey}{JournalCodec.Checksum(Encoding.UTF8.GetBytes(body)):x8}\n";

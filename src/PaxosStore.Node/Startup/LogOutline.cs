@@ -41,7 +41,10 @@ internal sealed class LogOutline
         foreach (var (slot, value) in _values.Where(entry => entry.Value.Next is not null).OrderBy(entry => entry.Key))
         {
             MembersMayHaveChanged = true;
-            if (slot <= Chosen && value.Next!.Version == Members.Version + 1) Members = value.Next;
+            if (slot <= Chosen && value.Next!.Version == Members.Version + 1)
+            {
+                Members = value.Next;
+            }
         }
     }
 

@@ -34,10 +34,17 @@ internal sealed class NodeStart
         var flags = FlagsOf(settings);
         var survey = Survey(settings, flags);
         var outcome = StartDecision.Decide(survey.Facts, flags);
-        if (outcome is StartRefusal refusal) throw new NodeStartupException(refusal.Reason);
+        if (outcome is StartRefusal refusal)
+        {
+            throw new NodeStartupException(refusal.Reason);
+        }
 
         var plan = (StartPlan)outcome;
-        if (plan.Warning is { } warning) log.FlagsDiffer(warning);
+        if (plan.Warning is { } warning)
+        {
+            log.FlagsDiffer(warning);
+        }
+
         _pending = (plan, survey);
         Identity = plan.Identity.Node;
         Settings = Override(settings, plan);
@@ -74,13 +81,17 @@ internal sealed class NodeStart
         Files.DeleteUnfinished();
         if (newState is not null)
         {
-            var manifest = await SnapshotActor.WriteAsync(Files, newState.PinView(), plan.Identity.Start, cancellation)
+            var manifest = await SnapshotActor
+                .WriteAsync(Files, newState.PinView(), plan.Identity.Start, cancellation)
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
-            var what = plan.Action == StartAction.Import
-                ? "beginning a new cluster from a backup"
-                : "this member alone is a new cluster now";
-            _log.NewCluster($"{what}: id={Identity.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}");
+            var what =
+                plan.Action == StartAction.Import
+                    ? "beginning a new cluster from a backup"
+                    : "this member alone is a new cluster now";
+            _log.NewCluster(
+                $"{what}: id={Identity.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
+            );
         }
 
         cancellation.ThrowIfCancellationRequested();
@@ -103,8 +114,16 @@ internal sealed class NodeStart
     {
         // A founder's journal id follows from the flags, so that a node without its directory finds it in a database.
         var node = new NodeIdentity(
-            settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.Draw(), JournalId: settings.MemberId);
-        var founder = new DirectoryIdentity(node, settings.Name, LogBase.Initial(NodeIdentity.FirstConfiguration(settings)))
+            settings.ClusterId,
+            new NodeId(settings.MemberId),
+            NodeIdentity.Draw(),
+            JournalId: settings.MemberId
+        );
+        var founder = new DirectoryIdentity(
+            node,
+            settings.Name,
+            LogBase.Initial(NodeIdentity.FirstConfiguration(settings))
+        )
         {
             Storage = settings.Sql is null ? JournalKind.Files : JournalKind.Sql,
             Token = settings.ClusterToken,
@@ -132,7 +151,11 @@ internal sealed class NodeStart
             AdvertisePeerUrl = peerUrl,
             ListenPeerUrl = listensAtPeerUrl ? peerUrl : settings.ListenPeerUrl,
         };
-        if (peerUrl != settings.AdvertisePeerUrl) overridden.CheckSchemes();
+        if (peerUrl != settings.AdvertisePeerUrl)
+        {
+            overridden.CheckSchemes();
+        }
+
         return overridden;
     }
 
@@ -143,14 +166,25 @@ internal sealed class NodeStart
     private static KvStateMachine RecoverState(DirectorySurvey survey, LogBase start)
     {
         var state = survey.Snapshots.State ?? new KvStateMachine();
-        var log = new LogOutline(start with { Through = Slot.Zero }, survey.Facts.Journal.Records, survey.Facts.Snapshot);
+        var log = new LogOutline(
+            start with
+            {
+                Through = Slot.Zero,
+            },
+            survey.Facts.Journal.Records,
+            survey.Facts.Snapshot
+        );
         foreach (var batch in log.Batches())
         {
             ApplyFailedException.Guard(state, batch);
         }
 
         using var reader = new KvSnapshotReader();
-        foreach (var chunk in KvSnapshot.Write(state.View)) reader.Add(chunk.Span);
+        foreach (var chunk in KvSnapshot.Write(state.View))
+        {
+            reader.Add(chunk.Span);
+        }
+
         return reader.Complete(new RestoreOptions(Slot: start.Through.Number));
     }
 
@@ -164,7 +198,8 @@ internal sealed class NodeStart
         {
             throw new NodeStartupException(
                 $"data directory {_directory.Path} can't be read ({e.Message}): look at the disk and the permissions, "
-                + "or choose another with --data-dir");
+                    + "or choose another with --data-dir"
+            );
         }
     }
 
@@ -176,8 +211,14 @@ internal sealed class NodeStart
         if (beginsJournal && facts.Journal.Segments.Count > 0)
         {
             var aside = _directory.SetAside(DataDirectory.JournalIn(_directory.Path), isDamaged);
-            if (plan.Damage is { } damage) _log.JournalSetAside(damage, aside);
-            else _log.SetAside(aside);
+            if (plan.Damage is { } damage)
+            {
+                _log.JournalSetAside(damage, aside);
+            }
+            else
+            {
+                _log.SetAside(aside);
+            }
         }
 
         foreach (var file in Files.PathsExcept(snapshots.Usable))
@@ -188,16 +229,28 @@ internal sealed class NodeStart
     }
 
     /// <summary>Joins a running cluster. The members know this node by its peer URL and tell it its identity.</summary>
-    private async Task<DirectoryIdentity> JoinAsync(NodeContext node, DirectoryIdentity identity, CancellationToken cancellation)
+    private async Task<DirectoryIdentity> JoinAsync(
+        NodeContext node,
+        DirectoryIdentity identity,
+        CancellationToken cancellation
+    )
     {
-        var request = new JoinRequest(Settings.ClusterToken, NodeSettings.Text(Settings.AdvertisePeerUrl), identity.Node.Incarnation);
+        var request = new JoinRequest(
+            Settings.ClusterToken,
+            NodeSettings.Text(Settings.AdvertisePeerUrl),
+            identity.Node.Incarnation
+        );
         var peers = Settings.InitialCluster.Values.Where(url => url != Settings.AdvertisePeerUrl).ToArray();
         for (var round = 1; ; round++)
         {
             var refusal = "";
             foreach (var peer in peers)
             {
-                if (await AskAsync(node, peer, request).ConfigureAwait(false) is not { } answer) continue;
+                if (await AskAsync(node, peer, request).ConfigureAwait(false) is not { } answer)
+                {
+                    continue;
+                }
+
                 if (answer is { Base: { } start, Refusal: "" })
                 {
                     return identity with
@@ -212,8 +265,20 @@ internal sealed class NodeStart
             }
 
             // A member that lags may not know this node yet, so only a repeated refusal counts.
-            if (refusal.Length > 0 && round >= 5) throw new NodeStartupException(refusal);
-            if (round % 5 == 1) _log.Joining(refusal.Length > 0 ? refusal : $"no answer yet from {string.Join(", ", peers.Select(p => p.Authority))}");
+            if (refusal.Length > 0 && round >= 5)
+            {
+                throw new NodeStartupException(refusal);
+            }
+
+            if (round % 5 == 1)
+            {
+                _log.Joining(
+                    refusal.Length > 0
+                        ? refusal
+                        : $"no answer yet from {string.Join(", ", peers.Select(p => p.Authority))}"
+                );
+            }
+
             await Task.Delay(TimeSpan.FromMilliseconds(500), cancellation).ConfigureAwait(false);
         }
     }

@@ -32,13 +32,17 @@ public sealed class OfflineLog
     public string? Damage { get; }
 
     /// <summary>Reads a data directory up to a slot. Changes no file.</summary>
-    /// <exception cref="NodeStartupException">The directory is in use, or has no state at or before the slot.</exception>
+    /// <exception cref="NodeStartupException">
+    /// The directory is in use, or has no state at or before the slot.
+    /// </exception>
     /// <exception cref="FormatException">A file has right checksums, but its content is not understood.</exception>
     public static OfflineLog Read(string path, long through)
     {
         using var directory = DataDirectory.Open(path);
-        var identity = directory.ReadIdentity() ?? throw new NodeStartupException(
-            $"{path} has no readable identity file: name the data directory of a member that ran");
+        var identity = directory.ReadIdentity()
+            ?? throw new NodeStartupException(
+                $"{path} has no readable identity file: name the data directory of a member that ran"
+            );
         if (identity.Storage != JournalKind.Files)
         {
             throw new NodeStartupException("this command can't read a journal in a database: restore a backup instead");
@@ -52,24 +56,33 @@ public sealed class OfflineLog
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
         var snapshots = SnapshotSurvey.Read(files, identity.Node.Incarnation, NullLogger.Instance, through);
-        var log = new LogOutline(identity.Start, journal.Writes.SelectMany(write => write.Records), snapshots.Newest?.Base);
+        var log = new LogOutline(
+            identity.Start,
+            journal.Writes.SelectMany(write => write.Records),
+            snapshots.Newest?.Base
+        );
         if (log.LacksState)
         {
             throw new NodeStartupException(
                 $"the log begins after slot {log.Base.Through.Number}, and no usable snapshot joins it: "
-                + "choose a later slot, another member's directory or a backup");
+                    + "choose a later slot, another member's directory or a backup"
+            );
         }
 
         if (!journal.Exists && snapshots.State is null)
         {
-            throw new NodeStartupException($"{path} has neither a journal nor a snapshot: use another member's directory or a backup");
+            throw new NodeStartupException(
+                $"{path} has neither a journal nor a snapshot: use another member's directory or a backup"
+            );
         }
 
         var loss = journal.Writes.Count == 0 ? "the journal is missing" : StartDecision.FindLoss(journal, identity);
         return new OfflineLog(snapshots.State ?? new KvStateMachine(), log, through, journal.Damage ?? loss);
     }
 
-    /// <summary>Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.</summary>
+    /// <summary>
+    /// Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.
+    /// </summary>
     /// <exception cref="NodeStartupException">An entry can't be applied. The message names its slot.</exception>
     public KvBackup Export(CancellationToken cancellation)
     {

@@ -10,75 +10,108 @@ internal static class Refusals
     private const string Restore = "restore a backup into an empty directory (paxosctl snapshot restore)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
-    public static StartRefusal NobodyToAsk { get; } = new(
-        "initial-cluster-state is 'existing', but initial-cluster names no other member to ask: "
-        + "add name=url of a member that runs");
+    public static StartRefusal NobodyToAsk { get; } =
+        new(
+            "initial-cluster-state is 'existing', but initial-cluster names no other member to ask: "
+                + "add name=url of a member that runs"
+        );
 
-    public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) => new(
-        $"{flags.Directory} needs feature level {identity.FeatureLevel}, but this program understands only level "
-        + $"{flags.MaxFeatureLevel}: start the version that wrote it, or a newer one. No file was changed");
+    public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
+        new(
+            $"{flags.Directory} needs feature level {identity.FeatureLevel}, but this program understands only level "
+                + $"{flags.MaxFeatureLevel}: start the version that wrote it, or a newer one. No file was changed"
+        );
 
-    public static StartRefusal NotUnderstood(StartFlags flags, string what) => new(
-        $"{flags.Directory} holds data with a right checksum that this program does not understand ({what}): "
-        + "start the version that wrote it, or a newer one. No file was changed");
+    public static StartRefusal NotUnderstood(StartFlags flags, string what) =>
+        new(
+            $"{flags.Directory} holds data with a right checksum that this program does not understand ({what}): "
+                + "start the version that wrote it, or a newer one. No file was changed"
+        );
 
-    public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) => new(
-        $"the member in {flags.Directory} keeps its journal in another kind of storage: start it with --storage "
-        + $"{(identity.Storage == JournalKind.Sql ? "sql" : "files")}. To change the storage, replace the member or {Restore}");
+    public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
+        new(
+            $"the member in {flags.Directory} keeps its journal in another kind of storage: start it with "
+                + $"--storage {(identity.Storage == JournalKind.Sql ? "sql" : "files")}. To change the storage, "
+                + $"replace the member or {Restore}"
+        );
 
-    public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) => new(
-        $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}') at {address}, but this node is "
-        + $"'{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, or with another "
-        + "--data-dir. If the member has moved (etcdctl member update), keep its name and add "
-        + "--initial-cluster-state existing");
+    public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>
+        new(
+            $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}') at {address}, but "
+                + $"this node is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
+                + "or with another --data-dir. If the member has moved (etcdctl member update), keep its name and "
+                + "add --initial-cluster-state existing"
+        );
 
-    public static StartRefusal IdentityLost(StartFlags flags) => new(
-        $"{flags.Directory} holds data, but its file 'identity' is missing or damaged. {Replace} Otherwise make a new "
-        + $"cluster from the data (paxosctl recover --data-dir {flags.Directory}), or {Restore}");
+    public static StartRefusal IdentityLost(StartFlags flags) =>
+        new(
+            $"{flags.Directory} holds data, but its file 'identity' is missing or damaged. {Replace} "
+                + $"Otherwise make a new cluster from the data (paxosctl recover --data-dir {flags.Directory}), or "
+                + $"{Restore}"
+        );
 
     public static StartRefusal JournalMissing(StartFlags flags, DirectoryIdentity identity)
     {
         var place = identity.Storage == JournalKind.Sql ? "the database of --storage-connection" : flags.Directory;
         return new StartRefusal(
             $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not hold its journal: "
-            + $"it must not vote again. Bring the journal back if you can. {ReplaceOrRestore}");
+                + $"it must not vote again. Bring the journal back if you can. {ReplaceOrRestore}"
+        );
     }
 
-    public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, NodeIdentity owner) => new(
-        $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}'), but the journal holds records "
-        + $"of another directory (member {owner.Self} of cluster {owner.ClusterId:x}). Bring the right files back if "
-        + $"you can. {ReplaceOrRestore}");
+    public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, NodeIdentity owner) =>
+        new(
+            $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}'), but the journal "
+                + $"holds records of another directory (member {owner.Self} of cluster {owner.ClusterId:x}). Bring "
+                + $"the right files back if you can. {ReplaceOrRestore}"
+        );
 
-    public static StartRefusal JournalDamaged(StartFlags flags, string damage) => new(
-        $"the journal in {flags.Directory} is damaged ({damage}), and the node knows no other member that holds what "
-        + $"is lost: {Restore}. 'paxosctl log export' makes a backup of what precedes the damage. {Replace}");
+    public static StartRefusal JournalDamaged(StartFlags flags, string damage) =>
+        new(
+            $"the journal in {flags.Directory} is damaged ({damage}), and the node knows no other member that "
+                + $"holds what is lost: {Restore}. 'paxosctl log export' makes a backup of what precedes the "
+                + $"damage. {Replace}"
+        );
 
-    public static StartRefusal DatabaseDamaged(StartFlags flags, string damage) => new(
-        $"the journal of {flags.Directory} in the database is damaged ({damage}). {ReplaceOrRestore}");
+    public static StartRefusal DatabaseDamaged(StartFlags flags, string damage) =>
+        new($"the journal of {flags.Directory} in the database is damaged ({damage}). {ReplaceOrRestore}");
 
-    public static StartRefusal DatabaseInUse(StartFlags flags) => new(
-        $"the database holds the journal of a member at {flags.PeerUrl}, but {flags.Directory} is not that member's "
-        + "directory: name the right one with --data-dir. A new cluster needs another database or another "
-        + "--initial-cluster-token");
+    public static StartRefusal DatabaseInUse(StartFlags flags) =>
+        new(
+            $"the database holds the journal of a member at {flags.PeerUrl}, but {flags.Directory} is not "
+                + "that member's directory: name the right one with --data-dir. A new cluster needs another "
+                + "database or another --initial-cluster-token"
+        );
 
-    public static StartRefusal SnapshotsLost(StartFlags flags) => new(
-        $"the snapshots in {flags.Directory} are damaged or missing, and no other member holds the data: {Restore}");
+    public static StartRefusal SnapshotsLost(StartFlags flags) =>
+        new(
+            $"the snapshots in {flags.Directory} are damaged or missing, and no other member holds the data: {Restore}"
+        );
 
-    public static StartRefusal BackupUnusable(StartFlags flags, string error) => new(
-        $"the backup in {flags.Directory} can't be used ({error}): "
-        + "run 'paxosctl snapshot restore' again into an empty directory");
+    public static StartRefusal BackupUnusable(StartFlags flags, string error) =>
+        new(
+            $"the backup in {flags.Directory} can't be used ({error}): "
+                + "run 'paxosctl snapshot restore' again into an empty directory"
+        );
 
-    public static StartRefusal BackupBesideData(StartFlags flags) => new(
-        $"{flags.Directory} holds both a member's data and a backup to restore: move restore.json and "
-        + $"restore.snapshot away to keep the data, or {Restore}");
+    public static StartRefusal BackupBesideData(StartFlags flags) =>
+        new(
+            $"{flags.Directory} holds both a member's data and a backup to restore: move restore.json and "
+                + $"restore.snapshot away to keep the data, or {Restore}"
+        );
 
-    public static StartRefusal CannotRecover(StartFlags flags, string why) => new(
-        $"{flags.Directory} can't become a new cluster, because {why}: delete recover.json there, and run "
-        + $"'paxosctl recover' on another member that survived, or {Restore}");
+    public static StartRefusal CannotRecover(StartFlags flags, string why) =>
+        new(
+            $"{flags.Directory} can't become a new cluster, because {why}: delete recover.json there, and run "
+                + $"'paxosctl recover' on another member that survived, or {Restore}"
+        );
 
-    public static StartRefusal ForeignData(StartFlags flags, ForeignStore store) => new(store == ForeignStore.Etcd
-        ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl snapshot restore {flags.Directory} "
-            + $"--data-dir {flags.Directory}.paxosstore', then start with that --data-dir"
-        : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with an empty "
-            + $"--data-dir, then copy the data from the running {store}");
+    public static StartRefusal ForeignData(StartFlags flags, ForeignStore store) =>
+        new(
+            store == ForeignStore.Etcd
+                ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl snapshot restore "
+                    + $"{flags.Directory} --data-dir {flags.Directory}.paxosstore', then start with that --data-dir"
+                : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with "
+                    + $"an empty --data-dir, then copy the data from the running {store}"
+        );
 }

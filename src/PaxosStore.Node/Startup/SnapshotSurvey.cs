@@ -47,7 +47,11 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     {
         var began = Stopwatch.GetTimestamp();
         using var reader = new KvSnapshotReader();
-        for (var index = 0; index < manifest.Pieces; index++) reader.Add(files.ReadPiece(manifest, index));
+        for (var index = 0; index < manifest.Pieces; index++)
+        {
+            reader.Add(files.ReadPiece(manifest, index));
+        }
+
         var state = reader.Complete();
         log.SnapshotLoaded(manifest.Slot, manifest.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return state;

@@ -16,16 +16,43 @@ internal static class StartDecision
     public static StartOutcome Decide(DiskFacts disk, StartFlags flags)
     {
         var identity = disk.Identity;
-        if (identity?.FeatureLevel > flags.MaxFeatureLevel) return Refusals.FeatureLevel(flags, identity);
-        if (disk.NotUnderstood is { } what) return Refusals.NotUnderstood(flags, what);
-        if (identity is null) return WithoutIdentity(disk, flags);
-        if (identity.Storage != flags.Founder.Storage) return Refusals.OtherStorage(flags, identity);
+        if (identity?.FeatureLevel > flags.MaxFeatureLevel)
+        {
+            return Refusals.FeatureLevel(flags, identity);
+        }
+
+        if (disk.NotUnderstood is { } what)
+        {
+            return Refusals.NotUnderstood(flags, what);
+        }
+
+        if (identity is null)
+        {
+            return WithoutIdentity(disk, flags);
+        }
+
+        if (identity.Storage != flags.Founder.Storage)
+        {
+            return Refusals.OtherStorage(flags, identity);
+        }
 
         var journal = disk.Journal;
         var isUnfinished = !identity.HasJournal && !journal.Owners.Contains(identity.Node);
-        if (isUnfinished) return Finish(identity, disk, flags);
-        if (disk.Backup is not null || disk.BackupError is not null) return Refusals.BackupBesideData(flags);
-        if (!journal.Exists) return Refusals.JournalMissing(flags, identity);
+        if (isUnfinished)
+        {
+            return Finish(identity, disk, flags);
+        }
+
+        if (disk.Backup is not null || disk.BackupError is not null)
+        {
+            return Refusals.BackupBesideData(flags);
+        }
+
+        if (!journal.Exists)
+        {
+            return Refusals.JournalMissing(flags, identity);
+        }
+
         if (journal.Owners.FirstOrDefault(owner => owner != identity.Node) is { } stranger)
         {
             return Refusals.ForeignJournal(flags, identity, stranger);
@@ -33,8 +60,16 @@ internal static class StartDecision
 
         var log = new LogOutline(identity.Start, journal.Records, disk.Snapshot);
         var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
-        if (disk.RecoverRequested) return Recover(identity.Node, log, damage, disk, flags);
-        if (damage is not null) return Repair(identity, log, damage, disk, flags);
+        if (disk.RecoverRequested)
+        {
+            return Recover(identity.Node, log, damage, disk, flags);
+        }
+
+        if (damage is not null)
+        {
+            return Repair(identity, log, damage, disk, flags);
+        }
+
         var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Writes };
         return Reconcile(plan, log, flags);
     }
@@ -44,26 +79,57 @@ internal static class StartDecision
         var founder = flags.Founder;
         if (disk.RecoverRequested)
         {
-            if (disk.Journal.Owners is not [var owner]) return Refusals.CannotRecover(flags, "it holds no journal of one member");
+            if (disk.Journal.Owners is not [var owner])
+            {
+                return Refusals.CannotRecover(flags, "it holds no journal of one member");
+            }
+
             var log = new LogOutline(founder.Start, disk.Journal.Records, disk.Snapshot);
             return Recover(owner, log, FindDamage(disk.Journal, log), disk, flags);
         }
 
-        if (disk.WasUsed || disk.Journal.Segments.Count > 0) return Refusals.IdentityLost(flags);
-        if (disk.Foreign != ForeignStore.None) return Refusals.ForeignData(flags, disk.Foreign);
-        if (disk.BackupError is { } error) return Refusals.BackupUnusable(flags, error);
+        if (disk.WasUsed || disk.Journal.Segments.Count > 0)
+        {
+            return Refusals.IdentityLost(flags);
+        }
+
+        if (disk.Foreign != ForeignStore.None)
+        {
+            return Refusals.ForeignData(flags, disk.Foreign);
+        }
+
+        if (disk.BackupError is { } error)
+        {
+            return Refusals.BackupUnusable(flags, error);
+        }
 
         // An interrupted import may have left its snapshot.
-        if (disk.Backup is { } backup) return Import(backup, flags);
-        if (disk.HasSnapshotFiles) return Refusals.IdentityLost(flags);
+        if (disk.Backup is { } backup)
+        {
+            return Import(backup, flags);
+        }
+
+        if (disk.HasSnapshotFiles)
+        {
+            return Refusals.IdentityLost(flags);
+        }
+
         if (flags.Joins)
         {
-            if (founder.InitialCluster.Count == 1) return Refusals.NobodyToAsk;
+            if (founder.InitialCluster.Count == 1)
+            {
+                return Refusals.NobodyToAsk;
+            }
+
             var node = founder.Node with { JournalId = flags.RandomId };
             return new StartPlan(StartAction.Join, founder with { Node = node }, flags.PeerUrl);
         }
 
-        if (disk.Journal.Exists) return Refusals.DatabaseInUse(flags);
+        if (disk.Journal.Exists)
+        {
+            return Refusals.DatabaseInUse(flags);
+        }
+
         return new StartPlan(StartAction.Found, founder, flags.PeerUrl);
     }
 
@@ -76,7 +142,11 @@ internal static class StartDecision
             return Refusals.ForeignJournal(flags, identity, stranger);
         }
 
-        if (disk.RecoverRequested && !identity.Recovered) return Refusals.CannotRecover(flags, "it holds no journal");
+        if (disk.RecoverRequested && !identity.Recovered)
+        {
+            return Refusals.CannotRecover(flags, "it holds no journal");
+        }
+
         var action = identity.Node.Forgetful ? StartAction.Repair : StartAction.Resume;
         var log = new LogOutline(identity.Start, [], disk.Snapshot);
         return Reconcile(new StartPlan(action, identity, flags.PeerUrl), log, flags);
@@ -84,8 +154,16 @@ internal static class StartDecision
 
     private static string? FindDamage(JournalContents journal, LogOutline log)
     {
-        if (journal.Damage is not null) return journal.Damage;
-        if (journal.Owners.Count == 0) return "its beginning is missing";
+        if (journal.Damage is not null)
+        {
+            return journal.Damage;
+        }
+
+        if (journal.Owners.Count == 0)
+        {
+            return "its beginning is missing";
+        }
+
         return log.FindMissingSlot() is { } slot ? $"the chosen slot {slot.Number} is missing" : null;
     }
 
@@ -95,21 +173,45 @@ internal static class StartDecision
         var extent = identity.Extent;
         var first = journal.Writes[0].Number;
         var last = journal.Writes[^1].Number;
-        if (last < extent.LastWrite) return $"the records after {last} are missing";
-        if (identity.Storage == JournalKind.Sql) return null;
-        if (first - 1 > extent.DeletedThrough) return $"the records before {first} are missing";
+        if (last < extent.LastWrite)
+        {
+            return $"the records after {last} are missing";
+        }
+
+        if (identity.Storage == JournalKind.Sql)
+        {
+            return null;
+        }
+
+        if (first - 1 > extent.DeletedThrough)
+        {
+            return $"the records before {first} are missing";
+        }
+
         var isCut = journal.Segments.TryGetValue(extent.Segment, out var bytes) && bytes < extent.SegmentBytes;
         return isCut ? $"its last file has {bytes} of {extent.SegmentBytes} bytes" : null;
     }
 
     private static StartOutcome Repair(
-        DirectoryIdentity identity, LogOutline log, string damage, DiskFacts disk, StartFlags flags)
+        DirectoryIdentity identity,
+        LogOutline log,
+        string damage,
+        DiskFacts disk,
+        StartFlags flags
+    )
     {
-        if (identity.Storage == JournalKind.Sql) return Refusals.DatabaseDamaged(flags, damage);
+        if (identity.Storage == JournalKind.Sql)
+        {
+            return Refusals.DatabaseDamaged(flags, damage);
+        }
 
         // The new journal knows only the members at its beginning, so one of those must be a peer too.
         var firstMembers = (disk.Snapshot ?? log.Base).Configurations[^1].Configuration;
-        if (!HasOtherVoter(log.Members) || !HasOtherVoter(firstMembers)) return Refusals.JournalDamaged(flags, damage);
+        if (!HasOtherVoter(log.Members) || !HasOtherVoter(firstMembers))
+        {
+            return Refusals.JournalDamaged(flags, damage);
+        }
+
         var repairing = identity with
         {
             Node = identity.Node with { Forgetful = true, JournalId = flags.RandomId },
@@ -127,22 +229,35 @@ internal static class StartDecision
     {
         var identity = plan.Identity;
         var isAlone = log.Members.Nodes.All(node => node == identity.Node.Self);
-        if (log.LacksState && isAlone) return Refusals.SnapshotsLost(flags);
+        if (log.LacksState && isAlone)
+        {
+            return Refusals.SnapshotsLost(flags);
+        }
 
         var address = log.Members.Find(identity.Node.Self)?.Address ?? flags.PeerUrl;
         if (address == flags.PeerUrl)
         {
             var founder = flags.Founder;
-            var flagsDiffer = founder.Token != identity.Token
-                || (!log.MembersMayHaveChanged && !founder.InitialCluster.Values.SequenceEqual(identity.InitialCluster.Values));
+            var flagsDiffer =
+                founder.Token != identity.Token
+                || (
+                    !log.MembersMayHaveChanged
+                    && !founder.InitialCluster.Values.SequenceEqual(identity.InitialCluster.Values)
+                );
             return plan with
             {
                 Identity = identity with { Name = founder.Name },
-                Warning = flagsDiffer ? "--initial-cluster and --initial-cluster-token count only at the first start" : null,
+                Warning = flagsDiffer
+                    ? "--initial-cluster and --initial-cluster-token count only at the first start"
+                    : null,
             };
         }
 
-        if (identity.Name != flags.Founder.Name) return Refusals.OtherMember(flags, identity, address);
+        if (identity.Name != flags.Founder.Name)
+        {
+            return Refusals.OtherMember(flags, identity, address);
+        }
+
         if (!isAlone && !flags.PeerUrlIsGiven)
         {
             return plan with { PeerUrl = address, Warning = $"the peer URL stays {address}" };
@@ -154,7 +269,11 @@ internal static class StartDecision
         {
             Warning = $"the member list here has {address}, not {flags.PeerUrl}; 'etcdctl member update' changes it",
         };
-        if (mayHaveMoved) return moved;
+        if (mayHaveMoved)
+        {
+            return moved;
+        }
+
         return Refusals.OtherMember(flags, identity, address);
     }
 
@@ -172,18 +291,38 @@ internal static class StartDecision
         return new StartPlan(StartAction.Import, identity, flags.PeerUrl);
     }
 
-    private static StartOutcome Recover(NodeIdentity old, LogOutline log, string? damage, DiskFacts disk, StartFlags flags)
+    private static StartOutcome Recover(
+        NodeIdentity old,
+        LogOutline log,
+        string? damage,
+        DiskFacts disk,
+        StartFlags flags
+    )
     {
-        if (damage is not null) return Refusals.CannotRecover(flags, $"its journal is damaged ({damage})");
-        if (log.LacksState) return Refusals.CannotRecover(flags, "its snapshots are damaged or missing");
-        if (old.Forgetful && !log.IsAdmitted) return Refusals.CannotRecover(flags, "its repair is not complete");
+        if (damage is not null)
+        {
+            return Refusals.CannotRecover(flags, $"its journal is damaged ({damage})");
+        }
+
+        if (log.LacksState)
+        {
+            return Refusals.CannotRecover(flags, "its snapshots are damaged or missing");
+        }
+
+        if (old.Forgetful && !log.IsAdmitted)
+        {
+            return Refusals.CannotRecover(flags, "its repair is not complete");
+        }
 
         var through = disk.Snapshot?.Through ?? Slot.Zero;
         var logTime = disk.Snapshot?.LogTime ?? TimeSpan.Zero;
         foreach (var (slot, value) in log.Values())
         {
             through = slot;
-            if (value.LogTime > logTime) logTime = value.LogTime;
+            if (value.LogTime > logTime)
+            {
+                logTime = value.LogTime;
+            }
         }
 
         // The new state takes a slot of its own, so that its snapshot replaces no old one.

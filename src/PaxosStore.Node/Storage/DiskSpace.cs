@@ -1,6 +1,9 @@
 namespace PaxosStore.Node.Storage;
 
-/// <summary>Free space on the disk of a directory, looked up a few times a second. A node that stops writing before the disk is full needs no repair.</summary>
+/// <summary>
+/// Free space on the disk of a directory, looked up a few times a second. A node that stops writing before the disk is
+/// full needs no repair.
+/// </summary>
 internal sealed class DiskSpace(TimeProvider time, Func<long> available)
 {
     /// <summary>Bytes that the node never fills, so that the operator has room to work.</summary>
@@ -12,9 +15,8 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
     private long _available;
     private long? _lookedUp;
 
-    public DiskSpace(string directory, TimeProvider time) : this(time, () => new DriveInfo(directory).AvailableFreeSpace)
-    {
-    }
+    public DiskSpace(string directory, TimeProvider time)
+        : this(time, () => new DriveInfo(directory).AvailableFreeSpace) { }
 
     /// <summary>Whether that many bytes fit without touching the reserve.</summary>
     public bool HasRoom(long bytes)

@@ -5,8 +5,8 @@ using Microsoft.Win32.SafeHandles;
 namespace PaxosStore.Storage;
 
 /// <summary>
-/// File operations that are durable when they return. .NET's own flush hides some errors of the system, so this class calls the system itself. Windows has no
-/// such call for directories; there it uses .NET.
+/// File operations that are durable when they return. .NET's own flush hides some errors of the system, so this class
+/// calls the system itself. Windows has no such call for directories; there it uses .NET.
 /// </summary>
 internal static partial class Durable
 {
@@ -33,18 +33,35 @@ internal static partial class Durable
             BufferSize = 0,
             PreallocationSize = preallocate,
         };
-        if (mode != FileMode.Open && !OperatingSystem.IsWindows()) options.UnixCreateMode = PrivateFile;
+        if (mode != FileMode.Open && !OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = PrivateFile;
+        }
+
         return new FileStream(path, options);
     }
 
-    /// <summary>Creates a directory and its missing parents for their owner alone. Existing ones keep their mode.</summary>
+    /// <summary>
+    /// Creates a directory and its missing parents for their owner alone. Existing ones keep their mode.
+    /// </summary>
     internal static void CreateDirectory(string path)
     {
-        if (Directory.Exists(path)) return;
+        if (Directory.Exists(path))
+        {
+            return;
+        }
+
         var parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)))!;
         CreateDirectory(parent);
-        if (OperatingSystem.IsWindows()) Directory.CreateDirectory(path);
-        else Directory.CreateDirectory(path, PrivateDirectory);
+        if (OperatingSystem.IsWindows())
+        {
+            Directory.CreateDirectory(path);
+        }
+        else
+        {
+            Directory.CreateDirectory(path, PrivateDirectory);
+        }
+
         FlushDirectory(parent);
     }
 
@@ -85,9 +102,17 @@ internal static partial class Durable
     /// <summary>Makes the names in a directory durable.</summary>
     internal static void FlushDirectory(string directory)
     {
-        if (OperatingSystem.IsWindows()) return;
+        if (OperatingSystem.IsWindows())
+        {
+            return;
+        }
+
         using var handle = Open(directory, ReadOnly);
-        if (handle.IsInvalid) throw Failed("open", directory);
+        if (handle.IsInvalid)
+        {
+            throw Failed("open", directory);
+        }
+
         Sync(handle, directory);
     }
 
@@ -95,13 +120,22 @@ internal static partial class Durable
     /// <exception cref="IOException">The system reports that the content may be lost.</exception>
     internal static void FlushContent(SafeFileHandle handle, string path)
     {
-        if (!OperatingSystem.IsLinux()) RandomAccess.FlushToDisk(handle);
-        else if (FDataSync(handle) != 0) throw Failed("flush", path);
+        if (!OperatingSystem.IsLinux())
+        {
+            RandomAccess.FlushToDisk(handle);
+        }
+        else if (FDataSync(handle) != 0)
+        {
+            throw Failed("flush", path);
+        }
     }
 
     private static void Sync(SafeFileHandle handle, string path)
     {
-        if (FSync(handle) != 0) throw Failed("flush", path);
+        if (FSync(handle) != 0)
+        {
+            throw Failed("flush", path);
+        }
     }
 
     private static IOException Failed(string what, string path) =>

@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace PaxosStore.Node.Storage;
 
-/// <summary>Slows background work down: it rests as long as it has worked, so that requests have the disk and a core to themselves half of the time.</summary>
+/// <summary>
+/// Slows background work down: it rests as long as it has worked, so that requests have the disk and a core to
+/// themselves half of the time.
+/// </summary>
 internal sealed class DutyCycle
 {
     // Timers are no finer than a millisecond, so short stretches of work add up first.
@@ -14,7 +17,11 @@ internal sealed class DutyCycle
     public async ValueTask RestAsync(CancellationToken cancellation)
     {
         var worked = Stopwatch.GetElapsedTime(_began);
-        if (worked < Stretch) return;
+        if (worked < Stretch)
+        {
+            return;
+        }
+
         await Task.Delay(worked, cancellation).ConfigureAwait(false);
         _began = Stopwatch.GetTimestamp();
     }

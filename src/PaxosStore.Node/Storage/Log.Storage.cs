@@ -11,13 +11,25 @@ internal static partial class Log
     [LoggerMessage(80, LogLevel.Warning, "the flags differ from the data directory: {What}")]
     public static partial void FlagsDiffer(this ILogger log, string what);
 
-    [LoggerMessage(81, LogLevel.Warning, "data that the node does not use is kept as {Path}; delete it once the cluster is healthy")]
+    [LoggerMessage(
+        81,
+        LogLevel.Warning,
+        "data that the node does not use is kept as {Path}; delete it once the cluster is healthy"
+    )]
     public static partial void SetAside(this ILogger log, string path);
 
-    [LoggerMessage(82, LogLevel.Warning, "the end of the journal could not be recorded; the next start treats this stop as a crash: {Reason}")]
+    [LoggerMessage(
+        82,
+        LogLevel.Warning,
+        "the end of the journal could not be recorded; the next start treats this stop as a crash: {Reason}"
+    )]
     public static partial void JournalEndNotRecorded(this ILogger log, string reason);
 
-    [LoggerMessage(83, LogLevel.Warning, "member={Member:x} of another cluster={Other:x} calls this one={Own:x}: "
-        + "all members must begin with the same --initial-cluster, token and backup")]
+    [LoggerMessage(
+        83,
+        LogLevel.Warning,
+        "member={Member:x} of another cluster={Other:x} calls this one={Own:x}: "
+            + "all members must begin with the same --initial-cluster, token and backup"
+    )]
     public static partial void OtherCluster(this ILogger log, ulong member, ulong other, ulong own);
 }

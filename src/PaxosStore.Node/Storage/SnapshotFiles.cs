@@ -9,8 +9,9 @@ using PaxosStore.Storage;
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Snapshots, each in a file named by its slot: the content, the <see cref="SnapshotManifest"/>, and the manifest's length and checksum. A file gets its final
-/// name after all of it is durable and has been read back, so a snapshot exists as a whole or not at all. The methods block while they use the disk.
+/// Snapshots, each in a file named by its slot: the content, the <see cref="SnapshotManifest"/>, and the manifest's
+/// length and checksum. A file gets its final name after all of it is durable and has been read back, so a snapshot
+/// exists as a whole or not at all. The methods block while they use the disk.
 /// </summary>
 internal sealed class SnapshotFiles(string directory, ILogger log)
 {
@@ -25,7 +26,9 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     public ulong Owner { get; init; }
 
     /// <summary>Returns the snapshots with a sound manifest, newest first. Changes nothing.</summary>
-    /// <exception cref="FormatException">A manifest has a right checksum, but its content is not understood.</exception>
+    /// <exception cref="FormatException">
+    /// A manifest has a right checksum, but its content is not understood.
+    /// </exception>
     public IReadOnlyList<SnapshotManifest> List() =>
         [.. Paths(Suffix).Select(TryReadManifest).OfType<SnapshotManifest>().OrderByDescending(m => m.Slot)];
 
@@ -36,7 +39,10 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     /// <summary>Deletes the files of interrupted writes. The log still holds what they were to replace.</summary>
     public void DeleteUnfinished()
     {
-        foreach (var file in Paths(Suffix + Part)) File.Delete(file);
+        foreach (var file in Paths(Suffix + Part))
+        {
+            File.Delete(file);
+        }
     }
 
     /// <summary>Begins a snapshot.</summary>
@@ -59,7 +65,13 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         var piece = into.AsSpan(0, (int)Math.Min(PieceBytes, manifest.Bytes - offset));
         try
         {
-            using var stream = new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+            using var stream = new FileStream(
+                file,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.ReadWrite | FileShare.Delete,
+                bufferSize: 0
+            );
             stream.Position = offset;
             stream.ReadExactly(piece);
         }
@@ -68,7 +80,11 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
             throw new SnapshotCorruptException($"piece {index} of {file} can't be read: {e.Message}");
         }
 
-        if (JournalCodec.Checksum(piece) != manifest.Checksums[index]) throw new SnapshotCorruptException($"piece {index} of {file} fails its checksum");
+        if (JournalCodec.Checksum(piece) != manifest.Checksums[index])
+        {
+            throw new SnapshotCorruptException($"piece {index} of {file} fails its checksum");
+        }
+
         return into.AsMemory(0, piece.Length);
     }
 
@@ -80,7 +96,8 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return footer;
     }
 
-    private string[] Paths(string suffix) => Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
+    private string[] Paths(string suffix) =>
+        Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
 
     private string Name(long slot) => Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
 
@@ -89,7 +106,9 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         try
         {
             var manifest = ReadManifest(file);
-            return file == Name(manifest.Slot) ? manifest : throw new SnapshotCorruptException($"it holds slot {manifest.Slot}");
+            return file == Name(manifest.Slot)
+                ? manifest
+                : throw new SnapshotCorruptException($"it holds slot {manifest.Slot}");
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
         {
@@ -106,15 +125,27 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     {
         using var stream = File.OpenRead(file);
         var footer = new byte[FooterBytes];
-        if (stream.Length < FooterBytes) throw new SnapshotCorruptException("the file is too short");
+        if (stream.Length < FooterBytes)
+        {
+            throw new SnapshotCorruptException("the file is too short");
+        }
+
         stream.Position = stream.Length - FooterBytes;
         stream.ReadExactly(footer);
         var length = BinaryPrimitives.ReadInt32LittleEndian(footer);
-        if (length <= 0 || length > stream.Length - FooterBytes) throw new SnapshotCorruptException("the end of the file is damaged");
+        if (length <= 0 || length > stream.Length - FooterBytes)
+        {
+            throw new SnapshotCorruptException("the end of the file is damaged");
+        }
+
         var manifest = new byte[length];
         stream.Position = stream.Length - FooterBytes - length;
         stream.ReadExactly(manifest);
-        if (!Footer(manifest).SequenceEqual(footer)) throw new SnapshotCorruptException("the end of the file is damaged");
+        if (!Footer(manifest).SequenceEqual(footer))
+        {
+            throw new SnapshotCorruptException("the end of the file is damaged");
+        }
+
         return SnapshotManifest.Decode(manifest);
     }
 }
@@ -133,7 +164,8 @@ internal sealed class SnapshotWriter : IDisposable
     internal SnapshotWriter(string part, string name)
     {
         Durable.CreateDirectory(Path.GetDirectoryName(part)!);
-        (_part, _name) = (part, name);
+        _part = part;
+        _name = name;
         _file = Durable.OpenPrivate(part, FileMode.Create, FileShare.Read);
     }
 
@@ -154,21 +186,31 @@ internal sealed class SnapshotWriter : IDisposable
             _checksum = JournalCodec.Checksum(bytes[..taken], _checksum);
             _inPiece += taken;
             bytes = bytes[taken..];
-            if (_inPiece == SnapshotFiles.PieceBytes) EndPiece();
+            if (_inPiece == SnapshotFiles.PieceBytes)
+            {
+                EndPiece();
+            }
         }
     }
 
     /// <summary>
-    /// Makes the snapshot durable and reads it back. The log may be truncated as soon as this returns, so the snapshot must be proven readable.
+    /// Makes the snapshot durable and reads it back. The log may be truncated as soon as this returns, so the snapshot
+    /// must be proven readable.
     /// </summary>
     /// <param name="covers">The part of the log that the snapshot replaces.</param>
     /// <param name="sha256">Digest of the content.</param>
-    /// <param name="source">The view that was written, to decode the file against; null if the caller has decoded the content.</param>
+    /// <param name="source">
+    /// The view that was written, to decode the file against; null if the caller has decoded the content.
+    /// </param>
     /// <exception cref="FormatException">The content would not load.</exception>
     /// <exception cref="SnapshotCorruptException">The file does not read as it was written.</exception>
     public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256, KvView? source = null)
     {
-        if (_inPiece > 0) EndPiece();
+        if (_inPiece > 0)
+        {
+            EndPiece();
+        }
+
         var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { Owner = Owner };
         var encoded = manifest.Encode();
         _file.Write(encoded);
@@ -177,7 +219,10 @@ internal sealed class SnapshotWriter : IDisposable
         var buffer = new byte[SnapshotFiles.PieceBytes];
         if (source is null)
         {
-            for (var index = 0; index < manifest.Pieces; index++) ReadBack(index);
+            for (var index = 0; index < manifest.Pieces; index++)
+            {
+                ReadBack(index);
+            }
         }
         else
         {
@@ -194,12 +239,16 @@ internal sealed class SnapshotWriter : IDisposable
     public void Dispose()
     {
         _file.Dispose();
-        if (!_complete) File.Delete(_part);
+        if (!_complete)
+        {
+            File.Delete(_part);
+        }
     }
 
     private void EndPiece()
     {
         _checksums.Add(_checksum);
-        (_checksum, _inPiece) = (0, 0);
+        _checksum = 0;
+        _inPiece = 0;
     }
 }

@@ -10,8 +10,15 @@ namespace PaxosStore.Node.Storage;
 /// <param name="Base">The part of the log that the snapshot replaces; its last slot names the snapshot.</param>
 /// <param name="Bytes">Length of the content.</param>
 /// <param name="Sha256">Digest of the content.</param>
-/// <param name="Checksums">CRC-32C of each piece of <see cref="SnapshotFiles.PieceBytes"/> bytes, the last one shorter.</param>
-internal sealed record SnapshotManifest(LogBase Base, long Bytes, ReadOnlyMemory<byte> Sha256, ImmutableArray<uint> Checksums)
+/// <param name="Checksums">
+/// CRC-32C of each piece of <see cref="SnapshotFiles.PieceBytes"/> bytes, the last one shorter.
+/// </param>
+internal sealed record SnapshotManifest(
+    LogBase Base,
+    long Bytes,
+    ReadOnlyMemory<byte> Sha256,
+    ImmutableArray<uint> Checksums
+)
 {
     /// <summary>The last slot applied to the state in the snapshot.</summary>
     public long Slot => Base.Through.Number;
@@ -24,7 +31,13 @@ internal sealed record SnapshotManifest(LogBase Base, long Bytes, ReadOnlyMemory
 
     public byte[] Encode()
     {
-        var wire = new WireSnapshotManifest { Base = WireCodec.ToWire(Base), Bytes = Bytes, Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256), Owner = Owner };
+        var wire = new WireSnapshotManifest
+        {
+            Base = WireCodec.ToWire(Base),
+            Bytes = Bytes,
+            Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256),
+            Owner = Owner,
+        };
         wire.Checksums.AddRange(Checksums);
         return wire.ToByteArray();
     }
@@ -33,7 +46,12 @@ internal sealed record SnapshotManifest(LogBase Base, long Bytes, ReadOnlyMemory
     public static SnapshotManifest Decode(ReadOnlySpan<byte> bytes)
     {
         var wire = WireSnapshotManifest.Parser.ParseFrom(bytes);
-        return new SnapshotManifest(WireCodec.FromWire(wire.Base), wire.Bytes, wire.Sha256.Memory, ImmutableCollectionsMarshal.AsImmutableArray(wire.Checksums.ToArray()))
+        return new SnapshotManifest(
+            WireCodec.FromWire(wire.Base),
+            wire.Bytes,
+            wire.Sha256.Memory,
+            ImmutableCollectionsMarshal.AsImmutableArray(wire.Checksums.ToArray())
+        )
         {
             Owner = wire.Owner,
         };

@@ -13,14 +13,22 @@ public enum CertificateUse
     Server,
 }
 
-/// <summary>Checks the other side's certificate. The machine's own authorities count only if the operator names no others.</summary>
+/// <summary>
+/// Checks the other side's certificate. The machine's own authorities count only if the operator names no others.
+/// </summary>
 public static class CertificateCheck
 {
     private const string ClientUse = "1.3.6.1.5.5.7.3.2";
     private const string ServerUse = "1.3.6.1.5.5.7.3.1";
 
     /// <summary>The reason to refuse the certificate; null if it is acceptable.</summary>
-    public static string? Refusal(TlsSettings settings, TlsMaterial material, X509Certificate2 certificate, X509Certificate2Collection? shown, CertificateUse use)
+    public static string? Refusal(
+        TlsSettings settings,
+        TlsMaterial material,
+        X509Certificate2 certificate,
+        X509Certificate2Collection? shown,
+        CertificateUse use
+    )
     {
         ArgumentNullException.ThrowIfNull(settings);
         ArgumentNullException.ThrowIfNull(material);
@@ -29,7 +37,11 @@ public static class CertificateCheck
         var built = chain.Build(certificate);
         try
         {
-            if (!built && !EndsAtAuthority(chain, material)) return Reason(chain);
+            if (!built && !EndsAtAuthority(chain, material))
+            {
+                return Reason(chain);
+            }
+
             if (chain.ChainElements.FirstOrDefault(e => material.Revoked.Contains(e.Certificate)) is { } revoked)
             {
                 return $"certificate {revoked.Certificate.SerialNumber} is in the revocation list";
@@ -37,7 +49,10 @@ public static class CertificateCheck
         }
         finally
         {
-            foreach (var element in chain.ChainElements) element.Certificate.Dispose();
+            foreach (var element in chain.ChainElements)
+            {
+                element.Certificate.Dispose();
+            }
         }
 
         return WrongName(settings, certificate);
@@ -47,11 +62,23 @@ public static class CertificateCheck
     public static X509ChainPolicy Policy(TlsMaterial material, X509Certificate2Collection? shown, CertificateUse use)
     {
         ArgumentNullException.ThrowIfNull(material);
-        var policy = new X509ChainPolicy { RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
+        var policy = new X509ChainPolicy
+        {
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
         policy.ApplicationPolicy.Add(new Oid(use == CertificateUse.Client ? ClientUse : ServerUse));
-        if (shown is not null) policy.ExtraStore.AddRange(shown);
+        if (shown is not null)
+        {
+            policy.ExtraStore.AddRange(shown);
+        }
+
         policy.ExtraStore.AddRange(material.Intermediates);
-        if (material.Authorities is not { } authorities) return policy;
+        if (material.Authorities is not { } authorities)
+        {
+            return policy;
+        }
+
         policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
         policy.CustomTrustStore.AddRange(authorities);
         return policy;
@@ -59,10 +86,17 @@ public static class CertificateCheck
 
     private static string? WrongName(TlsSettings settings, X509Certificate2 certificate)
     {
-        var (names, hosts) = (settings.AllowedNames, settings.AllowedHosts);
+        var names = settings.AllowedNames;
+        var hosts = settings.AllowedHosts;
         var name = certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false);
-        if (names.Count > 0 && !names.Contains(name)) return $"its common name is '{name}', not {string.Join(" or ", names)}";
-        return hosts.Count > 0 && !hosts.Any(host => certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false))
+        if (names.Count > 0 && !names.Contains(name))
+        {
+            return $"its common name is '{name}', not {string.Join(" or ", names)}";
+        }
+
+        return
+            hosts.Count > 0
+            && !hosts.Any(host => certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false))
             ? $"it does not carry the host name {string.Join(" or ", hosts)}"
             : null;
     }
@@ -74,14 +108,17 @@ public static class CertificateCheck
         && chain.ChainElements is { Count: > 0 } elements
         && authorities.Any(a => a.RawDataMemory.Span.SequenceEqual(elements[^1].Certificate.RawDataMemory.Span));
 
-    private static string Reason(X509Chain chain) => string.Join(' ', chain.ChainStatus.Select(s => s.Status).Distinct().Select(Words));
+    private static string Reason(X509Chain chain) =>
+        string.Join(' ', chain.ChainStatus.Select(s => s.Status).Distinct().Select(Words));
 
-    private static string Words(X509ChainStatusFlags status) => status switch
-    {
-        X509ChainStatusFlags.NotTimeValid => "it is expired or not valid yet (is the clock right?)",
-        X509ChainStatusFlags.UntrustedRoot or X509ChainStatusFlags.PartialChain => "it does not come from an authority in the trusted CA file",
-        X509ChainStatusFlags.NotSignatureValid => "its signature is wrong",
-        X509ChainStatusFlags.NotValidForUsage => "it is not made for this use (extended key usage)",
-        var other => other.ToString(),
-    };
+    private static string Words(X509ChainStatusFlags status) =>
+        status switch
+        {
+            X509ChainStatusFlags.NotTimeValid => "it is expired or not valid yet (is the clock right?)",
+            X509ChainStatusFlags.UntrustedRoot or X509ChainStatusFlags.PartialChain =>
+                "it does not come from an authority in the trusted CA file",
+            X509ChainStatusFlags.NotSignatureValid => "its signature is wrong",
+            X509ChainStatusFlags.NotValidForUsage => "it is not made for this use (extended key usage)",
+            var other => other.ToString(),
+        };
 }

@@ -13,10 +13,17 @@ public sealed class LogThrottle(TimeProvider time)
     {
         lock (_gate)
         {
-            if (_told.TryGetValue(text, out var at) && time.GetElapsedTime(at) < Quiet) return false;
+            if (_told.TryGetValue(text, out var at) && time.GetElapsedTime(at) < Quiet)
+            {
+                return false;
+            }
 
             // Strangers choose these texts. They must neither fill the memory nor silence others for long.
-            if (_told.Count >= MaxRemembered) _told.Clear();
+            if (_told.Count >= MaxRemembered)
+            {
+                _told.Clear();
+            }
+
             _told[text] = time.GetTimestamp();
             return true;
         }

@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// TLS between peers. Every handshake uses the current files, so certificates, authorities and revocation lists can be replaced without a restart.
+/// TLS between peers. Every handshake uses the current files, so certificates, authorities and revocation lists can be
+/// replaced without a restart.
 /// </summary>
 internal sealed class PeerTls
 {
@@ -16,13 +17,23 @@ internal sealed class PeerTls
     private readonly ILogger _log;
     private readonly LogThrottle _logThrottle;
 
-    private PeerTls(TlsFiles files, bool anybody, ILogger log, TimeProvider time) => (_files, _anybody, _log, _logThrottle) = (files, anybody, log, new LogThrottle(time));
+    private PeerTls(TlsFiles files, bool anybody, ILogger log, TimeProvider time)
+    {
+        _files = files;
+        _anybody = anybody;
+        _log = log;
+        _logThrottle = new LogThrottle(time);
+    }
 
     /// <summary>Reads the files. Returns null if peers connect without TLS.</summary>
     /// <exception cref="NodeStartupException">A file is missing or is not what its flag requires.</exception>
     public static PeerTls? Open(NodeSettings settings, ILogger log, TimeProvider time)
     {
-        if (!NodeSettings.IsTls(settings.ListenPeerUrl)) return null;
+        if (!NodeSettings.IsTls(settings.ListenPeerUrl))
+        {
+            return null;
+        }
+
         var tls = settings.PeerTls;
         if (tls.IsSelfSigned)
         {
@@ -34,15 +45,36 @@ internal sealed class PeerTls
     }
 
     /// <summary>Secures a connection that a peer has opened.</summary>
-    public Task<Stream> AnswerAsync(Stream connection, string caller, CancellationToken cancellation) => SecureAsync(
-        connection, (certificate, chain) => Accepts(certificate, chain, caller, CertificateUse.Client),
-        stream => stream.AuthenticateAsServerAsync(
-            new SslServerAuthenticationOptions { ServerCertificateContext = _files.Current.Context, ClientCertificateRequired = _files.Settings.IsMutual }, cancellation));
+    public Task<Stream> AnswerAsync(Stream connection, string caller, CancellationToken cancellation) =>
+        SecureAsync(
+            connection,
+            (certificate, chain) => Accepts(certificate, chain, caller, CertificateUse.Client),
+            stream =>
+                stream.AuthenticateAsServerAsync(
+                    new SslServerAuthenticationOptions
+                    {
+                        ServerCertificateContext = _files.Current.Context,
+                        ClientCertificateRequired = _files.Settings.IsMutual,
+                    },
+                    cancellation
+                )
+        );
 
     /// <summary>Secures a connection to a peer.</summary>
-    public Task<Stream> CallAsync(Stream connection, string host, CancellationToken cancellation) => SecureAsync(
-        connection, (certificate, chain) => Accepts(certificate, chain, host, CertificateUse.Server),
-        stream => stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = host, ClientCertificateContext = _files.Current.Context }, cancellation));
+    public Task<Stream> CallAsync(Stream connection, string host, CancellationToken cancellation) =>
+        SecureAsync(
+            connection,
+            (certificate, chain) => Accepts(certificate, chain, host, CertificateUse.Server),
+            stream =>
+                stream.AuthenticateAsClientAsync(
+                    new SslClientAuthenticationOptions
+                    {
+                        TargetHost = host,
+                        ClientCertificateContext = _files.Current.Context,
+                    },
+                    cancellation
+                )
+        );
 
     /// <summary>Whether the node accepts the peer's certificate. Logs the reason if not.</summary>
     /// <param name="certificate">Null if the peer sends none.</param>
@@ -51,21 +83,51 @@ internal sealed class PeerTls
     /// <param name="use">The peer's role in this connection.</param>
     internal bool Accepts(X509Certificate2? certificate, X509Chain? chain, string peer, CertificateUse use)
     {
-        if (_anybody || (use == CertificateUse.Client && !_files.Settings.IsMutual)) return true;
-        var refusal = certificate is null ? "it shows no certificate" : CertificateCheck.Refusal(_files.Settings, _files.Current, certificate, chain?.ChainPolicy.ExtraStore, use);
-        if (refusal is null && use == CertificateUse.Server && !certificate!.MatchesHostname(peer, allowWildcards: true, allowCommonName: false))
+        if (_anybody || (use == CertificateUse.Client && !_files.Settings.IsMutual))
+        {
+            return true;
+        }
+
+        var refusal = certificate is null
+            ? "it shows no certificate"
+            : CertificateCheck.Refusal(
+                _files.Settings,
+                _files.Current,
+                certificate,
+                chain?.ChainPolicy.ExtraStore,
+                use
+            );
+        if (
+            refusal is null
+            && use == CertificateUse.Server
+            && !certificate!.MatchesHostname(peer, allowWildcards: true, allowCommonName: false)
+        )
         {
             refusal = $"it is not made for {peer} (subjectAltName)";
         }
 
-        if (refusal is null) return true;
-        if (_logThrottle.ShouldLog(refusal)) _log.CertificateRefused(peer, certificate?.Subject ?? "", refusal);
+        if (refusal is null)
+        {
+            return true;
+        }
+
+        if (_logThrottle.ShouldLog(refusal))
+        {
+            _log.CertificateRefused(peer, certificate?.Subject ?? "", refusal);
+        }
+
         return false;
     }
 
-    private static async Task<Stream> SecureAsync(Stream connection, Func<X509Certificate2?, X509Chain?, bool> accepts, Func<SslStream, Task> handshake)
+    private static async Task<Stream> SecureAsync(
+        Stream connection,
+        Func<X509Certificate2?, X509Chain?, bool> accepts,
+        Func<SslStream, Task> handshake
+    )
     {
-        var stream = new SslStream(connection, leaveInnerStreamOpen: false, (_, certificate, chain, _) => accepts(certificate as X509Certificate2, chain));
+        var stream = new SslStream(connection, leaveInnerStreamOpen: false, (_, certificate, chain, _) =>
+            accepts(certificate as X509Certificate2, chain)
+        );
         try
         {
             await handshake(stream).ConfigureAwait(false);

@@ -17,7 +17,8 @@ internal sealed class RevocationList
 
     /// <summary>Whether the issuer has revoked the certificate.</summary>
     public bool Contains(X509Certificate2 certificate) =>
-        _revoked.Count > 0 && _revoked.Contains(Key(certificate.IssuerName.RawData, certificate.SerialNumberBytes.Span));
+        _revoked.Count > 0
+        && _revoked.Contains(Key(certificate.IssuerName.RawData, certificate.SerialNumberBytes.Span));
 
     /// <summary>Reads lists in PEM form, or one in DER.</summary>
     /// <exception cref="NodeStartupException">The file holds no revocation list.</exception>
@@ -27,13 +28,26 @@ internal sealed class RevocationList
         try
         {
             var lists = content is [0x30, ..] ? [content] : FromPem(Encoding.Latin1.GetString(content)).ToArray();
-            if (lists.Length == 0) throw new NodeStartupException($"{flag}: {path} holds no revocation list; one begins with -----BEGIN {Label}-----");
-            foreach (var list in lists) Read(list, revoked);
+            if (lists.Length == 0)
+            {
+                throw new NodeStartupException(
+                    $"{flag}: {path} holds no revocation list; one begins with -----BEGIN {Label}-----"
+                );
+            }
+
+            foreach (var list in lists)
+            {
+                Read(list, revoked);
+            }
+
             return new RevocationList(revoked);
         }
         catch (Exception e) when (e is AsnContentException or CryptographicException or FormatException)
         {
-            throw new NodeStartupException($"{flag}: a revocation list in {path} can't be read ({e.Message}): write it anew, with openssl ca -gencrl");
+            throw new NodeStartupException(
+                $"{flag}: a revocation list in {path} can't be read ({e.Message}): write it anew, with "
+                    + "openssl ca -gencrl"
+            );
         }
     }
 
@@ -41,26 +55,42 @@ internal sealed class RevocationList
     {
         for (var rest = text; PemEncoding.TryFind(rest, out var fields); rest = rest[fields.Location.End..])
         {
-            if (rest[fields.Label] == Label) yield return Convert.FromBase64String(rest[fields.Base64Data]);
+            if (rest[fields.Label] == Label)
+            {
+                yield return Convert.FromBase64String(rest[fields.Base64Data]);
+            }
         }
     }
 
     private static void Read(byte[] list, HashSet<string> revoked)
     {
         var body = new AsnReader(list, AsnEncodingRules.DER).ReadSequence().ReadSequence();
-        if (body.PeekTag().HasSameClassAndValue(Asn1Tag.Integer)) body.ReadInteger();
+        if (body.PeekTag().HasSameClassAndValue(Asn1Tag.Integer))
+        {
+            body.ReadInteger();
+        }
+
         body.ReadSequence();
         var issuer = body.ReadEncodedValue().ToArray();
         body.ReadEncodedValue();
-        if (body.HasData && IsTime(body.PeekTag())) body.ReadEncodedValue();
-        if (!body.HasData || !body.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence)) return;
-        for (var entries = body.ReadSequence(); entries.HasData;)
+        if (body.HasData && IsTime(body.PeekTag()))
+        {
+            body.ReadEncodedValue();
+        }
+
+        if (!body.HasData || !body.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))
+        {
+            return;
+        }
+
+        for (var entries = body.ReadSequence(); entries.HasData; )
         {
             revoked.Add(Key(issuer, entries.ReadSequence().ReadIntegerBytes().Span));
         }
     }
 
-    private static bool IsTime(Asn1Tag tag) => tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
+    private static bool IsTime(Asn1Tag tag) =>
+        tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
 
     // Leading zeros do not change a serial number.
     private static string Key(ReadOnlySpan<byte> issuer, ReadOnlySpan<byte> serial) =>

@@ -6,38 +6,60 @@ using PaxosStore.Storage;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// Certificates that the node makes itself, for encrypted connections between parties that do not verify each other. They are kept in the data directory, so
-/// that clients that remember a certificate see the same one after a restart.
+/// Certificates that the node makes itself, for encrypted connections between parties that do not verify each other.
+/// They are kept in the data directory, so that clients that remember a certificate see the same one after a restart.
 /// </summary>
 public static class SelfSigned
 {
     private static readonly TimeSpan Skew = TimeSpan.FromHours(1);
 
-    /// <summary>Returns the settings with a certificate for <paramref name="hosts"/>. Makes one if there is none that is still valid.</summary>
+    /// <summary>
+    /// Returns the settings with a certificate for <paramref name="hosts"/>. Makes one if there is none that is still
+    /// valid.
+    /// </summary>
     /// <exception cref="NodeStartupException">The certificate can't be written.</exception>
-    public static TlsSettings Provide(TlsSettings settings, string directory, IEnumerable<string> hosts, TimeProvider time)
+    public static TlsSettings Provide(
+        TlsSettings settings,
+        string directory,
+        IEnumerable<string> hosts,
+        TimeProvider time
+    )
     {
         ArgumentNullException.ThrowIfNull(settings);
         ArgumentNullException.ThrowIfNull(hosts);
         ArgumentNullException.ThrowIfNull(time);
-        var (cert, key) = (Path.Combine(directory, "cert.pem"), Path.Combine(directory, "key.pem"));
+        var cert = Path.Combine(directory, "cert.pem");
+        var key = Path.Combine(directory, "key.pem");
         string[] names = [.. hosts.Distinct(StringComparer.OrdinalIgnoreCase).Order(StringComparer.OrdinalIgnoreCase)];
         try
         {
-            if (!IsUsable(cert, key, names, time.GetUtcNow())) Write(directory, cert, key, names, time.GetUtcNow(), settings.SelfSignedYears);
+            if (!IsUsable(cert, key, names, time.GetUtcNow()))
+            {
+                Write(directory, cert, key, names, time.GetUtcNow(), settings.SelfSignedYears);
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new NodeStartupException(
-                $"{settings.Flag("auto-tls")}: can't write a certificate to {directory} ({e.Message}): fix its permissions, or choose another data directory with --data-dir");
+                $"{settings.Flag("auto-tls")}: can't write a certificate to {directory} ({e.Message}): fix "
+                    + "its permissions, or choose another data directory with --data-dir"
+            );
         }
 
-        return settings with { CertFile = cert, KeyFile = key };
+        return settings with
+        {
+            CertFile = cert,
+            KeyFile = key,
+        };
     }
 
     private static bool IsUsable(string cert, string key, string[] names, DateTimeOffset now)
     {
-        if (!File.Exists(cert) || !File.Exists(key)) return false;
+        if (!File.Exists(cert) || !File.Exists(key))
+        {
+            return false;
+        }
+
         try
         {
             using var certificate = X509Certificate2.CreateFromPemFile(cert, key);
@@ -56,14 +78,37 @@ public static class SelfSigned
         Durable.CreateDirectory(directory);
         using var pair = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("O=PaxosStore", pair, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature | X509KeyUsageFlags.KeyCertSign, critical: true));
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: true,
+                hasPathLengthConstraint: false,
+                0,
+                critical: true
+            )
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(
+                X509KeyUsageFlags.DigitalSignature | X509KeyUsageFlags.KeyCertSign,
+                critical: true
+            )
+        );
+        request.CertificateExtensions.Add(
+            new X509EnhancedKeyUsageExtension(
+                [new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")],
+                critical: false
+            )
+        );
         var alternatives = new SubjectAlternativeNameBuilder();
         foreach (var name in names)
         {
-            if (IPAddress.TryParse(name, out var address)) alternatives.AddIpAddress(address);
-            else alternatives.AddDnsName(name);
+            if (IPAddress.TryParse(name, out var address))
+            {
+                alternatives.AddIpAddress(address);
+            }
+            else
+            {
+                alternatives.AddDnsName(name);
+            }
         }
 
         request.CertificateExtensions.Add(alternatives.Build());

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// The TLS files of the client ports or the peers' port. A handshake reads them again if their content has changed, so certificates can be replaced without a
-/// restart. If the new content is unusable, the last good one stays in force.
+/// The TLS files of the client ports or the peers' port. A handshake reads them again if their content has changed, so
+/// certificates can be replaced without a restart. If the new content is unusable, the last good one stays in force.
 /// </summary>
 public sealed class TlsFiles
 {
@@ -20,7 +20,9 @@ public sealed class TlsFiles
 
     private TlsFiles(TlsSettings settings, ILogger log, TimeProvider time)
     {
-        (Settings, _log, _time) = (settings, log, time);
+        Settings = settings;
+        _log = log;
+        _time = time;
         var contents = TlsContents.Read(settings);
         _digest = contents.Digest();
         _current = TlsMaterial.Parse(settings, contents);
@@ -73,14 +75,22 @@ public sealed class TlsFiles
                 _digest = digest;
                 var fresh = TlsMaterial.Parse(Settings, contents);
                 Volatile.Write(ref _current, fresh);
-                _log.TlsReplaced(Settings.CertFile, fresh.Certificate.Subject, fresh.Certificate.NotAfter.ToUniversalTime());
+                _log.TlsReplaced(
+                    Settings.CertFile,
+                    fresh.Certificate.Subject,
+                    fresh.Certificate.NotAfter.ToUniversalTime()
+                );
                 WarnOfValidity(fresh);
             }
         }
         catch (NodeStartupException e)
         {
             // A missing file has no content to compare, so compare the message.
-            if (_lastTrouble != e.Message) _log.TlsKept(e.Message);
+            if (_lastTrouble != e.Message)
+            {
+                _log.TlsKept(e.Message);
+            }
+
             _lastTrouble = e.Message;
         }
 
@@ -91,8 +101,12 @@ public sealed class TlsFiles
     {
         _lastTrouble = null;
         var now = _time.GetUtcNow();
-        var (from, until) = (material.Certificate.NotBefore.ToUniversalTime(), material.Certificate.NotAfter.ToUniversalTime());
-        if (now < from || now > until) _log.TlsOutOfTime(Settings.CertFile, from, until);
+        var from = material.Certificate.NotBefore.ToUniversalTime();
+        var until = material.Certificate.NotAfter.ToUniversalTime();
+        if (now < from || now > until)
+        {
+            _log.TlsOutOfTime(Settings.CertFile, from, until);
+        }
     }
 }
 
@@ -100,9 +114,13 @@ public sealed class TlsFiles
 internal sealed record TlsContents(byte[] Certificate, byte[] Key, byte[] Authorities, byte[] Revoked)
 {
     /// <exception cref="NodeStartupException">A file can't be read.</exception>
-    public static TlsContents Read(TlsSettings settings) => new(
-        Read(settings, "cert-file", settings.CertFile), Read(settings, "key-file", settings.KeyFile),
-        Read(settings, "trusted-ca-file", settings.TrustedCaFile), Read(settings, "crl-file", settings.CrlFile));
+    public static TlsContents Read(TlsSettings settings) =>
+        new(
+            Read(settings, "cert-file", settings.CertFile),
+            Read(settings, "key-file", settings.KeyFile),
+            Read(settings, "trusted-ca-file", settings.TrustedCaFile),
+            Read(settings, "crl-file", settings.CrlFile)
+        );
 
     public byte[] Digest()
     {
@@ -118,14 +136,22 @@ internal sealed record TlsContents(byte[] Certificate, byte[] Key, byte[] Author
 
     private static byte[] Read(TlsSettings settings, string name, string path)
     {
-        if (path.Length == 0) return [];
+        if (path.Length == 0)
+        {
+            return [];
+        }
+
         try
         {
             return File.ReadAllBytes(path);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
-            throw new NodeStartupException($"{settings.Flag(name)}: can't read {path} ({e.Message}): name a file that exists and that this user may read");
+            throw new NodeStartupException(
+                $"{settings.Flag(name)}: can't read {path} ({e.Message}): name a file that exists and that "
+                    + "this user may read"
+            );
         }
     }
 }

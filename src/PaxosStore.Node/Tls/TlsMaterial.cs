@@ -7,9 +7,17 @@ namespace PaxosStore.Node.Tls;
 /// <summary>The parsed TLS files of the client ports or the peers' port, all read at the same time.</summary>
 public sealed class TlsMaterial
 {
-    private TlsMaterial(X509Certificate2 certificate, X509Certificate2Collection intermediates, X509Certificate2Collection? authorities, RevocationList revoked)
+    private TlsMaterial(
+        X509Certificate2 certificate,
+        X509Certificate2Collection intermediates,
+        X509Certificate2Collection? authorities,
+        RevocationList revoked
+    )
     {
-        (Certificate, Intermediates, Authorities, Revoked) = (certificate, intermediates, authorities, revoked);
+        Certificate = certificate;
+        Intermediates = intermediates;
+        Authorities = authorities;
+        Revoked = revoked;
         Context = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
     }
 
@@ -36,8 +44,14 @@ public sealed class TlsMaterial
         var certificate = WithKey(settings, contents);
         chain[0].Dispose();
         chain.RemoveAt(0);
-        var authorities = settings.TrustedCaFile.Length > 0 ? Certificates(settings.Flag("trusted-ca-file"), settings.TrustedCaFile, contents.Authorities) : null;
-        var revoked = settings.CrlFile.Length > 0 ? RevocationList.Parse(settings.Flag("crl-file"), settings.CrlFile, contents.Revoked) : RevocationList.Empty;
+        var authorities =
+            settings.TrustedCaFile.Length > 0
+                ? Certificates(settings.Flag("trusted-ca-file"), settings.TrustedCaFile, contents.Authorities)
+                : null;
+        var revoked =
+            settings.CrlFile.Length > 0
+                ? RevocationList.Parse(settings.Flag("crl-file"), settings.CrlFile, contents.Revoked)
+                : RevocationList.Empty;
         return new TlsMaterial(certificate, chain, authorities, revoked);
     }
 
@@ -50,12 +64,16 @@ public sealed class TlsMaterial
         }
         catch (CryptographicException e)
         {
-            throw new NodeStartupException($"{flag}: a certificate in {path} can't be read ({e.Message}): write it anew, in PEM form");
+            throw new NodeStartupException(
+                $"{flag}: a certificate in {path} can't be read ({e.Message}): write it anew, in PEM form"
+            );
         }
 
         return certificates.Count > 0
             ? certificates
-            : throw new NodeStartupException($"{flag}: {path} holds no certificate in PEM form; one begins with -----BEGIN CERTIFICATE-----");
+            : throw new NodeStartupException(
+                $"{flag}: {path} holds no certificate in PEM form; one begins with -----BEGIN CERTIFICATE-----"
+            );
     }
 
     private static X509Certificate2 WithKey(TlsSettings settings, TlsContents contents)
@@ -65,12 +83,17 @@ public sealed class TlsMaterial
         if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
         {
             throw new NodeStartupException(
-                $"{flag}: the key in {settings.KeyFile} has a passphrase, which a server can't type: openssl pkey -in {settings.KeyFile} writes it without");
+                $"{flag}: the key in {settings.KeyFile} has a passphrase, which a server can't type: openssl "
+                    + $"pkey -in {settings.KeyFile} writes it without"
+            );
         }
 
         if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
         {
-            throw new NodeStartupException($"{flag}: {settings.KeyFile} holds no private key in PEM form; one begins with -----BEGIN PRIVATE KEY-----");
+            throw new NodeStartupException(
+                $"{flag}: {settings.KeyFile} holds no private key in PEM form; one begins with -----BEGIN "
+                    + "PRIVATE KEY-----"
+            );
         }
 
         try
@@ -80,8 +103,10 @@ public sealed class TlsMaterial
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {
             throw new NodeStartupException(
-                $"the key in {settings.KeyFile} ({flag}) does not belong to the first certificate in {settings.CertFile} ({settings.Flag("cert-file")}), or is damaged: " +
-                "'openssl pkey -pubout -in KEY' and 'openssl x509 -noout -pubkey -in CERTIFICATE' must print the same");
+                $"the key in {settings.KeyFile} ({flag}) does not belong to the first certificate in "
+                    + $"{settings.CertFile} ({settings.Flag("cert-file")}), or is damaged: 'openssl pkey -pubout "
+                    + "-in KEY' and 'openssl x509 -noout -pubkey -in CERTIFICATE' must print the same"
+            );
         }
     }
 }

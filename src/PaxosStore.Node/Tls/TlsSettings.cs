@@ -33,7 +33,9 @@ public sealed record TlsSettings
     /// <summary>Years that a certificate made by the node is valid.</summary>
     public int SelfSignedYears { get; init; } = 1;
 
-    /// <summary>Whether the other side must send a certificate. As in etcd, naming an authority requires it too.</summary>
+    /// <summary>
+    /// Whether the other side must send a certificate. As in etcd, naming an authority requires it too.
+    /// </summary>
     public bool IsMutual => ClientCertAuth || TrustedCaFile.Length > 0;
 
     /// <summary>The operator gives a certificate or a key.</summary>
@@ -43,11 +45,12 @@ public sealed record TlsSettings
     public bool IsSelfSigned => Auto && !HasFiles;
 
     /// <summary>The full flag for a name without prefix.</summary>
-    internal string Flag(string name) => name switch
-    {
-        "crl-file" when Prefix.Length == 0 => "--client-crl-file",
-        _ => $"--{Prefix}{name}",
-    };
+    internal string Flag(string name) =>
+        name switch
+        {
+            "crl-file" when Prefix.Length == 0 => "--client-crl-file",
+            _ => $"--{Prefix}{name}",
+        };
 
     /// <summary>Checks the settings against each other, before any file is read.</summary>
     /// <exception cref="NodeStartupException">A setting is missing or contradicts another one.</exception>
@@ -57,7 +60,9 @@ public sealed record TlsSettings
         if (!HasFiles && !Auto)
         {
             throw new NodeStartupException(
-                $"{url} is https: give the certificate with {Flag("cert-file")} and {Flag("key-file")}, or have one made with {Flag("auto-tls")}");
+                $"{url} is https: give the certificate with {Flag("cert-file")} and {Flag("key-file")}, or "
+                    + $"have one made with {Flag("auto-tls")}"
+            );
         }
 
         if (HasFiles && (CertFile.Length == 0 || KeyFile.Length == 0))
@@ -69,18 +74,24 @@ public sealed record TlsSettings
         if (IsMutual && TrustedCaFile.Length == 0)
         {
             throw new NodeStartupException(
-                $"{Flag("client-cert-auth")} is set: name the authorities whose certificates are accepted with {Flag("trusted-ca-file")}");
+                $"{Flag("client-cert-auth")} is set: name the authorities whose certificates are accepted "
+                    + $"with {Flag("trusted-ca-file")}"
+            );
         }
 
         if (AllowedNames.Count > 0 && AllowedHosts.Count > 0)
         {
-            throw new NodeStartupException($"{Flag("cert-allowed-cn")} and {Flag("cert-allowed-hostname")} exclude each other: give one of them");
+            throw new NodeStartupException(
+                $"{Flag("cert-allowed-cn")} and {Flag("cert-allowed-hostname")} exclude each other: give one of them"
+            );
         }
 
         if (!IsMutual && (AllowedNames.Count > 0 || AllowedHosts.Count > 0 || CrlFile.Length > 0))
         {
             throw new NodeStartupException(
-                $"the settings restrict which certificates are accepted, but require none: add {Flag("client-cert-auth")} and {Flag("trusted-ca-file")}");
+                "the settings restrict which certificates are accepted, but require none: add "
+                    + $"{Flag("client-cert-auth")} and {Flag("trusted-ca-file")}"
+            );
         }
     }
 }

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace PaxosStore.Node.Transport;
 
 /// <summary>
-/// One connection. The sending thread writes to the socket itself; messages that other threads send meanwhile go with its next write. A dedicated thread reads,
-/// so that a message wakes one thread instead of two.
+/// One connection. The sending thread writes to the socket itself; messages that other threads send meanwhile go with
+/// its next write. A dedicated thread reads, so that a message wakes one thread instead of two.
 /// </summary>
 internal sealed class PeerConnection : AssociationHandle
 {
@@ -17,10 +17,12 @@ internal sealed class PeerConnection : AssociationHandle
 
     private const int LengthBytes = 4;
 
-    // Maximum number of bytes that wait for a peer that does not read. Akka.Remote keeps further messages for a moment, then drops them.
+    // Maximum number of bytes that wait for a peer that does not read. Akka.Remote keeps further messages for a moment,
+    // then drops them.
     private const int MaxWaitingBytes = 16 << 20;
 
-    // A socket reports free space when at least a third of its buffer is free. A write of AtOnceBytes fits into that and returns at once, whatever the peer does.
+    // A socket reports free space when at least a third of its buffer is free. A write of AtOnceBytes fits into that
+    // and returns at once, whatever the peer does.
     private const int SocketBufferBytes = 4 << 20;
     private const int AtOnceBytes = 64 << 10;
 
@@ -39,14 +41,28 @@ internal sealed class PeerConnection : AssociationHandle
     private bool _writing;
     private bool _open = true;
 
-    public PeerConnection(Socket socket, Stream stream, Address local, Address remote, Action<PeerConnection> closed) : base(local, remote)
+    public PeerConnection(Socket socket, Stream stream, Address local, Address remote, Action<PeerConnection> closed)
+        : base(local, remote)
     {
-        (_socket, _stream, _closed) = (socket, stream, closed);
-        (socket.NoDelay, socket.SendBufferSize) = (true, SocketBufferBytes);
-        ReadHandlerSource = new TaskCompletionSource<IHandleEventListener>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _socket = socket;
+        _stream = stream;
+        _closed = closed;
+        socket.NoDelay = true;
+        socket.SendBufferSize = SocketBufferBytes;
+        ReadHandlerSource = new TaskCompletionSource<IHandleEventListener>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
         ReadHandlerSource.Task.ContinueWith(
-            listener => new Thread(() => Read(listener.Result), StackBytes) { IsBackground = true, Name = "peer" }.UnsafeStart(),
-            CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion, TaskScheduler.Default);
+            listener =>
+                new Thread(() => Read(listener.Result), StackBytes)
+                {
+                    IsBackground = true,
+                    Name = "peer",
+                }.UnsafeStart(),
+            CancellationToken.None,
+            TaskContinuationOptions.OnlyOnRanToCompletion,
+            TaskScheduler.Default
+        );
     }
 
     /// <summary>Sends a message. Returns false if too much waits already, or the connection has ended.</summary>
@@ -55,12 +71,24 @@ internal sealed class PeerConnection : AssociationHandle
         lock (_gate)
         {
             var end = _length + LengthBytes + payload.Length;
-            if (!_open || end > MaxWaitingBytes) return false;
-            if (end > _waiting.Length) Array.Resize(ref _waiting, Math.Max(Math.Max(end, SmallBufferBytes), _waiting.Length * 2));
+            if (!_open || end > MaxWaitingBytes)
+            {
+                return false;
+            }
+
+            if (end > _waiting.Length)
+            {
+                Array.Resize(ref _waiting, Math.Max(Math.Max(end, SmallBufferBytes), _waiting.Length * 2));
+            }
+
             BinaryPrimitives.WriteInt32LittleEndian(_waiting.AsSpan(_length), payload.Length);
             payload.Span.CopyTo(_waiting.AsSpan(_length + LengthBytes));
             _length = end;
-            if (_writing) return true;
+            if (_writing)
+            {
+                return true;
+            }
+
             _writing = true;
         }
 
@@ -76,7 +104,11 @@ internal sealed class PeerConnection : AssociationHandle
     {
         lock (_gate)
         {
-            if (!_open) return;
+            if (!_open)
+            {
+                return;
+            }
+
             _open = false;
         }
 
@@ -109,7 +141,10 @@ internal sealed class PeerConnection : AssociationHandle
     {
         try
         {
-            for (; !bytes.IsEmpty; bytes = Take()) await _stream.WriteAsync(bytes).ConfigureAwait(false);
+            for (; !bytes.IsEmpty; bytes = Take())
+            {
+                await _stream.WriteAsync(bytes).ConfigureAwait(false);
+            }
         }
         catch (Exception e) when (IsEnd(e))
         {
@@ -117,13 +152,19 @@ internal sealed class PeerConnection : AssociationHandle
         }
     }
 
-    /// <summary>Takes all waiting bytes, valid until the next call. If there are none, the next sender writes again.</summary>
+    /// <summary>
+    /// Takes all waiting bytes, valid until the next call. If there are none, the next sender writes again.
+    /// </summary>
     private ReadOnlyMemory<byte> Take()
     {
         lock (_gate)
         {
             var length = _length;
-            if (_written.Length > LargeBufferBytes) _written = [];
+            if (_written.Length > LargeBufferBytes)
+            {
+                _written = [];
+            }
+
             (_waiting, _written, _length, _writing) = (_written, _waiting, 0, length > 0);
             return _written.AsMemory(0, length);
         }
@@ -134,7 +175,7 @@ internal sealed class PeerConnection : AssociationHandle
         try
         {
             var buffer = new byte[SmallBufferBytes];
-            for (var length = 0; _stream.Read(buffer, length, buffer.Length - length) is > 0 and var read;)
+            for (var length = 0; _stream.Read(buffer, length, buffer.Length - length) is > 0 and var read; )
             {
                 length += read;
                 var isFull = length == buffer.Length;
@@ -142,7 +183,11 @@ internal sealed class PeerConnection : AssociationHandle
                 var rest = buffer.AsSpan(handed, length - handed);
                 length -= handed;
                 var size = Math.Max(needed, isFull ? AtOnceBytes : SmallBufferBytes);
-                if (size > buffer.Length || (buffer.Length > LargeBufferBytes && size <= AtOnceBytes)) buffer = new byte[size];
+                if (size > buffer.Length || (buffer.Length > LargeBufferBytes && size <= AtOnceBytes))
+                {
+                    buffer = new byte[size];
+                }
+
                 rest.CopyTo(buffer);
             }
         }
@@ -155,22 +200,37 @@ internal sealed class PeerConnection : AssociationHandle
         listener.Notify(new Disassociated(DisassociateInfo.Unknown));
     }
 
-    /// <summary>Passes complete frames on. Returns how many bytes they took, and how many the next frame needs.</summary>
+    /// <summary>
+    /// Passes complete frames on. Returns how many bytes they took, and how many the next frame needs.
+    /// </summary>
     private static int HandOver(ReadOnlySpan<byte> bytes, IHandleEventListener listener, out int needed)
     {
         var at = 0;
         while (true)
         {
             needed = LengthBytes;
-            if (bytes.Length - at < LengthBytes) return at;
+            if (bytes.Length - at < LengthBytes)
+            {
+                return at;
+            }
+
             var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[at..]);
-            if (length is < 0 or > MaxFrameBytes) throw new IOException($"a frame of {length} bytes");
+            if (length is < 0 or > MaxFrameBytes)
+            {
+                throw new IOException($"a frame of {length} bytes");
+            }
+
             needed += length;
-            if (bytes.Length - at < needed) return at;
+            if (bytes.Length - at < needed)
+            {
+                return at;
+            }
+
             listener.Notify(new InboundPayload(ByteString.CopyFrom(bytes.Slice(at + LengthBytes, length))));
             at += needed;
         }
     }
 
-    private static bool IsEnd(Exception e) => e is IOException or SocketException or ObjectDisposedException or InvalidOperationException;
+    private static bool IsEnd(Exception e) =>
+        e is IOException or SocketException or ObjectDisposedException or InvalidOperationException;
 }

@@ -9,7 +9,10 @@ using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Transport;
 
-/// <summary>Akka.Remote over plain sockets or TLS. The frames are those of Akka's own TCP transport, so applications that use it can join the cluster.</summary>
+/// <summary>
+/// Akka.Remote over plain sockets or TLS. The frames are those of Akka's own TCP transport, so applications that use it
+/// can join the cluster.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "Akka.Remote ends it with Shutdown.")]
 internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 {
@@ -25,9 +28,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     public PeerTransport(ActorSystem system, Config config)
     {
-        (System, Config) = (system, config);
+        System = system;
+        Config = config;
         var setup = system.Settings.Setup.Get<NodeSetup>().Value;
-        (_tls, _log) = (setup.Tls, setup.Log);
+        _tls = setup.Tls;
+        _log = setup.Log;
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
         MaximumPayloadBytes = PeerConnection.MaxFrameBytes;
     }
@@ -38,10 +43,16 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     {
         var address = Resolve(Config.GetString("hostname"));
         _listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        if (address.Equals(IPAddress.IPv6Any)) _listener.DualMode = true;
+        if (address.Equals(IPAddress.IPv6Any))
+        {
+            _listener.DualMode = true;
+        }
+
         _listener.Bind(new IPEndPoint(address, Config.GetInt("port")));
         _listener.Listen();
-        var listening = new TaskCompletionSource<IAssociationEventListener>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var listening = new TaskCompletionSource<IAssociationEventListener>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
         _ = AcceptAsync(_listener, listening.Task);
         return Task.FromResult((Local, listening));
     }
@@ -56,12 +67,18 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             limit.CancelAfter(MaxWait);
             await socket.ConnectAsync(host, remoteAddress.Port!.Value, limit.Token).ConfigureAwait(false);
             var stream = new NetworkStream(socket, ownsSocket: true);
-            return Open(socket, _tls is null ? stream : await _tls.CallAsync(stream, host, limit.Token).ConfigureAwait(false), remoteAddress);
+            return Open(
+                socket,
+                _tls is null ? stream : await _tls.CallAsync(stream, host, limit.Token).ConfigureAwait(false),
+                remoteAddress
+            );
         }
         catch (Exception e)
         {
             socket.Dispose();
-            throw new InvalidAssociationException(e is OperationCanceledException ? "it did not answer in time" : e.GetBaseException().Message);
+            throw new InvalidAssociationException(
+                e is OperationCanceledException ? "it did not answer in time" : e.GetBaseException().Message
+            );
         }
     }
 
@@ -70,14 +87,24 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         _closing.Cancel();
         _listener?.Dispose();
         PeerConnection[] open;
-        lock (_gate) open = [.. _connections];
-        foreach (var connection in open) connection.Close();
+        lock (_gate)
+        {
+            open = [.. _connections];
+        }
+
+        foreach (var connection in open)
+        {
+            connection.Close();
+        }
+
         return Task.FromResult(true);
     }
 
-    private Address Local => new(SchemeIdentifier, System.Name, Config.GetString("public-hostname"), Config.GetInt("public-port"));
+    private Address Local =>
+        new(SchemeIdentifier, System.Name, Config.GetString("public-hostname"), Config.GetInt("public-port"));
 
-    private static IPAddress Resolve(string host) => IPAddress.TryParse(host.Trim('[', ']'), out var address) ? address : Dns.GetHostAddresses(host)[0];
+    private static IPAddress Resolve(string host) =>
+        IPAddress.TryParse(host.Trim('[', ']'), out var address) ? address : Dns.GetHostAddresses(host)[0];
 
     private async Task AcceptAsync(Socket listener, Task<IAssociationEventListener> listening)
     {
@@ -91,7 +118,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             catch (SocketException e)
             {
                 // The caller hung up, or no file descriptor is left. Later callers may succeed.
-                if (_logThrottle.ShouldLog(e.Message)) _log.NotAccepted(e.Message);
+                if (_logThrottle.ShouldLog(e.Message))
+                {
+                    _log.NotAccepted(e.Message);
+                }
+
                 await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
@@ -109,27 +140,51 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
             var stream = new NetworkStream(socket, ownsSocket: true);
-            var secured = _tls is null ? stream : await _tls.AnswerAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
-            associations.Notify(new InboundAssociation(Open(socket, secured, new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port))));
+            var secured = _tls is null
+                ? stream
+                : await _tls.AnswerAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
+            associations.Notify(
+                new InboundAssociation(
+                    Open(
+                        socket,
+                        secured,
+                        new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port)
+                    )
+                )
+            );
         }
         catch (Exception e)
         {
             socket.Dispose();
             var reason = e is OperationCanceledException ? "the caller said nothing" : e.GetBaseException().Message;
-            if (!_closing.IsCancellationRequested && _logThrottle.ShouldLog(reason)) _log.HandshakeFailed(caller.ToString(), reason);
+            if (!_closing.IsCancellationRequested && _logThrottle.ShouldLog(reason))
+            {
+                _log.HandshakeFailed(caller.ToString(), reason);
+            }
         }
     }
 
     private PeerConnection Open(Socket socket, Stream stream, Address remote)
     {
         var connection = new PeerConnection(socket, stream, Local, remote, Forget);
-        lock (_gate) _connections.Add(connection);
-        if (_closing.IsCancellationRequested) connection.Close();
+        lock (_gate)
+        {
+            _connections.Add(connection);
+        }
+
+        if (_closing.IsCancellationRequested)
+        {
+            connection.Close();
+        }
+
         return connection;
     }
 
     private void Forget(PeerConnection connection)
     {
-        lock (_gate) _connections.Remove(connection);
+        lock (_gate)
+        {
+            _connections.Remove(connection);
+        }
     }
 }

@@ -19,38 +19,46 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
 
     public override int Identifier => AkkaNames.SerializerId;
 
-    public override string Manifest(object o) => o switch
-    {
-        PeerMessage => PeerManifest,
-        JournalBatch => JournalManifest,
-        FacadeRequest => AkkaNames.RequestManifest,
-        FacadeReply => AkkaNames.ReplyManifest,
-        JoinRequest => JoinRequestManifest,
-        JoinAnswer => JoinAnswerManifest,
-        _ => throw new ArgumentException($"no manifest for {o.GetType()}", nameof(o)),
-    };
+    public override string Manifest(object o) =>
+        o switch
+        {
+            PeerMessage => PeerManifest,
+            JournalBatch => JournalManifest,
+            FacadeRequest => AkkaNames.RequestManifest,
+            FacadeReply => AkkaNames.ReplyManifest,
+            JoinRequest => JoinRequestManifest,
+            JoinAnswer => JoinAnswerManifest,
+            _ => throw new ArgumentException($"no manifest for {o.GetType()}", nameof(o)),
+        };
 
-    public override byte[] ToBinary(object obj) => obj switch
-    {
-        PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
-        JournalBatch b => JournalCodec.Encode(b),
-        FacadeRequest r => FacadeCodec.Encode(r),
-        FacadeReply r => FacadeCodec.Encode(r),
-        JoinRequest r => WireCodec.ToWire(r).ToByteArray(),
-        JoinAnswer r => WireCodec.ToWire(r).ToByteArray(),
-        _ => throw new ArgumentException($"cannot serialize {obj.GetType()}", nameof(obj)),
-    };
+    public override byte[] ToBinary(object obj) =>
+        obj switch
+        {
+            PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
+            JournalBatch b => JournalCodec.Encode(b),
+            FacadeRequest r => FacadeCodec.Encode(r),
+            FacadeReply r => FacadeCodec.Encode(r),
+            JoinRequest r => WireCodec.ToWire(r).ToByteArray(),
+            JoinAnswer r => WireCodec.ToWire(r).ToByteArray(),
+            _ => throw new ArgumentException($"cannot serialize {obj.GetType()}", nameof(obj)),
+        };
 
-    public override object FromBinary(byte[] bytes, string manifest) => manifest switch
-    {
-        PeerManifest => WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))),
-        JournalManifest => JournalCodec.Decode(bytes),
-        AkkaNames.RequestManifest => FacadeCodec.DecodeRequest(bytes),
-        AkkaNames.ReplyManifest => FacadeCodec.DecodeReply(bytes),
-        JoinRequestManifest => WireCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
-        JoinAnswerManifest => WireCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
-        _ => throw new ArgumentException($"unknown manifest '{manifest}': is a newer node talking to an older one?", nameof(manifest)),
-    };
+    public override object FromBinary(byte[] bytes, string manifest) =>
+        manifest switch
+        {
+            PeerManifest => WireCodec.FromWire(
+                WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))
+            ),
+            JournalManifest => JournalCodec.Decode(bytes),
+            AkkaNames.RequestManifest => FacadeCodec.DecodeRequest(bytes),
+            AkkaNames.ReplyManifest => FacadeCodec.DecodeReply(bytes),
+            JoinRequestManifest => WireCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
+            JoinAnswerManifest => WireCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
+            _ => throw new ArgumentException(
+                $"unknown manifest '{manifest}': is a newer node talking to an older one?",
+                nameof(manifest)
+            ),
+        };
 
     private static byte[] Counted(Counter<long>? counter, byte[] bytes)
     {

@@ -7,8 +7,8 @@ using PaxosStore.Node.Tls;
 namespace PaxosStore.Node.Wire;
 
 /// <summary>
-/// Logs one line when the connection to a peer opens, ends or fails to open. Akka.Remote reports every lost connection as an error with a stack trace, and some
-/// failed attempts too; <see cref="Hide"/> keeps those reports out of the log.
+/// Logs one line when the connection to a peer opens, ends or fails to open. Akka.Remote reports every lost connection
+/// as an error with a stack trace, and some failed attempts too; <see cref="Hide"/> keeps those reports out of the log.
 /// </summary>
 internal sealed class PeerLinkLog : ReceiveActor
 {
@@ -18,18 +18,31 @@ internal sealed class PeerLinkLog : ReceiveActor
     public PeerLinkLog(ILogger log, LogThrottle logThrottle)
     {
         // This node sends on its own connections only. Inbound ones say nothing about the way to the peer.
-        Receive<AssociatedEvent>(e => !e.IsInbound && _connected.Add(e.RemoteAddress), e => log.PeerConnected(At(e.RemoteAddress)));
-        Receive<DisassociatedEvent>(e => !e.IsInbound && _connected.Remove(e.RemoteAddress), e => log.PeerLost(At(e.RemoteAddress)));
+        Receive<AssociatedEvent>(
+            e => !e.IsInbound && _connected.Add(e.RemoteAddress),
+            e => log.PeerConnected(At(e.RemoteAddress))
+        );
+        Receive<DisassociatedEvent>(
+            e => !e.IsInbound && _connected.Remove(e.RemoteAddress),
+            e => log.PeerLost(At(e.RemoteAddress))
+        );
         Receive<AssociationErrorEvent>(e =>
         {
-            var (address, reason) = (At(e.RemoteAddress), e.Cause.GetBaseException().Message);
-            if (!e.IsInbound && logThrottle.ShouldLog($"{address} {reason}")) log.PeerUnreachable(address, reason);
+            var address = At(e.RemoteAddress);
+            var reason = e.Cause.GetBaseException().Message;
+            if (!e.IsInbound && logThrottle.ShouldLog($"{address} {reason}"))
+            {
+                log.PeerUnreachable(address, reason);
+            }
         });
     }
 
     /// <summary>Excludes Akka.Remote's own reports, among them those about invalid data from strangers.</summary>
     public static LogFilterBuilder Hide(LogFilterBuilder filters) =>
-        filters.ExcludeMessageContaining("No response from remote").ExcludeMessageContaining("Error while decoding incoming Akka PDU").Add(new LostConnectionFilter());
+        filters
+            .ExcludeMessageContaining("No response from remote")
+            .ExcludeMessageContaining("Error while decoding incoming Akka PDU")
+            .Add(new LostConnectionFilter());
 
     protected override void PreStart() => Context.System.EventStream.Subscribe(Self, typeof(AssociationEvent));
 
@@ -42,6 +55,9 @@ internal sealed class PeerLinkLog : ReceiveActor
         public override LogFilterType FilterType => LogFilterType.Content;
 
         public override LogFilterDecision ShouldKeepMessage(LogEvent content, string? expandedMessage = null) =>
-            content.Message?.ToString() == Lost && content.LogSource.Contains("endpointManager", StringComparison.Ordinal) ? LogFilterDecision.Drop : LogFilterDecision.NoDecision;
+            content.Message?.ToString() == Lost
+            && content.LogSource.Contains("endpointManager", StringComparison.Ordinal)
+                ? LogFilterDecision.Drop
+                : LogFilterDecision.NoDecision;
     }
 }

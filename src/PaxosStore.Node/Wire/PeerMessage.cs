@@ -12,7 +12,9 @@ internal sealed record PeerMessage(ulong ClusterId, NodeId From, Message Message
     internal byte[]? Encoded { get; set; }
 }
 
-/// <summary>Checksum of the sender's state after a slot. Nodes that applied the same log have the same checksum.</summary>
+/// <summary>
+/// Checksum of the sender's state after a slot. Nodes that applied the same log have the same checksum.
+/// </summary>
 /// <param name="Slot">The last applied slot.</param>
 /// <param name="Checksum">See <see cref="KvView.Checksum"/>.</param>
 internal sealed record StateChecksum(Slot Slot, UInt128 Checksum) : Message;

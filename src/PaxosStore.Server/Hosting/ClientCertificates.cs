@@ -26,12 +26,23 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     internal void Open()
     {
         var urls = CrossChecks.TlsUrls(options).ToArray();
-        if (urls.Length == 0) return;
+        if (urls.Length == 0)
+        {
+            return;
+        }
+
         var settings = _options.Settings;
         if (settings.IsSelfSigned)
         {
-            var hosts = urls.Concat(options.Node.AdvertiseClientUrls).Where(url => !OptionValue.IsWildcard(url)).Select(url => url.DnsSafeHost);
-            settings = SelfSigned.Provide(settings, Path.Combine(options.Node.DataDirectory, "fixtures", "client"), hosts.Append("localhost"), time);
+            var hosts = urls.Concat(options.Node.AdvertiseClientUrls)
+                .Where(url => !OptionValue.IsWildcard(url))
+                .Select(url => url.DnsSafeHost);
+            settings = SelfSigned.Provide(
+                settings,
+                Path.Combine(options.Node.DataDirectory, "fixtures", "client"),
+                hosts.Append("localhost"),
+                time
+            );
         }
 
         _files = TlsFiles.Open(settings, logger, time);
@@ -46,34 +57,71 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         answer.EnabledSslProtocols = _options.Protocols;
         answer.CipherSuitesPolicy = _suites;
         answer.AllowRenegotiation = false;
-        if (!_files.Settings.IsMutual) return;
+        if (!_files.Settings.IsMutual)
+        {
+            return;
+        }
+
         answer.ClientCertificateRequired = true;
         answer.CertificateChainPolicy = CertificateCheck.Policy(material, null, CertificateUse.Client);
-        answer.RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(material, certificate, chain);
+        answer.RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
+            Accepts(material, certificate, chain);
     }
 
     /// <summary>Logs a warning, at most once in a while.</summary>
     protected override void GreetingBroken(EndPoint? from, Exception reason)
     {
-        if (_logThrottle.ShouldLog(reason.GetType().Name)) Log.GreetingBroken(logger, from, reason.Message);
+        if (_logThrottle.ShouldLog(reason.GetType().Name))
+        {
+            Log.GreetingBroken(logger, from, reason.Message);
+        }
     }
 
     private bool Accepts(TlsMaterial material, X509Certificate? certificate, X509Chain? chain)
     {
-        if (certificate is not X509Certificate2 shown) return false;
-        if (CertificateCheck.Refusal(_files!.Settings, material, shown, chain?.ChainPolicy.ExtraStore, CertificateUse.Client) is not { } reason) return true;
-        if (_logThrottle.ShouldLog($"{shown.Subject} {reason}")) Log.ClientRefused(logger, shown.Subject, reason);
+        if (certificate is not X509Certificate2 shown)
+        {
+            return false;
+        }
+
+        if (
+            CertificateCheck.Refusal(
+                _files!.Settings,
+                material,
+                shown,
+                chain?.ChainPolicy.ExtraStore,
+                CertificateUse.Client
+            )
+            is not { } reason
+        )
+        {
+            return true;
+        }
+
+        if (_logThrottle.ShouldLog($"{shown.Subject} {reason}"))
+        {
+            Log.ClientRefused(logger, shown.Subject, reason);
+        }
+
         return false;
     }
 
-    /// <exception cref="NodeStartupException">TLS of this operating system does not let programs choose cipher suites.</exception>
+    /// <exception cref="NodeStartupException">
+    /// TLS of this operating system does not let programs choose cipher suites.
+    /// </exception>
     private CipherSuitesPolicy? Suites()
     {
-        if (_options.CipherSuites.Count == 0) return null;
+        if (_options.CipherSuites.Count == 0)
+        {
+            return null;
+        }
+
         if (OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
         {
             throw new NodeStartupException(
-                $"--{TlsOptions.CipherSuites}: TLS of this operating system does not let programs choose cipher suites; leave the flag out and set them in the system");
+                $"--{TlsOptions.CipherSuites}: TLS of this operating system does not let programs choose "
+                    + "cipher suites; leave the flag out and set them in the system"
+            );
         }
 
         return new CipherSuitesPolicy(_options.CipherSuites);

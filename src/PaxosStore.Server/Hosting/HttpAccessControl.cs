@@ -5,7 +5,8 @@ using PaxosStore.Server.Options;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Access rules of the HTTP pages, as in etcd: by which host names clients may call them, which web pages may read them, and which pages the metrics ports serve.
+/// Access rules of the HTTP pages, as in etcd: by which host names clients may call them, which web pages may read
+/// them, and which pages the metrics ports serve.
 /// </summary>
 internal static class HttpAccessControl
 {
@@ -14,21 +15,35 @@ internal static class HttpAccessControl
 
     internal static void Use(WebApplication app, ServerOptions options)
     {
-        var (origins, hosts) = (options.Get(OptionTable.Cors), options.Get(OptionTable.HostWhitelist));
+        var origins = options.Get(OptionTable.Cors);
+        var hosts = options.Get(OptionTable.HostWhitelist);
         var metricsPorts = options.Get(OptionTable.ListenMetricsUrls).Select(url => url.Port).ToHashSet();
         app.Use((context, next) => HandleAsync(context, next, origins, hosts, metricsPorts));
     }
 
-    private static Task HandleAsync(HttpContext context, RequestDelegate next, string[] origins, string[] hosts, HashSet<int> metricsPorts)
+    private static Task HandleAsync(
+        HttpContext context,
+        RequestDelegate next,
+        string[] origins,
+        string[] hosts,
+        HashSet<int> metricsPorts
+    )
     {
         var request = context.Request;
-        if (metricsPorts.Contains(context.Connection.LocalPort) && !MetricsPages.Any(page => request.Path.StartsWithSegments(page)))
+        if (
+            metricsPorts.Contains(context.Connection.LocalPort)
+            && !MetricsPages.Any(page => request.Path.StartsWithSegments(page))
+        )
         {
             context.Response.StatusCode = StatusCodes.Status404NotFound;
             return Task.CompletedTask;
         }
 
-        if (IsGrpc(request)) return next(context);
+        if (IsGrpc(request))
+        {
+            return next(context);
+        }
+
         if (!request.IsHttps && !hosts.Contains(All) && !hosts.Contains(request.Host.Host))
         {
             context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
@@ -36,21 +51,32 @@ internal static class HttpAccessControl
         }
 
         AllowOrigin(context, origins);
-        if (!HttpMethods.IsOptions(request.Method)) return next(context);
+        if (!HttpMethods.IsOptions(request.Method))
+        {
+            return next(context);
+        }
+
         context.Response.StatusCode = StatusCodes.Status200OK;
         return Task.CompletedTask;
     }
 
     private static string Rebinding(string host) =>
-        $"Host \"{host}\" is not in --host-whitelist. Web pages must not reach a server under a name they chose (CVE-2018-5702): " +
-        "add the name if it is this node's, or use https.\n";
+        $"Host \"{host}\" is not in --host-whitelist. Web pages must not reach a server under a name they "
+        + "chose (CVE-2018-5702): add the name if it is this node's, or use https.\n";
 
-    private static bool IsGrpc(HttpRequest request) => request.ContentType?.StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase) == true;
+    private static bool IsGrpc(HttpRequest request) =>
+        request.ContentType?.StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase) == true;
 
     private static void AllowOrigin(HttpContext context, string[] origins)
     {
-        var origin = origins.Contains(All) ? All : origins.FirstOrDefault(allowed => context.Request.Headers.Origin == allowed);
-        if (origin is null) return;
+        var origin = origins.Contains(All)
+            ? All
+            : origins.FirstOrDefault(allowed => context.Request.Headers.Origin == allowed);
+        if (origin is null)
+        {
+            return;
+        }
+
         var headers = context.Response.Headers;
         headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
         headers.AccessControlAllowOrigin = origin;

@@ -31,11 +31,18 @@ internal static class Lifecycle
 
     /// <summary>The version without its build metadata.</summary>
     internal static string Version { get; } =
-        (typeof(Lifecycle).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "0").Split('+')[0];
+        (
+            typeof(Lifecycle).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion
+            ?? "0"
+        ).Split('+')[0];
 
     /// <summary>Reads the options, then runs until a signal or a failure ends the process.</summary>
     internal static async Task<int> MainAsync(
-        IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment, TextWriter output, TextWriter errors)
+        IReadOnlyList<string> arguments,
+        IReadOnlyDictionary<string, string> environment,
+        TextWriter output,
+        TextWriter errors
+    )
     {
         ServerOptions options;
         try
@@ -43,7 +50,9 @@ internal static class Lifecycle
             var commandLine = CommandLine.Parse(arguments);
             if (commandLine.ShowHelp || commandLine.ShowVersion)
             {
-                await output.WriteAsync(commandLine.ShowHelp ? HelpText.Render() : VersionText(EtcdPersona.IsOn(environment)));
+                await output.WriteAsync(
+                    commandLine.ShowHelp ? HelpText.Render() : VersionText(EtcdPersona.IsOn(environment))
+                );
                 return Success;
             }
 
@@ -59,12 +68,26 @@ internal static class Lifecycle
         return await RunAsync(options);
     }
 
-    /// <summary>The output of <c>--version</c>. Under etcd's name, it starts with the line that etcd's users look for.</summary>
+    /// <summary>
+    /// The output of <c>--version</c>. Under etcd's name, it starts with the line that etcd's users look for.
+    /// </summary>
     internal static string VersionText(bool asEtcd)
     {
         string[] lines = [$"PaxosStore Version: {Version}", $"etcd Version: {new EtcdApiOptions().ReportedVersion}"];
-        if (asEtcd) Array.Reverse(lines);
-        return string.Join('\n', [.. lines, $"Runtime: {RuntimeInformation.FrameworkDescription}", $"OS/Arch: {RuntimeInformation.RuntimeIdentifier}", ""]);
+        if (asEtcd)
+        {
+            Array.Reverse(lines);
+        }
+
+        return string.Join(
+            '\n',
+            [
+                .. lines,
+                $"Runtime: {RuntimeInformation.FrameworkDescription}",
+                $"OS/Arch: {RuntimeInformation.RuntimeIdentifier}",
+                "",
+            ]
+        );
     }
 
     private static async Task<int> RunAsync(ServerOptions options)
@@ -72,14 +95,22 @@ internal static class Lifecycle
         await using var app = ServerApp.Build(options);
         var logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server");
         logger.Starting(Version, options.Node.Name, Environment.Version.ToString(), Environment.ProcessId);
-        foreach (var notice in options.Notices) logger.Notice(notice);
+        foreach (var notice in options.Notices)
+        {
+            logger.Notice(notice);
+        }
+
         using var manager = new ServiceManager(logger);
         try
         {
             Ports.RequireFree(CrossChecks.Listened(options));
 
             // A self-signed certificate goes into the data directory, so the node must accept that directory first.
-            if (options.ClientTls.Settings.IsSelfSigned) app.Services.GetRequiredService<PaxosNode>();
+            if (options.ClientTls.Settings.IsSelfSigned)
+            {
+                app.Services.GetRequiredService<PaxosNode>();
+            }
+
             app.Services.GetRequiredService<ClientCertificates>().Open();
             ServerApp.MapApis(app, options);
             await app.StartAsync(app.Lifetime.ApplicationStopping);
@@ -106,14 +137,20 @@ internal static class Lifecycle
     }
 
     /// <summary>The message of an expected failure; null for an unexpected one.</summary>
-    private static string? Expected(Exception failure) => failure switch
-    {
-        NodeStartupException or IOException => failure.Message,
-        AggregateException { InnerExceptions: [var one] } => Expected(one),
-        _ => null,
-    };
+    private static string? Expected(Exception failure) =>
+        failure switch
+        {
+            NodeStartupException or IOException => failure.Message,
+            AggregateException { InnerExceptions: [var one] } => Expected(one),
+            _ => null,
+        };
 
-    private static async Task<int> ServeAsync(WebApplication app, ServerOptions options, ServiceManager manager, ILogger logger)
+    private static async Task<int> ServeAsync(
+        WebApplication app,
+        ServerOptions options,
+        ServiceManager manager,
+        ILogger logger
+    )
     {
         var node = app.Services.GetRequiredService<PaxosNode>();
         var stopping = Task.Delay(Timeout.InfiniteTimeSpan, app.Lifetime.ApplicationStopping);
@@ -126,12 +163,22 @@ internal static class Lifecycle
 
         using var pace = WorkerPace.Keep();
         await Task.WhenAny(node.Failed, stopping);
-        if (!node.Failed.IsCompleted) return Success;
+        if (!node.Failed.IsCompleted)
+        {
+            return Success;
+        }
+
         logger.NodeFailed(await node.Failed);
         return Failure;
     }
 
-    private static async Task WaitReadyAsync(WebApplication app, Task stopping, ServerOptions options, ServiceManager manager, ILogger logger)
+    private static async Task WaitReadyAsync(
+        WebApplication app,
+        Task stopping,
+        ServerOptions options,
+        ServiceManager manager,
+        ILogger logger
+    )
     {
         var node = app.Services.GetRequiredService<PaxosNode>();
         var watch = Stopwatch.StartNew();
@@ -141,7 +188,11 @@ internal static class Lifecycle
             using var waited = new CancellationTokenSource();
             var first = await Task.WhenAny(node.Ready, node.Failed, stopping, Task.Delay(maxWait, waited.Token));
             await waited.CancelAsync();
-            if (first == node.Ready || first == node.Failed || first == stopping) return;
+            if (first == node.Ready || first == node.Failed || first == stopping)
+            {
+                return;
+            }
+
             maxWait = ReportInterval;
             if (app.Services.GetRequiredService<IKvStore>().Status.Members.Count < 2)
             {
@@ -150,11 +201,14 @@ internal static class Lifecycle
                 continue;
             }
 
-            var members = string.Join(',', options.Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}"));
+            var members = string.Join(
+                ',',
+                options.Node.InitialCluster.Select(member => $"{member.Key}@{member.Value.Authority}")
+            );
             logger.Waiting(members, (long)watch.Elapsed.TotalSeconds);
 
-            // Reports ready without a majority. A unit that fails while the other members are not started yet would restart over and over, and no majority
-            // could form.
+            // Reports ready without a majority. A unit that fails while the other members are not started yet would
+            // restart over and over, and no majority could form.
             manager.Ready($"waiting for a majority of the members {members}");
         }
     }
@@ -163,12 +217,24 @@ internal static class Lifecycle
     {
         var node = options.Node;
         var status = app.Services.GetRequiredService<IKvStore>().Status;
-        var sinceStart = TimeProvider.System.GetUtcNow() - new DateTimeOffset(Process.GetCurrentProcess().StartTime.ToUniversalTime());
-        logger.Ready(node.Name, Join(node.ListenClientUrls), Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]), Join([node.ListenPeerUrl]),
+        var sinceStart =
+            TimeProvider.System.GetUtcNow()
+            - new DateTimeOffset(Process.GetCurrentProcess().StartTime.ToUniversalTime());
+        logger.Ready(
+            node.Name,
+            Join(node.ListenClientUrls),
+            Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
+            Join([node.ListenPeerUrl]),
             LineFormatter.Quoted(node.DataDirectory),
-            status.MemberId.ToString("x"), status.ClusterId.ToString("x"), (long)sinceStart.TotalMilliseconds);
+            status.MemberId.ToString("x"),
+            status.ClusterId.ToString("x"),
+            (long)sinceStart.TotalMilliseconds
+        );
         logger.Hint($"etcdctl --endpoints={Reachable(node.ListenClientUrls[0])} put hello world");
-        if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url)) logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
+        if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
+        {
+            logger.Hint($"zkCli.sh -server {Reachable(url)} create /hello world");
+        }
     }
 
     private static string Reachable(Uri url)
@@ -187,7 +253,11 @@ internal static class Lifecycle
         try
         {
             // Hand over while the APIs are still open, so that clients only wait until another node leads.
-            if (code == Success && app.Services.GetService<PaxosNode>() is { } node) await node.HandOverAsync();
+            if (code == Success && app.Services.GetService<PaxosNode>() is { } node)
+            {
+                await node.HandOverAsync();
+            }
+
             await app.StopAsync(CancellationToken.None).WaitAsync(LongestStop);
             logger.Stopped(watch.ElapsedMilliseconds);
         }
@@ -207,5 +277,6 @@ internal static class Lifecycle
     }
 
     private static bool IsTimeout(Exception failure) =>
-        failure is OperationCanceledException or TimeoutException || (failure is AggregateException many && many.InnerExceptions.All(IsTimeout));
+        failure is OperationCanceledException or TimeoutException
+        || (failure is AggregateException many && many.InnerExceptions.All(IsTimeout));
 }

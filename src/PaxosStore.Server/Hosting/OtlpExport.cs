@@ -13,12 +13,19 @@ internal static class OtlpExport
 {
     public static void AddOtlpExport(this WebApplicationBuilder builder, string memberName)
     {
-        var variables = new ConfigurationBuilder().AddEnvironmentVariables().Build().AsEnumerable()
+        var variables = new ConfigurationBuilder()
+            .AddEnvironmentVariables()
+            .Build()
+            .AsEnumerable()
             .Where(variable => variable.Key.StartsWith("OTEL_", StringComparison.Ordinal));
         builder.Configuration.AddInMemoryCollection(variables);
-        var telemetry = builder.Services.AddOpenTelemetry().ConfigureResource(resource => resource
-            .AddService("paxosstore", serviceVersion: Lifecycle.Version, serviceInstanceId: memberName)
-            .AddEnvironmentVariableDetector());
+        var telemetry = builder
+            .Services.AddOpenTelemetry()
+            .ConfigureResource(resource =>
+                resource
+                    .AddService("paxosstore", serviceVersion: Lifecycle.Version, serviceInstanceId: memberName)
+                    .AddEnvironmentVariableDetector()
+            );
         if (IsExported(builder.Configuration, "TRACES"))
         {
             telemetry.WithTracing(traces => traces.AddSource("PaxosStore.*").AddOtlpExporter());

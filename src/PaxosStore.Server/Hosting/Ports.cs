@@ -8,16 +8,25 @@ namespace PaxosStore.Server.Hosting;
 internal static class Ports
 {
     /// <summary>The IP address to bind; for localhost the IPv4 loopback address.</summary>
-    internal static IPAddress Address(Uri url) => url.DnsSafeHost == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
+    internal static IPAddress Address(Uri url) =>
+        url.DnsSafeHost == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
 
     /// <summary>Whether a listener on the first address also gets connections to the second.</summary>
     internal static bool Covers(Uri first, Uri second)
     {
-        var (all, one) = (Address(first), Address(second));
-        return first.Port == second.Port && (all.Equals(one) || all.Equals(IPAddress.IPv6Any) || (all.Equals(IPAddress.Any) && one.AddressFamily == AddressFamily.InterNetwork));
+        var all = Address(first);
+        var one = Address(second);
+        return first.Port == second.Port
+            && (
+                all.Equals(one)
+                || all.Equals(IPAddress.IPv6Any)
+                || (all.Equals(IPAddress.Any) && one.AddressFamily == AddressFamily.InterNetwork)
+            );
     }
 
-    /// <summary>Binds every address once before the node starts, so that the operator reads which one is taken and what to do.</summary>
+    /// <summary>
+    /// Binds every address once before the node starts, so that the operator reads which one is taken and what to do.
+    /// </summary>
     /// <exception cref="NodeStartupException">An address can't be bound.</exception>
     internal static void RequireFree(IEnumerable<(string Flag, Uri Url)> listened)
     {
@@ -27,7 +36,11 @@ internal static class Ports
             try
             {
                 using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-                if (endpoint.Address.Equals(IPAddress.IPv6Any)) socket.DualMode = true;
+                if (endpoint.Address.Equals(IPAddress.IPv6Any))
+                {
+                    socket.DualMode = true;
+                }
+
                 socket.Bind(endpoint);
                 socket.Listen();
             }
@@ -39,13 +52,16 @@ internal static class Ports
     }
 
     /// <summary>The reason why an address can't be bound, with the next step.</summary>
-    internal static string Explain(string flag, Uri url, SocketError error, string message) => error switch
-    {
-        SocketError.AddressAlreadyInUse =>
-            $"port {url.Port} is in use: can't listen on {url.Authority}. Stop the program that has it (ss -ltnp shows which), " +
-            $"or choose another address with {flag}",
-        SocketError.AddressNotAvailable => $"{url.Authority} is not an address of this machine: choose one that is with {flag}",
-        SocketError.AccessDenied => $"port {url.Port} may only be used by privileged programs: choose one above 1023 with {flag}",
-        _ => $"can't listen on {url.Authority} ({message}): choose another address with {flag}",
-    };
+    internal static string Explain(string flag, Uri url, SocketError error, string message) =>
+        error switch
+        {
+            SocketError.AddressAlreadyInUse =>
+                $"port {url.Port} is in use: can't listen on {url.Authority}. Stop the program that has it "
+                    + $"(ss -ltnp shows which), or choose another address with {flag}",
+            SocketError.AddressNotAvailable =>
+                $"{url.Authority} is not an address of this machine: choose one that is with {flag}",
+            SocketError.AccessDenied =>
+                $"port {url.Port} may only be used by privileged programs: choose one above 1023 with {flag}",
+            _ => $"can't listen on {url.Authority} ({message}): choose another address with {flag}",
+        };
 }

@@ -27,8 +27,11 @@ internal static class ServerApp
     /// <summary>Builds the application. The node and the APIs start later.</summary>
     internal static WebApplication Build(ServerOptions options)
     {
-        // An empty builder: appsettings.json and ASPNETCORE_ variables must not act beside the options, and nothing unused is loaded.
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "PaxosStore.Server" });
+        // An empty builder: appsettings.json and ASPNETCORE_ variables must not act beside the options, and nothing
+        // unused is loaded.
+        var builder = WebApplication.CreateEmptyBuilder(
+            new WebApplicationOptions { ApplicationName = "PaxosStore.Server" }
+        );
         builder.Services.AddSingleton(TimeProvider.System);
         AddLogging(builder.Logging, options.Get(OptionTable.Level), options.Get(OptionTable.LogsJson));
         builder.AddOtlpExport(options.Node.Name);
@@ -36,7 +39,10 @@ internal static class ServerApp
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
         builder.Services.AddSingleton(provider => new ClientCertificates(
-            options, provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server.Tls"), provider.GetRequiredService<TimeProvider>()));
+            options,
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server.Tls"),
+            provider.GetRequiredService<TimeProvider>()
+        ));
         builder.Services.AddRouting();
         builder.Services.AddPaxosStore(options.Node);
         builder.Services.Configure<CommonOptions>(common =>
@@ -64,24 +70,47 @@ internal static class ServerApp
         // The exporter must listen before the node records its first measurements.
         app.Services.GetRequiredService<MeterProvider>();
         HttpAccessControl.Use(app, options);
-        if (options.ConsulUrls.Count > 0) app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);
-        if (options.ZooKeeperUrls.Count > 0) app.MapZooKeeperCommands();
+        if (options.ConsulUrls.Count > 0)
+        {
+            app.MapConsulApi([.. options.ConsulUrls.Select(url => url.Port)]);
+        }
+
+        if (options.ZooKeeperUrls.Count > 0)
+        {
+            app.MapZooKeeperCommands();
+        }
+
         app.MapEtcdApi();
     }
 
     private static void AddConsul(IServiceCollection services, ServerOptions options)
     {
-        if (options.ConsulUrls.Count == 0) return;
+        if (options.ConsulUrls.Count == 0)
+        {
+            return;
+        }
+
         services.AddConsulApi(new ServerPlace(options.Node.Name, options.Node.AdvertiseClientUrls[0].Host));
         services.AddConsulChecks(options.Get(OptionTable.ConsulCheckNetworks));
         var port = options.Get(OptionTable.ConsulDnsPort);
-        if (port == 0) return;
-        foreach (var url in options.ConsulUrls.DistinctBy(url => url.Host)) services.AddConsulDns(new IPEndPoint(Ports.Address(url), port));
+        if (port == 0)
+        {
+            return;
+        }
+
+        foreach (var url in options.ConsulUrls.DistinctBy(url => url.Host))
+        {
+            services.AddConsulDns(new IPEndPoint(Ports.Address(url), port));
+        }
     }
 
     private static void AddZooKeeper(IServiceCollection services, ServerOptions options)
     {
-        if (options.ZooKeeperUrls is not [var first, ..]) return;
+        if (options.ZooKeeperUrls is not [var first, ..])
+        {
+            return;
+        }
+
         services.AddZooKeeperApi(api =>
         {
             api.ClientPort = first.Port;
@@ -99,18 +128,35 @@ internal static class ServerApp
         Bound(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 
-        foreach (var url in Cleartext(options.Node.ListenClientUrls)) kestrel.ListenShared(Ports.Address(url), url.Port);
+        foreach (var url in Cleartext(options.Node.ListenClientUrls))
+        {
+            kestrel.ListenShared(Ports.Address(url), url.Port);
+        }
+
         foreach (var url in Cleartext(CrossChecks.Http1Urls(options)))
+        {
             kestrel.Listen(Ports.Address(url), url.Port, port => port.Protocols = HttpProtocols.Http1);
-        foreach (var url in CrossChecks.TlsUrls(options).Except(options.ZooKeeperUrls)) kestrel.Listen(Ports.Address(url), url.Port, tls.Use);
-        foreach (var url in options.ZooKeeperUrls) kestrel.Listen(Ports.Address(url), url.Port, port => port.UseZooKeeper(NodeSettings.IsTls(url) ? tls : null));
+        }
+
+        foreach (var url in CrossChecks.TlsUrls(options).Except(options.ZooKeeperUrls))
+        {
+            kestrel.Listen(Ports.Address(url), url.Port, tls.Use);
+        }
+
+        foreach (var url in options.ZooKeeperUrls)
+        {
+            kestrel.Listen(Ports.Address(url), url.Port, port =>
+                port.UseZooKeeper(NodeSettings.IsTls(url) ? tls : null)
+            );
+        }
     }
 
     private static IEnumerable<Uri> Cleartext(IEnumerable<Uri> urls) => urls.Where(url => !NodeSettings.IsTls(url));
 
     private static void Bound(Http2Limits http2, ServerOptions options)
     {
-        http2.MaxStreamsPerConnection = (int)Math.Min(options.Get(OptionTable.MaxConcurrentStreams), http2.MaxStreamsPerConnection);
+        http2.MaxStreamsPerConnection = (int)
+            Math.Min(options.Get(OptionTable.MaxConcurrentStreams), http2.MaxStreamsPerConnection);
         http2.KeepAlivePingDelay = OrNever(options.Get(OptionTable.KeepAliveInterval));
         http2.KeepAlivePingTimeout = OrNever(options.Get(OptionTable.KeepAliveTimeout));
     }
@@ -120,12 +166,18 @@ internal static class ServerApp
     private static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
     {
         // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
-        var others = level == LogLevel.Debug ? LogLevel.Information : level > LogLevel.Warning ? level : LogLevel.Warning;
+        var others =
+            level == LogLevel.Debug ? LogLevel.Information
+            : level > LogLevel.Warning ? level
+            : LogLevel.Warning;
         logging.SetMinimumLevel(others);
         logging.AddFilter("PaxosStore", level);
 
         // While this category is enabled, each request gets an activity and a scope. It logs nothing useful here.
-        if (level != LogLevel.Debug) logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
+        if (level != LogLevel.Debug)
+        {
+            logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
+        }
 
         // Lifecycle logs failures to start and to stop.
         logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.Critical);

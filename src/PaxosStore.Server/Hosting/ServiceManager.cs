@@ -7,7 +7,8 @@ using PaxosStore.Server.Logging;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Reports the state of the process to systemd, for units of <c>Type=notify</c>. The library's own lifetime would report "ready" as soon as the ports are open.
+/// Reports the state of the process to systemd, for units of <c>Type=notify</c>. The library's own lifetime would
+/// report "ready" as soon as the ports are open.
 /// </summary>
 internal sealed class ServiceManager : IDisposable
 {
@@ -22,15 +23,34 @@ internal sealed class ServiceManager : IDisposable
         _logger = logger;
 
         // A unit with WatchdogSec= expects a sign of life within that time. Half of it leaves room for a busy machine.
-        if (!long.TryParse(Environment.GetEnvironmentVariable("WATCHDOG_USEC"), NumberStyles.None, CultureInfo.InvariantCulture, out var microseconds)) return;
+        if (
+            !long.TryParse(
+                Environment.GetEnvironmentVariable("WATCHDOG_USEC"),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out var microseconds
+            )
+        )
+        {
+            return;
+        }
+
         var period = TimeSpan.FromMicroseconds(microseconds / 2.0);
         _watchdog = new Timer(_ => Notify("WATCHDOG=1"), null, period, period);
     }
 
     /// <summary>Asks for more time to start, and gives the reason.</summary>
-    internal void Starting(string status, TimeSpan time) => Notify(string.Create(CultureInfo.InvariantCulture, $"EXTEND_TIMEOUT_USEC={(long)time.TotalMicroseconds}\nSTATUS={status}"));
+    internal void Starting(string status, TimeSpan time) =>
+        Notify(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"EXTEND_TIMEOUT_USEC={(long)time.TotalMicroseconds}\nSTATUS={status}"
+            )
+        );
 
-    /// <summary>Sets the text of <c>systemctl status</c> and reports the start as complete, so that later units can start.</summary>
+    /// <summary>
+    /// Sets the text of <c>systemctl status</c> and reports the start as complete, so that later units can start.
+    /// </summary>
     internal void Ready(string status)
     {
         Notify(_ready ? $"STATUS={status}" : $"READY=1\nSTATUS={status}");
@@ -51,7 +71,10 @@ internal sealed class ServiceManager : IDisposable
         }
         catch (SocketException e)
         {
-            if (Interlocked.Increment(ref _failures) == 1) _logger.ServiceManagerDeaf(e.Message);
+            if (Interlocked.Increment(ref _failures) == 1)
+            {
+                _logger.ServiceManagerDeaf(e.Message);
+            }
         }
     }
 }

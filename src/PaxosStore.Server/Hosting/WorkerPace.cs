@@ -1,9 +1,9 @@
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Decides whether the thread pool of a small machine runs one worker or two. The runtime wakes a second worker for nearly every piece of work, although the
-/// first would take it at once, and that costs much CPU. One worker is enough until it is stuck or the node uses most of a core; then the pool gets a
-/// second one for a while.
+/// Decides whether the thread pool of a small machine runs one worker or two. The runtime wakes a second worker for
+/// nearly every piece of work, although the first would take it at once, and that costs much CPU. One worker is enough
+/// until it is stuck or the node uses most of a core; then the pool gets a second one for a while.
 /// </summary>
 internal sealed class WorkerPace
 {
@@ -33,17 +33,26 @@ internal sealed class WorkerPace
             _stretch = (now, cpu);
         }
 
-        if (stands) _twoUntil = now + Relief;
+        if (stands)
+        {
+            _twoUntil = now + Relief;
+        }
+
         return now < _twoUntil ? 2 : 1;
     }
 
     // On larger machines the runtime decides.
     private static bool Applies => Environment.ProcessorCount <= 2;
 
-    /// <summary>Switches off the runtime's own search for the best number of workers. Call this before the pool is first used.</summary>
+    /// <summary>
+    /// Switches off the runtime's own search for the best number of workers. Call this before the pool is first used.
+    /// </summary>
     public static void TakeOver()
     {
-        if (Applies) AppContext.SetSwitch("System.Threading.ThreadPool.HillClimbing.Disable", true);
+        if (Applies)
+        {
+            AppContext.SetSwitch("System.Threading.ThreadPool.HillClimbing.Disable", true);
+        }
     }
 
     /// <summary>Controls the pool until disposed.</summary>
@@ -75,20 +84,35 @@ internal sealed class WorkerPace
             while (!_stop.WaitOne(Period))
             {
                 var wanted = pace.Sample(
-                    TimeProvider.System.GetElapsedTime(start), Environment.CpuUsage.TotalTime, ThreadPool.CompletedWorkItemCount, ThreadPool.PendingWorkItemCount);
-                if (wanted != workers) Allow(wanted);
+                    TimeProvider.System.GetElapsedTime(start),
+                    Environment.CpuUsage.TotalTime,
+                    ThreadPool.CompletedWorkItemCount,
+                    ThreadPool.PendingWorkItemCount
+                );
+                if (wanted != workers)
+                {
+                    Allow(wanted);
+                }
+
                 workers = wanted;
             }
 
             Allow(2);
         }
 
-        /// <summary>A higher minimum makes the pool wake another worker at once. A lower maximum, set for a moment, makes it retire one.</summary>
+        /// <summary>
+        /// A higher minimum makes the pool wake another worker at once. A lower maximum, set for a moment, makes it
+        /// retire one.
+        /// </summary>
         private static void Allow(int workers)
         {
             ThreadPool.GetMaxThreads(out var most, out var ports);
             ThreadPool.SetMinThreads(workers, 1);
-            if (workers > 1) return;
+            if (workers > 1)
+            {
+                return;
+            }
+
             ThreadPool.SetMaxThreads(workers, ports);
             ThreadPool.SetMaxThreads(most, ports);
         }

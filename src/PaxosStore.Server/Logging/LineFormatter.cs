@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace PaxosStore.Server.Logging;
 
-/// <summary>Writes one line for each event: time (UTC), level, category, and the text with its values as <c>key=value</c>.</summary>
+/// <summary>
+/// Writes one line for each event: time (UTC), level, category, and the text with its values as <c>key=value</c>.
+/// </summary>
 internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(FormatterName)
 {
     internal const string FormatterName = "line";
@@ -14,7 +16,11 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
     private const string ClientDropped = "Http2QueueOperationsExceeded";
 
     /// <inheritdoc/>
-    public override void Write<TState>(in LogEntry<TState> logEntry, IExternalScopeProvider? scopeProvider, TextWriter textWriter)
+    public override void Write<TState>(
+        in LogEntry<TState> logEntry,
+        IExternalScopeProvider? scopeProvider,
+        TextWriter textWriter
+    )
     {
         var level = LevelOf(logEntry.LogLevel, logEntry.EventId);
         textWriter.Write(time.GetUtcNow().UtcDateTime.ToString(TimestampFormat, CultureInfo.InvariantCulture));
@@ -24,7 +30,11 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
         textWriter.Write(Short(logEntry.Category));
         textWriter.Write(' ');
         textWriter.Write(OneLine(logEntry.Formatter(logEntry.State, logEntry.Exception)));
-        if (logEntry.Exception is { } exception) WriteException(exception, level, textWriter);
+        if (logEntry.Exception is { } exception)
+        {
+            WriteException(exception, level, textWriter);
+        }
+
         textWriter.Write('\n');
     }
 
@@ -34,34 +44,42 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
             ? '"' + OneLine(value).Replace("\"", "\\\"", StringComparison.Ordinal) + '"'
             : value;
 
-    // Only critical events get a stack trace, which helps to repair the program. For handled events the reason is enough.
+    // Only critical events get a stack trace, which helps to repair the program. For handled events the reason is
+    // enough.
     private static void WriteException(Exception exception, LogLevel level, TextWriter writer)
     {
         writer.Write(" error=");
         writer.Write(Quoted($"{exception.GetType().Name}: {exception.Message}"));
-        if (level < LogLevel.Critical) return;
+        if (level < LogLevel.Critical)
+        {
+            return;
+        }
+
         writer.Write('\n');
         writer.Write(exception.ToString());
     }
 
-    // The web server logs "critical" when it can't queue the end of a stream: a client resets streams faster than the server can clear them away, or the
-    // connection is closing. For the operator that is only the end of one connection. Other critical events keep their level.
+    // The web server logs "critical" when it can't queue the end of a stream: a client resets streams faster than the
+    // server can clear them away, or the connection is closing. For the operator that is only the end of one
+    // connection. Other critical events keep their level.
     private static LogLevel LevelOf(LogLevel level, EventId happened) =>
         happened.Name == ClientDropped && level == LogLevel.Critical ? LogLevel.Warning : level;
 
-    private static string Level(LogLevel level) => level switch
-    {
-        LogLevel.Trace => "TRC",
-        LogLevel.Debug => "DBG",
-        LogLevel.Information => "INF",
-        LogLevel.Warning => "WRN",
-        LogLevel.Error => "ERR",
-        _ => "CRT",
-    };
+    private static string Level(LogLevel level) =>
+        level switch
+        {
+            LogLevel.Trace => "TRC",
+            LogLevel.Debug => "DBG",
+            LogLevel.Information => "INF",
+            LogLevel.Warning => "WRN",
+            LogLevel.Error => "ERR",
+            _ => "CRT",
+        };
 
-    private static string Short(string category) => category.StartsWith(OwnNamespace, StringComparison.Ordinal)
-        ? category[OwnNamespace.Length..]
-        : category[(category.LastIndexOf('.') + 1)..];
+    private static string Short(string category) =>
+        category.StartsWith(OwnNamespace, StringComparison.Ordinal)
+            ? category[OwnNamespace.Length..]
+            : category[(category.LastIndexOf('.') + 1)..];
 
     private static string OneLine(string text) => text.ReplaceLineEndings(" ");
 }

@@ -9,11 +9,23 @@ internal static partial class Log
     [LoggerMessage(1, LogLevel.Information, "starting version={Version} name={Name} dotnet={Runtime} pid={Pid}")]
     internal static partial void Starting(this ILogger logger, string version, string name, string runtime, int pid);
 
-    [LoggerMessage(2, LogLevel.Information,
-        "ready to serve client requests name={Name} client={Client} http={Http} peer={Peer} data-dir={DataDir} " +
-        "member={Member} cluster={Cluster} start-ms={StartMs}")]
+    [LoggerMessage(
+        2,
+        LogLevel.Information,
+        "ready to serve client requests name={Name} client={Client} http={Http} peer={Peer} data-dir={DataDir} "
+            + "member={Member} cluster={Cluster} start-ms={StartMs}"
+    )]
     internal static partial void Ready(
-        this ILogger logger, string name, string client, string http, string peer, string dataDir, string member, string cluster, long startMs);
+        this ILogger logger,
+        string name,
+        string client,
+        string http,
+        string peer,
+        string dataDir,
+        string member,
+        string cluster,
+        long startMs
+    );
 
     [LoggerMessage(3, LogLevel.Information, "try: {Command}")]
     internal static partial void Hint(this ILogger logger, string command);
@@ -21,9 +33,12 @@ internal static partial class Log
     [LoggerMessage(4, LogLevel.Warning, "{Notice}")]
     internal static partial void Notice(this ILogger logger, string notice);
 
-    [LoggerMessage(5, LogLevel.Warning,
-        "not ready yet: waiting for a majority of the members; are they running, and do they reach each other? " +
-        "members={Members} waited-s={WaitedSeconds}")]
+    [LoggerMessage(
+        5,
+        LogLevel.Warning,
+        "not ready yet: waiting for a majority of the members; are they running, and do they reach each other? "
+            + "members={Members} waited-s={WaitedSeconds}"
+    )]
     internal static partial void Waiting(this ILogger logger, string members, long waitedSeconds);
 
     [LoggerMessage(6, LogLevel.Error, "the node can't start: {Reason}")]
@@ -47,7 +62,11 @@ internal static partial class Log
     [LoggerMessage(12, LogLevel.Warning, "client refused subject={Subject}: {Reason}")]
     internal static partial void ClientRefused(this ILogger logger, string subject, string reason);
 
-    [LoggerMessage(13, LogLevel.Warning, "a TLS handshake on a client port failed from={From}: the greeting is broken ({Reason})")]
+    [LoggerMessage(
+        13,
+        LogLevel.Warning,
+        "a TLS handshake on a client port failed from={From}: the greeting is broken ({Reason})"
+    )]
     internal static partial void GreetingBroken(this ILogger logger, EndPoint? from, string reason);
 
     [LoggerMessage(14, LogLevel.Warning, "systemd can't be told how this node is doing: {Reason}")]

@@ -9,11 +9,19 @@ namespace PaxosStore.Server.Options;
 /// <param name="Settings">The certificates.</param>
 /// <param name="Protocols">The allowed TLS versions.</param>
 /// <param name="CipherSuites">The allowed cipher suites; empty = the machine's.</param>
-internal sealed record ClientTlsOptions(TlsSettings Settings, SslProtocols Protocols, IReadOnlyList<TlsCipherSuite> CipherSuites)
+internal sealed record ClientTlsOptions(
+    TlsSettings Settings,
+    SslProtocols Protocols,
+    IReadOnlyList<TlsCipherSuite> CipherSuites
+)
 {
     // TLS 1.3 has its own suites. As in Go's programs, nobody can choose among them.
     private static readonly TlsCipherSuite[] Newest =
-        [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
+    [
+        TlsCipherSuite.TLS_AES_128_GCM_SHA256,
+        TlsCipherSuite.TLS_AES_256_GCM_SHA384,
+        TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256,
+    ];
 
     /// <exception cref="NodeStartupException">A suite is unknown, or no TLS version is left.</exception>
     internal static ClientTlsOptions Read(OptionValues values)
@@ -33,17 +41,24 @@ internal sealed record ClientTlsOptions(TlsSettings Settings, SslProtocols Proto
         return new ClientTlsOptions(settings, protocols, Suites(values.Get(TlsOptions.CipherSuites), protocols));
     }
 
-    private static SslProtocols Versions(SslProtocols oldest, SslProtocols newest) => (oldest, newest) switch
-    {
-        (SslProtocols.Tls13, SslProtocols.Tls12) => throw new NodeStartupException($"{TlsOptions.MinVersion.Flag} is newer than {TlsOptions.MaxVersion.Flag}: no version is left"),
-        (SslProtocols.Tls13, _) => SslProtocols.Tls13,
-        (_, SslProtocols.Tls12) => SslProtocols.Tls12,
-        _ => SslProtocols.Tls12 | SslProtocols.Tls13,
-    };
+    private static SslProtocols Versions(SslProtocols oldest, SslProtocols newest) =>
+        (oldest, newest) switch
+        {
+            (SslProtocols.Tls13, SslProtocols.Tls12) => throw new NodeStartupException(
+                $"{TlsOptions.MinVersion.Flag} is newer than {TlsOptions.MaxVersion.Flag}: no version is left"
+            ),
+            (SslProtocols.Tls13, _) => SslProtocols.Tls13,
+            (_, SslProtocols.Tls12) => SslProtocols.Tls12,
+            _ => SslProtocols.Tls12 | SslProtocols.Tls13,
+        };
 
     private static TlsCipherSuite[] Suites(string[] names, SslProtocols protocols)
     {
-        if (names.Length == 0) return [];
+        if (names.Length == 0)
+        {
+            return [];
+        }
+
         var suites = names.Select(Suite).ToArray();
         return protocols.HasFlag(SslProtocols.Tls13) ? [.. suites.Union(Newest)] : suites;
     }
@@ -52,8 +67,14 @@ internal sealed record ClientTlsOptions(TlsSettings Settings, SslProtocols Proto
     {
         // Go omits the hash from these names.
         var full = name.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? name + "_SHA256" : name;
-        if (Enum.TryParse<TlsCipherSuite>(full, out var suite) && Enum.IsDefined(suite) && !char.IsDigit(name[0])) return suite;
+        if (Enum.TryParse<TlsCipherSuite>(full, out var suite) && Enum.IsDefined(suite) && !char.IsDigit(name[0]))
+        {
+            return suite;
+        }
+
         var near = Nearest.Find(full, Enum.GetNames<TlsCipherSuite>());
-        throw new NodeStartupException($"{TlsOptions.CipherSuites.Flag}: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?"));
+        throw new NodeStartupException(
+            $"{TlsOptions.CipherSuites.Flag}: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
+        );
     }
 }

@@ -14,17 +14,35 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
     internal static CommandLine Parse(IReadOnlyList<string> arguments)
     {
         var values = new OptionValues();
-        var (help, version) = (false, false);
+        var help = false;
+        var version = false;
         for (var i = 0; i < arguments.Count; i++)
         {
             var (name, value) = SplitFlag(arguments[i]);
-            if (HelpWords.Contains(name)) help = true;
-            else if (name == "version") version = true;
+            if (HelpWords.Contains(name))
+            {
+                help = true;
+            }
+            else if (name == "version")
+            {
+                version = true;
+            }
             else
             {
-                var option = OptionTable.Find(name) ?? throw new NodeStartupException($"unknown flag --{name}{OptionTable.Suggestion(name, "--")}");
-                if (value is null && option.IsSwitch && !(Follows(arguments, i) && OptionValue.Switch(arguments[i + 1]) is not null)) value = "true";
-                value ??= Follows(arguments, i) ? arguments[++i] : throw new NodeStartupException($"--{name} needs a value: {option.Expected}");
+                var option = OptionTable.Find(name)
+                    ?? throw new NodeStartupException($"unknown flag --{name}{OptionTable.Suggestion(name, "--")}");
+                if (
+                    value is null
+                    && option.IsSwitch
+                    && !(Follows(arguments, i) && OptionValue.Switch(arguments[i + 1]) is not null)
+                )
+                {
+                    value = "true";
+                }
+
+                value ??= Follows(arguments, i)
+                    ? arguments[++i]
+                    : throw new NodeStartupException($"--{name} needs a value: {option.Expected}");
                 values.Read(option, value, "--" + name);
             }
         }
@@ -37,8 +55,17 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 
     private static (string Name, string? Value) SplitFlag(string argument)
     {
-        var name = argument.StartsWith("--", StringComparison.Ordinal) ? argument[2..] : argument.StartsWith('-') ? argument[1..] : null;
-        if (string.IsNullOrEmpty(name)) throw new NodeStartupException($"'{argument}' is not a flag; options are written --flag value or --flag=value");
+        var name =
+            argument.StartsWith("--", StringComparison.Ordinal) ? argument[2..]
+            : argument.StartsWith('-') ? argument[1..]
+            : null;
+        if (string.IsNullOrEmpty(name))
+        {
+            throw new NodeStartupException(
+                $"'{argument}' is not a flag; options are written --flag value or --flag=value"
+            );
+        }
+
         var equals = name.IndexOf('=', StringComparison.Ordinal);
         return equals < 0 ? (name, null) : (name[..equals], name[(equals + 1)..]);
     }

@@ -27,8 +27,10 @@ internal static class Completion
         if (guesses.Count > 0)
         {
             notices.Add(
-                $"{Join(guesses.Select(guess => $"{guess.Who} are told {guess.Urls}"))}, since nobody can connect to 0.0.0.0 or [::]; " +
-                $"if they can't reach this node there, set {Join(guesses.Select(guess => guess.Option.Flag))}");
+                $"{Join(guesses.Select(guess => $"{guess.Who} are told {guess.Urls}"))}, since nobody can "
+                    + "connect to 0.0.0.0 or [::]; if they can't reach this node there, set "
+                    + $"{Join(guesses.Select(guess => guess.Option.Flag))}"
+            );
         }
 
         return peerIsGuess;
@@ -40,10 +42,23 @@ internal static class Completion
     /// <param name="named">A host that the operator gave this node in another option.</param>
     internal static Uri Reachable(Uri url, IReadOnlyList<Uri> listened, Uri? named = null)
     {
-        if (!OptionValue.IsWildcard(url)) return url;
-        var places = listened.Where(other => !OptionValue.IsWildcard(other)).OrderBy(other => other.IsLoopback).ToArray();
-        var known = places.Length > 0 && places.Length == listened.Count ? places[0] : places.Append(named).FirstOrDefault(other => other is { IsLoopback: false });
-        var host = known?.Host ?? OutwardAddress.Find(ipv6: listened.Append(url).Any(other => other.HostNameType == UriHostNameType.IPv6)).ToString();
+        if (!OptionValue.IsWildcard(url))
+        {
+            return url;
+        }
+
+        var places = listened
+            .Where(other => !OptionValue.IsWildcard(other))
+            .OrderBy(other => other.IsLoopback)
+            .ToArray();
+        var known =
+            places.Length > 0 && places.Length == listened.Count
+                ? places[0]
+                : places.Append(named).FirstOrDefault(other => other is { IsLoopback: false });
+        var host = known?.Host
+            ?? OutwardAddress
+                .Find(ipv6: listened.Append(url).Any(other => other.HostNameType == UriHostNameType.IPv6))
+                .ToString();
         return new UriBuilder(url.Scheme, host, url.Port).Uri;
     }
 
@@ -51,12 +66,23 @@ internal static class Completion
 
     private static void CompleteBounds(OptionValues values, List<string> notices)
     {
-        // An operator may set only a longer heartbeat, which is valid with etcd's longer default election time-out. Lengthen the shorter default here.
+        // An operator may set only a longer heartbeat, which is valid with etcd's longer default election time-out.
+        // Lengthen the shorter default here.
         var least = values.Get(NodeOptions.HeartbeatInterval) * 5;
-        if (!values.Has(NodeOptions.ElectionTimeout) && least > values.Get(NodeOptions.ElectionTimeout)) values.Set(NodeOptions.ElectionTimeout, least);
+        if (!values.Has(NodeOptions.ElectionTimeout) && least > values.Get(NodeOptions.ElectionTimeout))
+        {
+            values.Set(NodeOptions.ElectionTimeout, least);
+        }
 
-        if (values.Get(OptionTable.MaxRequestBytes) is not (> LargestWrite and var largest)) return;
-        notices.Add($"{OptionTable.MaxRequestBytes.Flag}={largest} is too much: the node refuses writes of more than {LargestWrite} bytes");
+        if (values.Get(OptionTable.MaxRequestBytes) is not (> LargestWrite and var largest))
+        {
+            return;
+        }
+
+        notices.Add(
+            $"{OptionTable.MaxRequestBytes.Flag}={largest} is too much: the node refuses writes of more than "
+                + $"{LargestWrite} bytes"
+        );
         values.Set(OptionTable.MaxRequestBytes, LargestWrite);
     }
 
@@ -64,20 +90,33 @@ internal static class Completion
 
     private static void CompleteClients(OptionValues values, Uri? peer, List<string> notices, List<Guess> guesses)
     {
-        var listened = values.Get(NodeOptions.ListenClientUrls).Aggregate(
-            Array.Empty<Uri>(), (kept, url) => kept.Any(other => Covers(other, url)) ? kept : [.. kept.Where(other => !Covers(url, other)), url]);
+        var listened = values
+            .Get(NodeOptions.ListenClientUrls)
+            .Aggregate(Array.Empty<Uri>(), (kept, url) =>
+                kept.Any(other => Covers(other, url)) ? kept : [.. kept.Where(other => !Covers(url, other)), url]
+            );
         var given = values.Has(NodeOptions.AdvertiseClientUrls);
         var written = given ? values.Get(NodeOptions.AdvertiseClientUrls) : listened;
         var told = written.Select(url => Reachable(url, listened, peer)).Distinct().ToArray();
-        if (!given && told.Any(url => !url.IsLoopback)) told = [.. told.Where(url => !url.IsLoopback)];
+        if (!given && told.Any(url => !url.IsLoopback))
+        {
+            told = [.. told.Where(url => !url.IsLoopback)];
+        }
+
         values.Set(NodeOptions.ListenClientUrls, listened);
         values.Set(NodeOptions.AdvertiseClientUrls, told);
 
         var text = string.Join(',', told.Select(NodeSettings.Text));
-        if (written.Any(OptionValue.IsWildcard)) guesses.Insert(0, new Guess("clients", text, NodeOptions.AdvertiseClientUrls));
+        if (written.Any(OptionValue.IsWildcard))
+        {
+            guesses.Insert(0, new Guess("clients", text, NodeOptions.AdvertiseClientUrls));
+        }
         else if (peer is { IsLoopback: false } && told.All(url => url.IsLoopback))
         {
-            notices.Add($"clients are told {text}, where only those on this machine find it; if there are others, set {NodeOptions.AdvertiseClientUrls.Flag}");
+            notices.Add(
+                $"clients are told {text}, where only those on this machine find it; if there are others, set "
+                    + $"{NodeOptions.AdvertiseClientUrls.Flag}"
+            );
         }
     }
 }

@@ -16,7 +16,8 @@ internal static partial class ConfigFiles
         {
             return File.ReadAllText(path);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
             throw new NodeStartupException($"{source}: can't read {path}: {e.Message}");
         }
@@ -26,7 +27,11 @@ internal static partial class ConfigFiles
     internal static Config Parse(string text, string path)
     {
         // The parser silently misreads some of these mistakes.
-        if (Trap(text) is { } trap) throw new NodeStartupException($"{path}{trap}");
+        if (Trap(text) is { } trap)
+        {
+            throw new NodeStartupException($"{path}{trap}");
+        }
+
         try
         {
             return ConfigurationFactory.ParseString(text);
@@ -45,14 +50,25 @@ internal static partial class ConfigFiles
     {
         var values = new OptionValues();
         CheckTopLevel(config, path);
-        if (!config.HasPath(Root)) return values;
+        if (!config.HasPath(Root))
+        {
+            return values;
+        }
+
         var section = config.GetValue(Root);
-        if (!section.IsObject()) throw new NodeStartupException($"{path}: '{Root}' must be a section: {Root} {{ ... }}");
+        if (!section.IsObject())
+        {
+            throw new NodeStartupException($"{path}: '{Root}' must be a section: {Root} {{ ... }}");
+        }
+
         foreach (var name in section.GetObject().Items.Keys)
         {
             var key = $"{Root}.{name}";
             var option = OptionTable.OfFile(name, path, key);
-            if (config.HasPath(key)) values.Read(option, config.GetValue(key), $"{path}: {key}");
+            if (config.HasPath(key))
+            {
+                values.Read(option, config.GetValue(key), $"{path}: {key}");
+            }
         }
 
         return values;
@@ -60,44 +76,81 @@ internal static partial class ConfigFiles
 
     private static void CheckTopLevel(Config config, string path)
     {
-        if (config.Root?.IsObject() != true) return;
+        if (config.Root?.IsObject() != true)
+        {
+            return;
+        }
+
         foreach (var key in config.Root.GetObject().Items.Keys)
         {
-            if (key is Root or "akka") continue;
-            throw new NodeStartupException(OptionTable.Find(key) is null
-                ? $"{path}: unknown section '{key}'; the options stand in {Root} {{ ... }}"
-                : $"{path}: '{key}' must stand inside {Root} {{ ... }}");
+            if (key is Root or "akka")
+            {
+                continue;
+            }
+
+            throw new NodeStartupException(
+                OptionTable.Find(key) is null
+                    ? $"{path}: unknown section '{key}'; the options stand in {Root} {{ ... }}"
+                    : $"{path}: '{key}' must stand inside {Root} {{ ... }}"
+            );
         }
     }
 
     /// <summary>Finds mistakes that the HOCON parser ignores or reports without a line.</summary>
     private static string? Trap(string text)
     {
-        var (braces, brackets, number) = (0, 0, 0);
+        var braces = 0;
+        var brackets = 0;
+        var number = 0;
         foreach (var raw in text.ReplaceLineEndings("\n").Split('\n'))
         {
             number++;
-            if (raw.Contains("\"\"\"", StringComparison.Ordinal)) return null;
-            var line = QuotedPattern().Replace(raw, "\"\"");
-            line = CommentPattern().Replace(line, "");
-            if (line.Count(c => c == '"') % 2 != 0) return $", line {number}: a quotation mark is not closed";
-            if (UrlWithoutQuotes(line)) return $", line {number}: put the address in quotation marks";
-            if (line.Contains("${", StringComparison.Ordinal) && EnvironmentPattern().IsMatch(line))
+            if (raw.Contains("\"\"\"", StringComparison.Ordinal))
             {
-                return $", line {number}: environment variables are not substituted in the file; set PAXOSSTORE_<OPTION> instead";
+                return null;
             }
 
-            if (IncludePattern().IsMatch(line)) return $", line {number}: 'include' is not supported";
+            var line = QuotedPattern().Replace(raw, "\"\"");
+            line = CommentPattern().Replace(line, "");
+            if (line.Count(c => c == '"') % 2 != 0)
+            {
+                return $", line {number}: a quotation mark is not closed";
+            }
+
+            if (UrlWithoutQuotes(line))
+            {
+                return $", line {number}: put the address in quotation marks";
+            }
+
+            if (line.Contains("${", StringComparison.Ordinal) && EnvironmentPattern().IsMatch(line))
+            {
+                return $", line {number}: environment variables are not substituted in the file; set "
+                    + "PAXOSSTORE_<OPTION> instead";
+            }
+
+            if (IncludePattern().IsMatch(line))
+            {
+                return $", line {number}: 'include' is not supported";
+            }
+
             braces += Balance(line, '{', '}');
             brackets += Balance(line, '[', ']');
-            if (braces < 0 || brackets < 0) return $", line {number}: this closing {(braces < 0 ? "brace" : "bracket")} has no opening one";
+            if (braces < 0 || brackets < 0)
+            {
+                return $", line {number}: this closing {(braces < 0 ? "brace" : "bracket")} has no opening one";
+            }
         }
 
-        if (braces > 0) return $": {braces} closing brace(s) missing";
+        if (braces > 0)
+        {
+            return $": {braces} closing brace(s) missing";
+        }
+
         return brackets > 0 ? $": {brackets} closing bracket(s) missing" : null;
     }
 
-    private static int Balance(string line, char opening, char closing) => line.Count(c => c == opening) - line.Count(c => c == closing);
+    private static int Balance(string line, char opening, char closing) =>
+        line.Count(c => c == opening) - line.Count(c => c == closing);
 
     // An unquoted address loses everything from "//" on as a comment, and leaves its scheme behind.
     private static bool UrlWithoutQuotes(string line) => SchemePattern().IsMatch(line);

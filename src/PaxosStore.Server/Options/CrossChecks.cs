@@ -17,47 +17,71 @@ internal static class CrossChecks
 
     /// <summary>Every address on which this node listens, with its option.</summary>
     internal static IReadOnlyList<(string Flag, Uri Url)> Listened(ServerOptions options) =>
-    [
-        .. options.Node.ListenClientUrls.Select(url => (NodeOptions.ListenClientUrls.Flag, url)),
-        .. options.Get(OptionTable.ListenHttpUrls).Select(url => (OptionTable.ListenHttpUrls.Flag, url)),
-        .. options.Get(OptionTable.ListenMetricsUrls).Select(url => (OptionTable.ListenMetricsUrls.Flag, url)),
-        .. options.ConsulUrls.Select(url => (OptionTable.ConsulListenUrls.Flag, url)),
-        .. options.ZooKeeperUrls.Select(url => (ZooKeeperFlags.ListenUrls.Flag, url)),
-        (NodeOptions.ListenPeerUrls.Flag, options.Node.ListenPeerUrl),
-    ];
+        [
+            .. options.Node.ListenClientUrls.Select(url => (NodeOptions.ListenClientUrls.Flag, url)),
+            .. options.Get(OptionTable.ListenHttpUrls).Select(url => (OptionTable.ListenHttpUrls.Flag, url)),
+            .. options.Get(OptionTable.ListenMetricsUrls).Select(url => (OptionTable.ListenMetricsUrls.Flag, url)),
+            .. options.ConsulUrls.Select(url => (OptionTable.ConsulListenUrls.Flag, url)),
+            .. options.ZooKeeperUrls.Select(url => (ZooKeeperFlags.ListenUrls.Flag, url)),
+            (NodeOptions.ListenPeerUrls.Flag, options.Node.ListenPeerUrl),
+        ];
 
     /// <summary>The addresses of the client and metrics ports that use TLS.</summary>
     internal static IEnumerable<Uri> TlsUrls(ServerOptions options) =>
-        options.Node.ListenClientUrls.Concat(Http1Urls(options)).Concat(options.ZooKeeperUrls).Where(NodeSettings.IsTls);
+        options
+            .Node.ListenClientUrls.Concat(Http1Urls(options))
+            .Concat(options.ZooKeeperUrls)
+            .Where(NodeSettings.IsTls);
 
     /// <summary>The addresses for clients, scrapers and probes that speak HTTP/1.1 only.</summary>
     internal static IEnumerable<Uri> Http1Urls(ServerOptions options) =>
-        options.Get(OptionTable.ListenHttpUrls).Concat(options.Get(OptionTable.ListenMetricsUrls)).Concat(options.ConsulUrls);
+        options
+            .Get(OptionTable.ListenHttpUrls)
+            .Concat(options.Get(OptionTable.ListenMetricsUrls))
+            .Concat(options.ConsulUrls);
 
     private static void CheckTls(ServerOptions options, List<string> notices)
     {
-        var (client, peer) = (options.ClientTls.Settings, options.Node.PeerTls);
-        foreach (var url in TlsUrls(options)) client.Check(url);
+        var client = options.ClientTls.Settings;
+        var peer = options.Node.PeerTls;
+        foreach (var url in TlsUrls(options))
+        {
+            client.Check(url);
+        }
 
         if (client.HasFiles && !TlsUrls(options).Any())
         {
-            notices.Add($"{TlsOptions.CertFile.Flag} and {TlsOptions.KeyFile.Flag} have no effect: no address in {NodeOptions.ListenClientUrls.Flag} is https");
+            notices.Add(
+                $"{TlsOptions.CertFile.Flag} and {TlsOptions.KeyFile.Flag} have no effect: no address in "
+                    + $"{NodeOptions.ListenClientUrls.Flag} is https"
+            );
         }
 
         foreach (var tls in (TlsSettings[])[client, peer])
         {
-            if (tls is { Auto: true, HasFiles: true }) notices.Add($"--{tls.Prefix}auto-tls has no effect: a certificate is given");
+            if (tls is { Auto: true, HasFiles: true })
+            {
+                notices.Add($"--{tls.Prefix}auto-tls has no effect: a certificate is given");
+            }
         }
 
         // These options do not apply to the peers' port.
-        if (NodeSettings.IsTls(options.Node.ListenPeerUrl) && (options.ClientTls.CipherSuites.Count > 0 || options.ClientTls.Protocols == SslProtocols.Tls13))
+        if (
+            NodeSettings.IsTls(options.Node.ListenPeerUrl)
+            && (options.ClientTls.CipherSuites.Count > 0 || options.ClientTls.Protocols == SslProtocols.Tls13)
+        )
         {
-            notices.Add($"{TlsOptions.CipherSuites.Flag} and {TlsOptions.MinVersion.Flag} hold for clients only: the peers' port uses the machine's TLS versions and suites");
+            notices.Add(
+                $"{TlsOptions.CipherSuites.Flag} and {TlsOptions.MinVersion.Flag} hold for clients only: the "
+                    + "peers' port uses the machine's TLS versions and suites"
+            );
         }
 
         if (peer.HasFiles && !NodeSettings.IsTls(options.Node.ListenPeerUrl))
         {
-            notices.Add($"--peer-cert-file and --peer-key-file have no effect: {NodeOptions.ListenPeerUrls.Flag} is not https");
+            notices.Add(
+                $"--peer-cert-file and --peer-key-file have no effect: {NodeOptions.ListenPeerUrls.Flag} is not https"
+            );
         }
     }
 
@@ -67,11 +91,17 @@ internal static class CrossChecks
         {
             for (var j = i + 1; j < listened.Count; j++)
             {
-                var (first, second) = (listened[i], listened[j]);
-                if (!Ports.Covers(first.Url, second.Url) && !Ports.Covers(second.Url, first.Url)) continue;
+                var first = listened[i];
+                var second = listened[j];
+                if (!Ports.Covers(first.Url, second.Url) && !Ports.Covers(second.Url, first.Url))
+                {
+                    continue;
+                }
+
                 throw new NodeStartupException(
-                    $"{first.Flag} and {second.Flag} both use port {first.Url.Port} ({first.Url.Authority}, {second.Url.Authority}): " +
-                    "give each its own");
+                    $"{first.Flag} and {second.Flag} both use port {first.Url.Port} ({first.Url.Authority}, "
+                        + $"{second.Url.Authority}): give each its own"
+                );
             }
         }
     }

@@ -11,39 +11,62 @@ internal static class EnvironmentLayer
     {
         ["ETCD_UNSUPPORTED_ARCH"] = "",
         ["ETCD_ROOT_PASSWORD"] =
-            "environment variable ETCD_ROOT_PASSWORD sets no password: everybody who reaches this node may read and write until you run " +
-            "'etcdctl user add root', 'etcdctl user grant-role root root' and 'etcdctl auth enable'",
+            "environment variable ETCD_ROOT_PASSWORD sets no password: everybody who reaches this node may "
+            + "read and write until you run 'etcdctl user add root', 'etcdctl user grant-role root root' and "
+            + "'etcdctl auth enable'",
     };
 
     /// <exception cref="Node.NodeStartupException">A value is invalid.</exception>
     internal static OptionValues Read(IReadOnlyDictionary<string, string> environment, List<string> notices)
     {
         var values = new OptionValues();
-        var (unknown, nearMisses) = (new List<string>(), new List<string>());
+        var unknown = new List<string>();
+        var nearMisses = new List<string>();
 
         // In this order PAXOSSTORE_ variables come last and win.
         foreach (var (variable, text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             var prefix = variable.StartsWith(EtcdPrefix, StringComparison.Ordinal) ? EtcdPrefix : OwnPrefix;
-            if (!variable.StartsWith(prefix, StringComparison.Ordinal) || OptionValue.Unquoted(text).Length == 0) continue;
-            var name = variable[prefix.Length..].ToLowerInvariant().Replace('_', '-');
-            if (OptionTable.Find(name) is { } option) values.Read(option, text, $"environment variable {variable}");
-            else if (Neighbours.TryGetValue(variable, out var notice)) notices.AddRange(notice.Length > 0 ? [notice] : []);
-            else if (prefix == EtcdPrefix) unknown.Add(variable);
+            if (!variable.StartsWith(prefix, StringComparison.Ordinal) || OptionValue.Unquoted(text).Length == 0)
+            {
+                continue;
+            }
 
+            var name = variable[prefix.Length..].ToLowerInvariant().Replace('_', '-');
+            if (OptionTable.Find(name) is { } option)
+            {
+                values.Read(option, text, $"environment variable {variable}");
+            }
+            else if (Neighbours.TryGetValue(variable, out var notice))
+            {
+                notices.AddRange(notice.Length > 0 ? [notice] : []);
+            }
+            else if (prefix == EtcdPrefix)
+            {
+                unknown.Add(variable);
+            }
             // Other PAXOSSTORE_ variables belong to scripts and tests. Report only probable typing errors.
             else if (OptionTable.All.FirstOrDefault(o => Nearest.Distance(name, o.Name) <= 2) is { } near)
             {
-                nearMisses.Add($"environment variable {variable} has no effect; did you mean {OwnPrefix}{near.Name.Replace('-', '_').ToUpperInvariant()}?");
+                nearMisses.Add(
+                    $"environment variable {variable} has no effect; did you mean "
+                        + $"{OwnPrefix}{near.Name.Replace('-', '_').ToUpperInvariant()}?"
+                );
             }
         }
 
-        if (unknown.Count > 0) notices.Add($"{Variables(unknown)} no effect: PaxosStore has no such option");
+        if (unknown.Count > 0)
+        {
+            notices.Add($"{Variables(unknown)} no effect: PaxosStore has no such option");
+        }
+
         notices.AddRange(nearMisses);
         return values;
     }
 
     /// <summary>The beginning of a sentence about these variables.</summary>
     internal static string Variables(IReadOnlyCollection<string> names) =>
-        names.Count == 1 ? $"environment variable {names.First()} has" : $"environment variables {string.Join(", ", names)} have";
+        names.Count == 1
+            ? $"environment variable {names.First()} has"
+            : $"environment variables {string.Join(", ", names)} have";
 }

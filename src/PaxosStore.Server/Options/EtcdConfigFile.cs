@@ -6,7 +6,10 @@ using YamlDotNet.RepresentationModel;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>Reads etcd's own configuration file: YAML with the names of the flags, durations in nanoseconds, and two sections for certificates.</summary>
+/// <summary>
+/// Reads etcd's own configuration file: YAML with the names of the flags, durations in nanoseconds, and two sections
+/// for certificates.
+/// </summary>
 internal static partial class EtcdConfigFile
 {
     private const string ClientSection = "client-transport-security";
@@ -14,15 +17,25 @@ internal static partial class EtcdConfigFile
     private const double NanosecondsPerMillisecond = 1e6;
 
     // These two are in milliseconds, in the file as on the command line.
-    private static readonly string[] Milliseconds = [NodeOptions.HeartbeatInterval.Name, NodeOptions.ElectionTimeout.Name];
+    private static readonly string[] Milliseconds =
+    [
+        NodeOptions.HeartbeatInterval.Name,
+        NodeOptions.ElectionTimeout.Name,
+    ];
 
     /// <summary>Whether a file has etcd's format: by its extension, or else by the form of its first key.</summary>
     internal static bool Recognises(string path, string text)
     {
-        if (Path.GetExtension(path) is ".yml" or ".yaml") return true;
+        if (Path.GetExtension(path) is ".yml" or ".yaml")
+        {
+            return true;
+        }
+
         var lines = text.ReplaceLineEndings("\n").Split('\n').Select(line => line.Trim());
         var first = lines.FirstOrDefault(line => line.Length > 0 && line[0] != '#' && line != "---");
-        return first is not null && KeyPattern().Match(first) is { Success: true } match && match.Groups[1].Value is not (NodeDefaults.Root or "akka");
+        return first is not null
+            && KeyPattern().Match(first) is { Success: true } match
+            && match.Groups[1].Value is not (NodeDefaults.Root or "akka");
     }
 
     /// <summary>Returns the checked options of the file.</summary>
@@ -32,8 +45,17 @@ internal static partial class EtcdConfigFile
         var values = new OptionValues();
         foreach (var (key, node) in Top(text, path))
         {
-            if (key is not (ClientSection or PeerSection)) Add(values, key, node, path, key);
-            else foreach (var (inner, value) in Entries(node, path)) Add(values, SectionKey(key, inner), value, path, $"{key}.{inner}");
+            if (key is not (ClientSection or PeerSection))
+            {
+                Add(values, key, node, path, key);
+            }
+            else
+            {
+                foreach (var (inner, value) in Entries(node, path))
+                {
+                    Add(values, SectionKey(key, inner), value, path, $"{key}.{inner}");
+                }
+            }
         }
 
         return values;
@@ -48,47 +70,61 @@ internal static partial class EtcdConfigFile
         }
         catch (YamlException e)
         {
-            throw new NodeStartupException($"{path}, line {e.Start.Line}: not valid YAML: {e.Message.ReplaceLineEndings(" ")}");
+            throw new NodeStartupException(
+                $"{path}, line {e.Start.Line}: not valid YAML: {e.Message.ReplaceLineEndings(" ")}"
+            );
         }
 
         return stream.Documents.Count == 0 ? [] : Entries(stream.Documents[0].RootNode, path);
     }
 
-    private static List<(string Key, YamlNode Value)> Entries(YamlNode node, string path) => node switch
-    {
-        YamlMappingNode mapping => [.. mapping.Children.Select(pair => (((YamlScalarNode)pair.Key).Value ?? "", pair.Value))],
-        YamlScalarNode { Value: null or "" } => [],
-        _ => throw new NodeStartupException($"{path}, line {node.Start.Line}: expected keys with values, as in 'name: n1'"),
-    };
+    private static List<(string Key, YamlNode Value)> Entries(YamlNode node, string path) =>
+        node switch
+        {
+            YamlMappingNode mapping =>
+            [
+                .. mapping.Children.Select(pair => (((YamlScalarNode)pair.Key).Value ?? "", pair.Value)),
+            ],
+            YamlScalarNode { Value: null or "" } => [],
+            _ => throw new NodeStartupException(
+                $"{path}, line {node.Start.Line}: expected keys with values, as in 'name: n1'"
+            ),
+        };
 
     private static void Add(OptionValues values, string key, YamlNode node, string path, string shown)
     {
         var place = $"{path}, line {node.Start.Line}";
         var option = OptionTable.OfFile(key, place, shown);
         var text = Text(node, $"{place}: {shown}");
-        if (text.Length > 0) values.Read(option, Unit(option, text), $"{place}: {shown}");
+        if (text.Length > 0)
+        {
+            values.Read(option, Unit(option, text), $"{place}: {shown}");
+        }
     }
 
-    private static string SectionKey(string section, string key) => (section, key) switch
-    {
-        (ClientSection, "crl-file") => "client-crl-file",
-        (ClientSection, "allowed-hostname" or "allowed-hostnames") => "client-cert-allowed-hostname",
-        (PeerSection, "allowed-cn" or "allowed-cns") => "peer-cert-allowed-cn",
-        (PeerSection, "allowed-hostname" or "allowed-hostnames") => "peer-cert-allowed-hostname",
-        (PeerSection, _) => "peer-" + key,
-        _ => key,
-    };
+    private static string SectionKey(string section, string key) =>
+        (section, key) switch
+        {
+            (ClientSection, "crl-file") => "client-crl-file",
+            (ClientSection, "allowed-hostname" or "allowed-hostnames") => "client-cert-allowed-hostname",
+            (PeerSection, "allowed-cn" or "allowed-cns") => "peer-cert-allowed-cn",
+            (PeerSection, "allowed-hostname" or "allowed-hostnames") => "peer-cert-allowed-hostname",
+            (PeerSection, _) => "peer-" + key,
+            _ => key,
+        };
 
-    private static string Text(YamlNode node, string source) => node switch
-    {
-        YamlScalarNode { Style: ScalarStyle.Plain, Value: "null" or "~" } => "",
-        YamlScalarNode scalar => scalar.Value ?? "",
-        YamlSequenceNode sequence => string.Join(',', sequence.Children.Select(child => Text(child, source))),
-        _ => throw new NodeStartupException($"{source} must be one value or a list"),
-    };
+    private static string Text(YamlNode node, string source) =>
+        node switch
+        {
+            YamlScalarNode { Style: ScalarStyle.Plain, Value: "null" or "~" } => "",
+            YamlScalarNode scalar => scalar.Value ?? "",
+            YamlSequenceNode sequence => string.Join(',', sequence.Children.Select(child => Text(child, source))),
+            _ => throw new NodeStartupException($"{source} must be one value or a list"),
+        };
 
     private static string Unit(ConfigOption option, string text) =>
-        option is ConfigOption<TimeSpan> && !Milliseconds.Contains(option.Name)
+        option is ConfigOption<TimeSpan>
+        && !Milliseconds.Contains(option.Name)
         && long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds)
             ? string.Create(CultureInfo.InvariantCulture, $"{nanoseconds / NanosecondsPerMillisecond:0.######}ms")
             : text;

@@ -5,8 +5,11 @@ namespace PaxosStore.Server.Options;
 /// <summary>A flag of etcd that has no effect here.</summary>
 /// <param name="Name">Name without dashes.</param>
 /// <param name="Why">The reason, as the end of a sentence.</param>
-/// <param name="Usual">Values that need no notice: etcd's defaults, and values that match what the node does anyway.</param>
-internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> Usual) : ConfigOption("", Name, "", Why, "some text", text => text)
+/// <param name="Usual">
+/// Values that need no notice: etcd's defaults, and values that match what the node does anyway.
+/// </param>
+internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> Usual)
+    : ConfigOption("", Name, "", Why, "some text", text => text)
 {
     /// <summary>What to do instead. Set only if ignoring the flag would do harm.</summary>
     public string Instead { get; init; } = "";
@@ -16,8 +19,8 @@ internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> U
 }
 
 /// <summary>
-/// The flags of etcd 3.4 to 3.6 that have no option here. The node accepts those without a meaning, so that unit files keep working, and refuses those whose
-/// effect the operator would miss.
+/// The flags of etcd 3.4 to 3.6 that have no option here. The node accepts those without a meaning, so that unit files
+/// keep working, and refuses those whose effect the operator would miss.
 /// </summary>
 internal static class EtcdFlags
 {
@@ -29,7 +32,8 @@ internal static class EtcdFlags
     private const string Replaced = "old log and snapshots go by themselves";
     private const string NoDiscovery = "there is no discovery service";
     private const string Compared = "members compare their states all the time";
-    private const string OneCertificate = "peers show the certificate of --peer-cert-file, whether they call or are called";
+    private const string OneCertificate =
+        "peers show the certificate of --peer-cert-file, whether they call or are called";
 
     internal static IReadOnlyList<EtcdFlag> All { get; } =
     [
@@ -69,7 +73,12 @@ internal static class EtcdFlags
         Value("eager-slots", "writes gather as soon as one slot is in flight", "1"),
         Value("feature-gates", "there are none"),
         Switch("set-member-localaddr", "peers are called from the address the system chooses"),
-        Switch("peer-skip-client-san-verification", "the address of a peer that calls is not compared with its certificate", "true", "false"),
+        Switch(
+            "peer-skip-client-san-verification",
+            "the address of a peer that calls is not compared with its certificate",
+            "true",
+            "false"
+        ),
         Value("client-cert-file", "the server does not call itself"),
         Value("client-key-file", "the server does not call itself"),
         Value("peer-client-cert-file", OneCertificate),
@@ -81,7 +90,11 @@ internal static class EtcdFlags
         Value("log-output", LogsToStderr, "default", "stderr"),
         Value("log-outputs", LogsToStderr, "default", "stderr"),
         Switch("enable-log-rotation", LogsToStderr),
-        Value("log-rotation-config-json", LogsToStderr, """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"""),
+        Value(
+            "log-rotation-config-json",
+            LogsToStderr,
+            """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"""
+        ),
         Value("log-package-levels", "use --log-level"),
         Switch("debug", "use --log-level=debug"),
         Switch("enable-distributed-tracing", TracingByOtel),
@@ -92,7 +105,10 @@ internal static class EtcdFlags
         Switch("enable-v2", NoV2),
         Value("enable-v2v3", NoV2),
         Value("v2-deprecation", NoV2, "not-yet", "write-only", "write-only-drop-data", "gone"),
-        Value("proxy", NoV2, "off") with { Instead = "the v2 proxy does not exist here; leave the flag out" },
+        Value("proxy", NoV2, "off") with
+        {
+            Instead = "the v2 proxy does not exist here; leave the flag out",
+        },
         Value("proxy-failure-wait", NoV2, "5000"),
         Value("proxy-refresh-interval", NoV2, "30000"),
         Value("proxy-dial-timeout", NoV2, "1000"),
@@ -119,8 +135,8 @@ internal static class EtcdFlags
         Switch("force-new-cluster", "it is off") with
         {
             Instead =
-                "a cluster of one is made from what is left by a command of its own, while the node is stopped: " +
-                "paxosctl recover --data-dir {data-dir}; then start the node without the flag",
+                "a cluster of one is made from what is left by a command of its own, while the node is stopped: "
+                + "paxosctl recover --data-dir {data-dir}; then start the node without the flag",
         },
     ];
 
@@ -132,10 +148,16 @@ internal static class EtcdFlags
     {
         foreach (var flag in All.OrderBy(flag => flag.Name, StringComparer.Ordinal))
         {
-            if (!values.TryGetValue(flag.Name, out var given) || flag.Usual.Contains(given.Value)) continue;
+            if (!values.TryGetValue(flag.Name, out var given) || flag.Usual.Contains(given.Value))
+            {
+                continue;
+            }
+
             if (flag.Instead.Length > 0 && (flag.Replacement is null || !values.Has(flag.Replacement)))
             {
-                throw new NodeStartupException($"{given.Source}: {flag.Instead.Replace("{data-dir}", dataDirectory, StringComparison.Ordinal)}");
+                throw new NodeStartupException(
+                    $"{given.Source}: {flag.Instead.Replace("{data-dir}", dataDirectory, StringComparison.Ordinal)}"
+                );
             }
 
             yield return $"{given.Source} has no effect: {flag.Why}";
@@ -144,16 +166,23 @@ internal static class EtcdFlags
 
     private static EtcdFlag Value(string name, string why, params string[] usual) => new(name, why, usual);
 
-    private static EtcdFlag Switch(string name, string why, params string[] usual) => new(name, why, usual.Length == 0 ? ["false"] : usual)
-    {
-        IsSwitch = true,
-        Expected = "true or false",
-        Read = text => OptionValue.Switch(text) is { } on ? on ? "true" : "false" : null,
-    };
+    private static EtcdFlag Switch(string name, string why, params string[] usual) =>
+        new(name, why, usual.Length == 0 ? ["false"] : usual)
+        {
+            IsSwitch = true,
+            Expected = "true or false",
+            Read = text =>
+                OptionValue.Switch(text) is { } on
+                    ? on
+                        ? "true"
+                        : "false"
+                    : null,
+        };
 
-    private static EtcdFlag Discovery(string name) => Value(name, NoDiscovery) with
-    {
-        Instead = "there is no discovery service; name the members with --initial-cluster",
-        Replacement = NodeOptions.InitialCluster,
-    };
+    private static EtcdFlag Discovery(string name) =>
+        Value(name, NoDiscovery) with
+        {
+            Instead = "there is no discovery service; name the members with --initial-cluster",
+            Replacement = NodeOptions.InitialCluster,
+        };
 }

@@ -5,7 +5,8 @@ internal static class EtcdPersona
 {
     private const string Variable = "PAXOSSTORE_LAUNCHED_AS";
 
-    internal static bool IsOn(IReadOnlyDictionary<string, string> environment) => environment.TryGetValue(Variable, out var name) && name == "etcd";
+    internal static bool IsOn(IReadOnlyDictionary<string, string> environment) =>
+        environment.TryGetValue(Variable, out var name) && name == "etcd";
 
     /// <summary>Sets etcd's defaults, where they differ, for options that are not given.</summary>
     internal static void Complete(OptionValues values)
@@ -18,6 +19,9 @@ internal static class EtcdPersona
     private static void Default<T>(OptionValues values, ConfigOption<T> option, T value)
         where T : notnull
     {
-        if (!values.Has(option)) values.Set(option, value);
+        if (!values.Has(option))
+        {
+            values.Set(option, value);
+        }
     }
 }

@@ -32,11 +32,16 @@ internal static class HelpText
             Three nodes on one machine, to try: scripts/cluster.sh up
 
 
-            """);
+            """
+        );
         foreach (var group in OptionTable.All.GroupBy(option => option.Group))
         {
             text.Append(group.Key).Append(":\n");
-            foreach (var option in group) AppendOption(text, option);
+            foreach (var option in group)
+            {
+                AppendOption(text, option);
+            }
+
             text.Append('\n');
         }
 
@@ -58,7 +63,8 @@ internal static class HelpText
             Exit codes: 0 stopped on request, 1 could not start or go on, 2 wrong options.
             More: docs/configuration.md, config/paxosstore.conf, README.md
 
-            """);
+            """
+        );
         return text.ToString();
     }
 
@@ -71,7 +77,13 @@ internal static class HelpText
             text.Append("### ").Append(group.Key).Append("\n\n| Flag | Default | Meaning |\n|---|---|---|\n");
             foreach (var option in group)
             {
-                text.Append("| `").Append(option.Flag).Append("` | ").Append(Cell(option)).Append(" | ").Append(option.Help).Append(" |\n");
+                text.Append("| `")
+                    .Append(option.Flag)
+                    .Append("` | ")
+                    .Append(Cell(option))
+                    .Append(" | ")
+                    .Append(option.Help)
+                    .Append(" |\n");
             }
 
             text.Append('\n');
@@ -81,12 +93,16 @@ internal static class HelpText
     }
 
     private static string Cell(ConfigOption option) =>
-        option.Default is { Length: > 0 } value ? $"`{value}`" : option.DerivedDefault.Replace("<", "\\<", StringComparison.Ordinal);
+        option.Default is { Length: > 0 } value
+            ? $"`{value}`"
+            : option.DerivedDefault.Replace("<", "\\<", StringComparison.Ordinal);
 
     private static void AppendOption(StringBuilder text, ConfigOption option)
     {
         text.Append("  ").Append(option.Flag).Append(' ').Append(option.Placeholder);
-        text.Append("   (default: ").Append(option.Default.Length > 0 ? option.Default : option.DerivedDefault).Append(")\n");
+        text.Append("   (default: ")
+            .Append(option.Default.Length > 0 ? option.Default : option.DerivedDefault)
+            .Append(")\n");
         AppendWrapped(text, option.Help);
     }
 

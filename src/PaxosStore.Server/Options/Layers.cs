@@ -20,9 +20,21 @@ internal sealed record Layers(OptionValues Values, Config File)
             if (EtcdConfigFile.Recognises(path, text))
             {
                 // As in etcd, such a file overrides all flags and variables.
-                var ignored = commandLine.Concat(environment).Where(pair => pair.Key != OptionTable.ConfigFile.Name)
-                    .Select(pair => pair.Value.Source).Distinct().Order(StringComparer.Ordinal).ToArray();
-                if (ignored.Length > 0) notices.Add($"{string.Join(", ", ignored)} ignored: with a configuration file in etcd's format, {path} is all that counts");
+                var ignored = commandLine
+                    .Concat(environment)
+                    .Where(pair => pair.Key != OptionTable.ConfigFile.Name)
+                    .Select(pair => pair.Value.Source)
+                    .Distinct()
+                    .Order(StringComparer.Ordinal)
+                    .ToArray();
+                if (ignored.Length > 0)
+                {
+                    notices.Add(
+                        $"{string.Join(", ", ignored)} ignored: with a configuration file in etcd's format, "
+                            + $"{path} is all that counts"
+                    );
+                }
+
                 return new Layers(EtcdConfigFile.Values(text, path), file);
             }
 
@@ -34,14 +46,25 @@ internal sealed record Layers(OptionValues Values, Config File)
         return new Layers(given, file);
     }
 
-    /// <summary>Names the variables of etcd that a flag with another value overrides. etcd refuses even equal values; here the flag wins.</summary>
+    /// <summary>
+    /// Names the variables of etcd that a flag with another value overrides. etcd refuses even equal values; here the
+    /// flag wins.
+    /// </summary>
     private static IEnumerable<string> Overruled(OptionValues environment, OptionValues commandLine)
     {
         var overruled = environment
-            .Where(pair => commandLine.TryGetValue(pair.Key, out var flag) && !StructuralComparisons.StructuralEqualityComparer.Equals(flag.Value, pair.Value.Value))
+            .Where(pair =>
+                commandLine.TryGetValue(pair.Key, out var flag)
+                && !StructuralComparisons.StructuralEqualityComparer.Equals(flag.Value, pair.Value.Value)
+            )
             .Select(pair => pair.Value.Source.Split(' ')[^1])
             .Where(variable => variable.StartsWith(EnvironmentLayer.EtcdPrefix, StringComparison.Ordinal))
-            .Order(StringComparer.Ordinal).ToArray();
-        if (overruled.Length > 0) yield return $"{EnvironmentLayer.Variables(overruled)} no effect: the command line has another value and wins; remove one of the two";
+            .Order(StringComparer.Ordinal)
+            .ToArray();
+        if (overruled.Length > 0)
+        {
+            yield return $"{EnvironmentLayer.Variables(overruled)} no effect: the command line has another value and "
+                + "wins; remove one of the two";
+        }
     }
 }

@@ -10,7 +10,11 @@ internal static class Nearest
             .Select(candidate => (candidate, distance: Distance(typed, candidate)))
             .DefaultIfEmpty()
             .MinBy(pair => pair.distance);
-        if (best.candidate is null) return null;
+        if (best.candidate is null)
+        {
+            return null;
+        }
+
         var tolerated = Math.Max(2, best.candidate.Length / 3);
         return best.distance <= tolerated ? best.candidate : null;
     }
@@ -19,8 +23,16 @@ internal static class Nearest
     internal static int Distance(string a, string b)
     {
         var rows = new int[a.Length + 1, b.Length + 1];
-        for (var i = 0; i <= a.Length; i++) rows[i, 0] = i;
-        for (var j = 0; j <= b.Length; j++) rows[0, j] = j;
+        for (var i = 0; i <= a.Length; i++)
+        {
+            rows[i, 0] = i;
+        }
+
+        for (var j = 0; j <= b.Length; j++)
+        {
+            rows[0, j] = j;
+        }
+
         for (var i = 1; i <= a.Length; i++)
         {
             for (var j = 1; j <= b.Length; j++)

@@ -11,15 +11,20 @@ internal static class OutwardAddress
     private static readonly IPAddress[] Elsewhere = [IPAddress.Parse("198.51.100.1"), IPAddress.Parse("2001:db8::1")];
 
     /// <summary>
-    /// Returns the source address of the route out. Without a route, as in an internal container network, returns the first address of an interface, and
-    /// without any the loopback address. IPv4 takes precedence, since networks with both rarely lack it.
+    /// Returns the source address of the route out. Without a route, as in an internal container network, returns the
+    /// first address of an interface, and without any the loopback address. IPv4 takes precedence, since networks with
+    /// both rarely lack it.
     /// </summary>
     /// <param name="ipv6">Whether the address may be IPv6.</param>
     internal static IPAddress Find(bool ipv6)
     {
-        AddressFamily[] families = ipv6 ? [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6] : [AddressFamily.InterNetwork];
+        AddressFamily[] families = ipv6
+            ? [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6]
+            : [AddressFamily.InterNetwork];
         var candidates = Elsewhere.Select(SourceTowards).Concat(OfInterfaces()).OfType<IPAddress>();
-        return candidates.FirstOrDefault(address => families.Contains(address.AddressFamily) && !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address)) ?? IPAddress.Loopback;
+        return candidates.FirstOrDefault(address =>
+            families.Contains(address.AddressFamily) && !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address)
+        ) ?? IPAddress.Loopback;
     }
 
     /// <summary>Connects a datagram socket, which looks up the route and sends nothing.</summary>
@@ -37,9 +42,11 @@ internal static class OutwardAddress
         }
     }
 
-    private static IEnumerable<IPAddress> OfInterfaces() => NetworkInterface.GetAllNetworkInterfaces()
-        .Where(card => card.OperationalStatus == OperationalStatus.Up)
-        .SelectMany(card => card.GetIPProperties().UnicastAddresses)
-        .Select(unicast => unicast.Address)
-        .OrderBy(address => address.AddressFamily == AddressFamily.InterNetworkV6);
+    private static IEnumerable<IPAddress> OfInterfaces() =>
+        NetworkInterface
+            .GetAllNetworkInterfaces()
+            .Where(card => card.OperationalStatus == OperationalStatus.Up)
+            .SelectMany(card => card.GetIPProperties().UnicastAddresses)
+            .Select(unicast => unicast.Address)
+            .OrderBy(address => address.AddressFamily == AddressFamily.InterNetworkV6);
 }

@@ -5,8 +5,8 @@ using PaxosStore.Node;
 namespace PaxosStore.Server.Options;
 
 /// <summary>
-/// Determines where this node listens for peers and where they find it. Each is one URL, although etcd accepts several. This node's entry in initial-cluster
-/// takes precedence, because the other members read the same.
+/// Determines where this node listens for peers and where they find it. Each is one URL, although etcd accepts several.
+/// This node's entry in initial-cluster takes precedence, because the other members read the same.
 /// </summary>
 internal static class PeerAddresses
 {
@@ -20,30 +20,42 @@ internal static class PeerAddresses
         var entries = members.Where(member => member.Name == name).Select(member => member.Url).ToArray();
         var told = values.Has(NodeOptions.AdvertisePeerUrls) ? values.Get(NodeOptions.AdvertisePeerUrls) : [];
         var named = Named(entries, told);
-        var listen = values.Has(NodeOptions.ListenPeerUrls) ? Listen(values.Get(NodeOptions.ListenPeerUrls), named, notices) : null;
+        var listen = values.Has(NodeOptions.ListenPeerUrls)
+            ? Listen(values.Get(NodeOptions.ListenPeerUrls), named, notices)
+            : null;
 
         var address = named;
         if (address is null)
         {
             var written = entries.Concat(told).FirstOrDefault() ?? listen ?? values.Get(NodeOptions.ListenPeerUrls)[0];
             address = Completion.Reachable(written, listen is null ? [] : [listen]);
-            if (OptionValue.IsWildcard(written)) guesses.Add(new Guess("members", NodeSettings.Text(address), NodeOptions.AdvertisePeerUrls));
+            if (OptionValue.IsWildcard(written))
+            {
+                guesses.Add(new Guess("members", NodeSettings.Text(address), NodeOptions.AdvertisePeerUrls));
+            }
         }
 
-        if (members.Length > 0) values.Set(NodeOptions.InitialCluster, Cluster(members, name, address, notices));
+        if (members.Length > 0)
+        {
+            values.Set(NodeOptions.InitialCluster, Cluster(members, name, address, notices));
+        }
+
         values.Set(NodeOptions.AdvertisePeerUrls, [address]);
         values.Set(NodeOptions.ListenPeerUrls, [listen ?? ListenAt(address)]);
         return address;
     }
 
     /// <summary>
-    /// The address that the operator gave this node, unless it means every interface. If two addresses contradict each other, the node refuses them later.
+    /// The address that the operator gave this node, unless it means every interface. If two addresses contradict each
+    /// other, the node refuses them later.
     /// </summary>
     private static Uri? Named(Uri[] entries, Uri[] told)
     {
         var entry = entries.FirstOrDefault(url => !OptionValue.IsWildcard(url));
         var concrete = told.Where(url => !OptionValue.IsWildcard(url)).ToArray();
-        return entry is null || (concrete.Length > 0 && !concrete.Any(url => AreSame(url, entry))) ? concrete.FirstOrDefault() : entry;
+        return entry is null || (concrete.Length > 0 && !concrete.Any(url => AreSame(url, entry)))
+            ? concrete.FirstOrDefault()
+            : entry;
     }
 
     /// <summary>Whether two URLs lead to the same place, as <c>localhost</c> and <c>127.0.0.1</c> do.</summary>
@@ -72,7 +84,10 @@ internal static class PeerAddresses
             .First();
         if (listened.Any(url => url != chosen && !(OptionValue.IsWildcard(chosen) && url.Port == chosen.Port)))
         {
-            notices.Add($"this node listens for peers on {NodeSettings.Text(chosen)} only: members have one address each; name only that one in {NodeOptions.ListenPeerUrls.Flag}");
+            notices.Add(
+                $"this node listens for peers on {NodeSettings.Text(chosen)} only: members have one address "
+                    + $"each; name only that one in {NodeOptions.ListenPeerUrls.Flag}"
+            );
         }
 
         return chosen;
@@ -80,27 +95,56 @@ internal static class PeerAddresses
 
     private static Uri ListenAt(Uri address)
     {
-        if (address.HostNameType != UriHostNameType.Dns || address.DnsSafeHost == "localhost") return address;
+        if (address.HostNameType != UriHostNameType.Dns || address.DnsSafeHost == "localhost")
+        {
+            return address;
+        }
+
         throw new NodeStartupException(
-            $"peers are told {NodeSettings.Text(address)}, a name: say on which address this node listens for them, " +
-            $"for example {NodeOptions.ListenPeerUrls.Flag} {address.Scheme}://0.0.0.0:{address.Port}");
+            $"peers are told {NodeSettings.Text(address)}, a name: say on which address this node listens for them, "
+                + $"for example {NodeOptions.ListenPeerUrls.Flag} {address.Scheme}://0.0.0.0:{address.Port}"
+        );
     }
 
-    private static (string Name, Uri Url)[] Cluster((string Name, Uri Url)[] members, string name, Uri address, List<string> notices)
+    private static (string Name, Uri Url)[] Cluster(
+        (string Name, Uri Url)[] members,
+        string name,
+        Uri address,
+        List<string> notices
+    )
     {
         var cluster = new List<(string Name, Uri Url)>();
         foreach (var urls in members.GroupBy(member => member.Name, member => member.Url))
         {
-            var url = urls.FirstOrDefault(url => !OptionValue.IsWildcard(url)) ?? (urls.Key == name ? address : throw new NodeStartupException(
-                $"{NodeOptions.InitialCluster.Flag}: '{urls.Key}={NodeSettings.Text(urls.First())}' means every interface, which nobody can connect to; " +
-                $"write an address that reaches {urls.Key}"));
+            var url = urls.FirstOrDefault(url => !OptionValue.IsWildcard(url))
+                ?? (
+                    urls.Key == name
+                        ? address
+                        : throw new NodeStartupException(
+                            $"{NodeOptions.InitialCluster.Flag}: "
+                                + $"'{urls.Key}={NodeSettings.Text(urls.First())}' means every interface, which "
+                                + $"nobody can connect to; write an address that reaches {urls.Key}"
+                        )
+                );
             cluster.Add((urls.Key, url));
-            if (urls.Distinct().Count() > 1) notices.Add($"{urls.Key} is reached at {NodeSettings.Text(url)} only: members have one address each; name only that one in {NodeOptions.InitialCluster.Flag}, the same on every node");
+            if (urls.Distinct().Count() > 1)
+            {
+                notices.Add(
+                    $"{urls.Key} is reached at {NodeSettings.Text(url)} only: members have one address each; "
+                        + $"name only that one in {NodeOptions.InitialCluster.Flag}, the same on every node"
+                );
+            }
         }
 
-        if (cluster.Find(member => member.Url.IsLoopback) is { Url: not null } local && cluster.Any(member => !member.Url.IsLoopback))
+        if (
+            cluster.Find(member => member.Url.IsLoopback) is { Url: not null } local
+            && cluster.Any(member => !member.Url.IsLoopback)
+        )
         {
-            notices.Add($"members on other machines can't reach {local.Name} at {NodeSettings.Text(local.Url)}: write another address of it in {NodeOptions.InitialCluster.Flag}, the same on every node");
+            notices.Add(
+                $"members on other machines can't reach {local.Name} at {NodeSettings.Text(local.Url)}: write "
+                    + $"another address of it in {NodeOptions.InitialCluster.Flag}, the same on every node"
+            );
         }
 
         return [.. cluster];

@@ -36,7 +36,11 @@ internal sealed record ServerOptions
     {
         var notices = new List<string>();
         var (values, file) = Layers.Read(commandLine.Values, EnvironmentLayer.Read(environment, notices), notices);
-        if (EtcdPersona.IsOn(environment)) EtcdPersona.Complete(values);
+        if (EtcdPersona.IsOn(environment))
+        {
+            EtcdPersona.Complete(values);
+        }
+
         var namesPeerUrl = values.Has(NodeOptions.AdvertisePeerUrls) || values.Has(NodeOptions.InitialCluster);
         var namesListenPeerUrl = values.Has(NodeOptions.ListenPeerUrls);
         var peerAddressIsGuess = Completion.Complete(values, notices);
@@ -49,22 +53,43 @@ internal sealed record ServerOptions
         notices.AddRange(EtcdFlags.Notices(values, node.DataDirectory));
         var options = new ServerOptions
         {
-            Node = node with { Retention = Compaction(values.Get(OptionTable.AutoCompactionMode), values.Get(OptionTable.AutoCompactionRetention)) },
+            Node = node with
+            {
+                Retention = Compaction(
+                    values.Get(OptionTable.AutoCompactionMode),
+                    values.Get(OptionTable.AutoCompactionRetention)
+                ),
+            },
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
             Notices = notices,
         };
         CrossChecks.Check(options, notices);
-        if (values.Has(OptionTable.AutoCompactionRetention) || options.ConsulUrls.Count + options.ZooKeeperUrls.Count == 0) return options;
+        if (
+            values.Has(OptionTable.AutoCompactionRetention)
+            || options.ConsulUrls.Count + options.ZooKeeperUrls.Count == 0
+        )
+        {
+            return options;
+        }
 
         // Only etcd's clients compact. The writes of the others would fill the store with history.
-        notices.Add($"the store keeps 5 minutes of history, because clients of Consul and ZooKeeper never compact; {OptionTable.AutoCompactionRetention.Flag} changes that");
+        notices.Add(
+            "the store keeps 5 minutes of history, because clients of Consul and ZooKeeper never compact; "
+                + $"{OptionTable.AutoCompactionRetention.Flag} changes that"
+        );
         return options with { Node = node with { Retention = new Retention(TimeSpan.FromMinutes(5)) } };
     }
 
     private Uri[] ApiUrls(ConfigOption<Uri[]> urls, ConfigOption<bool> on, int usualPort) =>
         Get(urls) is { Length: > 0 } given ? given
-        : Get(on) ? [.. Node.ListenClientUrls.Select(url => new UriBuilder(url) { Port = usualPort }.Uri).DistinctBy(url => url.Host)]
+        : Get(on)
+            ?
+            [
+                .. Node
+                    .ListenClientUrls.Select(url => new UriBuilder(url) { Port = usualPort }.Uri)
+                    .DistinctBy(url => url.Host),
+            ]
         : [];
 
     private static Retention Compaction(string mode, string retention)

@@ -8,38 +8,86 @@ internal static class ZooKeeperFlags
 {
     private const string Group = "Clients of ZooKeeper";
 
-    internal static readonly ConfigOption<bool> On = Switch(Group, "zookeeper",
-        "Serves ZooKeeper's protocol on port 2181, at the addresses of --listen-client-urls, with TLS where those are https.");
+    internal static readonly ConfigOption<bool> On = Switch(
+        Group,
+        "zookeeper",
+        "Serves ZooKeeper's protocol on port 2181, at the addresses of --listen-client-urls, with TLS where "
+            + "those are https."
+    );
 
-    internal static readonly ConfigOption<Uri[]> ListenUrls = new(Group, "zookeeper-listen-urls", "URLS",
-        "Where ZooKeeper's protocol is served instead: tcp://ADDRESS:PORT, or tls://ADDRESS:PORT with the certificates of the client ports.",
-        "URLs with an IP address or localhost, separated by commas, such as tcp://127.0.0.1:2181 or tls://0.0.0.0:2281", ReadUrls) { DerivedDefault = "none" };
+    internal static readonly ConfigOption<Uri[]> ListenUrls = new(
+        Group,
+        "zookeeper-listen-urls",
+        "URLS",
+        "Where ZooKeeper's protocol is served instead: tcp://ADDRESS:PORT, or tls://ADDRESS:PORT with the "
+            + "certificates of the client ports.",
+        "URLs with an IP address or localhost, separated by commas, such as tcp://127.0.0.1:2181 or tls://0.0.0.0:2281",
+        ReadUrls
+    )
+    {
+        DerivedDefault = "none",
+    };
 
-    internal static readonly ConfigOption<TimeSpan> TickTime = Duration(Group, "zookeeper-tick-time",
-        "ZooKeeper's tickTime. The time-out of a session is 2 to 20 ticks, and a silent session ends at most one tick after it.") with { Default = "2s" };
+    internal static readonly ConfigOption<TimeSpan> TickTime = Duration(
+        Group,
+        "zookeeper-tick-time",
+        "ZooKeeper's tickTime. The time-out of a session is 2 to 20 ticks, and a silent session ends at most "
+            + "one tick after it."
+    ) with
+    {
+        Default = "2s",
+    };
 
-    internal static readonly ConfigOption<int> MaxRequestBytes = Number<int>(Group, "zookeeper-max-request-bytes", "BYTES",
-        "ZooKeeper's jute.maxbuffer: the largest request. Raise it in Java clients too, or they can't read large znodes.", least: 1024, most: 4 << 20)
-        with { Default = "1048575" };
+    internal static readonly ConfigOption<int> MaxRequestBytes = Number<int>(
+        Group,
+        "zookeeper-max-request-bytes",
+        "BYTES",
+        "ZooKeeper's jute.maxbuffer: the largest request. Raise it in Java clients too, or they can't read "
+            + "large znodes.",
+        least: 1024,
+        most: 4 << 20
+    ) with
+    {
+        Default = "1048575",
+    };
 
-    internal static readonly ConfigOption<bool> EnforceQuota = Switch(Group, "zookeeper-enforce-quota",
-        "Refuses writes above the hard limits of ZooKeeper's quotas. Old clients such as kazoo 2.8 do not survive that error.");
+    internal static readonly ConfigOption<bool> EnforceQuota = Switch(
+        Group,
+        "zookeeper-enforce-quota",
+        "Refuses writes above the hard limits of ZooKeeper's quotas. Old clients such as kazoo 2.8 do not "
+            + "survive that error."
+    );
 
-    internal static readonly ConfigOption<string> SuperDigest = new(Group, "zookeeper-super-digest", "USER:HASH",
-        "The digest identity that passes every ACL. Make HASH with: printf USER:PASSWORD | openssl sha1 -binary | base64",
+    internal static readonly ConfigOption<string> SuperDigest = new(
+        Group,
+        "zookeeper-super-digest",
+        "USER:HASH",
+        "The digest identity that passes every ACL. Make HASH with: printf USER:PASSWORD | openssl sha1 "
+            + "-binary | base64",
         "USER:HASH, where HASH is the output of: printf USER:PASSWORD | openssl sha1 -binary | base64",
-        text => text.Split(':') is [_, { Length: 28 } hash] && Base64.IsValid(hash) ? text : null) { DerivedDefault = "none" };
+        text => text.Split(':') is [_, { Length: 28 } hash] && Base64.IsValid(hash) ? text : null
+    )
+    {
+        DerivedDefault = "none",
+    };
 
     /// <summary>The server tells cleartext from TLS by the schemes http and https on all its ports.</summary>
     private static Uri[]? ReadUrls(string text)
     {
-        var urls = OptionValue.Split(text).Select(url => OptionValue.Url(url.TrimEnd('/').Split("://") switch
-        {
-            [var address] => "http://" + address,
-            ["tcp" or "http", var address] => "http://" + address,
-            ["tls" or "https", var address] => "https://" + address,
-            _ => url,
-        })).ToArray();
+        var urls = OptionValue
+            .Split(text)
+            .Select(url =>
+                OptionValue.Url(
+                    url.TrimEnd('/').Split("://") switch
+                    {
+                        [var address] => "http://" + address,
+                        ["tcp" or "http", var address] => "http://" + address,
+                        ["tls" or "https", var address] => "https://" + address,
+                        _ => url,
+                    }
+                )
+            )
+            .ToArray();
         return urls.All(url => url is not null && HasAddress(url)) ? [.. urls.OfType<Uri>()] : null;
     }
 }

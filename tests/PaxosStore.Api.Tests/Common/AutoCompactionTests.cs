@@ -6,17 +6,18 @@ namespace PaxosStore.Api.Tests.Common;
 /// <summary>The settings of etcd's two options for automatic compaction.</summary>
 public sealed class AutoCompactionTests
 {
-    public static TheoryData<string, string, Retention> Settings => new()
-    {
-        { "periodic", "0", default },
-        { "revision", "0", default },
-        { "periodic", "0h", default },
-        { "periodic", "8", new Retention(TimeSpan.FromHours(8)) },
-        { "periodic", "30m", new Retention(TimeSpan.FromMinutes(30)) },
-        { "periodic", "1h30m5.5s", new Retention(TimeSpan.FromSeconds(5405.5)) },
-        { "periodic", "1500ms", new Retention(TimeSpan.FromSeconds(1.5)) },
-        { "revision", "1000", new Retention(Revisions: 1000) },
-    };
+    public static TheoryData<string, string, Retention> Settings =>
+        new()
+        {
+            { "periodic", "0", default },
+            { "revision", "0", default },
+            { "periodic", "0h", default },
+            { "periodic", "8", new Retention(TimeSpan.FromHours(8)) },
+            { "periodic", "30m", new Retention(TimeSpan.FromMinutes(30)) },
+            { "periodic", "1h30m5.5s", new Retention(TimeSpan.FromSeconds(5405.5)) },
+            { "periodic", "1500ms", new Retention(TimeSpan.FromSeconds(1.5)) },
+            { "revision", "1000", new Retention(Revisions: 1000) },
+        };
 
     [Theory]
     [MemberData(nameof(Settings))]

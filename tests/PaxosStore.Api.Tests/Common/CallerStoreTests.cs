@@ -5,7 +5,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>The store for one client does what the user of the client's credentials may do, whatever the protocol.</summary>
+/// <summary>
+/// The store for one client does what the user of the client's credentials may do, whatever the protocol.
+/// </summary>
 public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
 {
     private readonly InMemoryKvStore _store = new();
@@ -24,12 +26,20 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         _services = services.BuildServiceProvider();
         KvCommand[] people =
         [
-            new UserAddCommand("root", null), new RoleAddCommand("root"), new UserRoleCommand("root", "root", Grant: true), new RoleAddCommand("a-only"),
+            new UserAddCommand("root", null),
+            new RoleAddCommand("root"),
+            new UserRoleCommand("root", "root", Grant: true),
+            new RoleAddCommand("a-only"),
             new RoleGrantCommand("a-only", new Permission(Access.ReadWrite, KeyRange.SingleKey("a"u8.ToArray()))),
-            new UserAddCommand("ann", await HashAsync("secret")), new UserRoleCommand("ann", "a-only", Grant: true),
-            new UserAddCommand("unspoken", null), new AuthSwitchCommand(Enable: true),
+            new UserAddCommand("ann", await HashAsync("secret")),
+            new UserRoleCommand("ann", "a-only", Grant: true),
+            new UserAddCommand("unspoken", null),
+            new AuthSwitchCommand(Enable: true),
         ];
-        foreach (var command in people) await AsNodeAsync(command);
+        foreach (var command in people)
+        {
+            await AsNodeAsync(command);
+        }
     }
 
     public async Task DisposeAsync() => await _services.DisposeAsync();
@@ -40,7 +50,9 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     public async Task All_kinds_of_credentials_stand_for_their_user()
     {
         var token = (await Guarded.SignInAsync(new Login("ann", "secret"), default)).Token;
-        foreach (var shown in (Credentials[])[new(token), new(Login: new Login("ann", "secret")), new(CertifiedUser: "ann")])
+        foreach (
+            var shown in (Credentials[])[new(token), new(Login: new Login("ann", "secret")), new(CertifiedUser: "ann")]
+        )
         {
             Assert.Equal(KvErrorCode.None, await PutAsync(Short(shown), "a"));
             Assert.Equal(KvErrorCode.PermissionDenied, await PutAsync(Short(shown), "b"));
@@ -52,13 +64,19 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     {
         Credentials[] wrong =
         [
-            new("nonsense"), new(Login: new Login("ann", "guess")), new(Login: new Login("nobody", "secret")), new(Login: new Login("unspoken", "")),
+            new("nonsense"),
+            new(Login: new Login("ann", "guess")),
+            new(Login: new Login("nobody", "secret")),
+            new(Login: new Login("unspoken", "")),
             new(Login: new Login("", "")),
-
             // The first credential counts, so a certificate does not make up for a wrong token.
             new("nonsense", CertifiedUser: "ann"),
         ];
-        foreach (var shown in wrong) Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(Short(shown), "a"));
+        foreach (var shown in wrong)
+        {
+            Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(Short(shown), "a"));
+        }
+
         Assert.Equal(KvErrorCode.UserEmpty, await PutAsync(Short(new Credentials()), "a"));
     }
 
@@ -87,17 +105,27 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     {
         Assert.Equal(stranger, await CodeAsync(() => Short(new Credentials()).AdmitAsync(rule)));
         Assert.Equal(user, await CodeAsync(() => Short(new Credentials(CertifiedUser: "ann")).AdmitAsync(rule)));
-        Assert.Equal(KvErrorCode.None, await CodeAsync(() => Short(new Credentials(CertifiedUser: "root")).AdmitAsync(rule)));
+        Assert.Equal(
+            KvErrorCode.None,
+            await CodeAsync(() => Short(new Credentials(CertifiedUser: "root")).AdmitAsync(rule))
+        );
     }
 
     private CallerStore Short(Credentials shown) => Guarded.For(() => shown, isLong: false, connection: null, default);
 
-    private Task<string> HashAsync(string password) => _services.GetRequiredService<Passwords>().HashAsync(password, default);
+    private Task<string> HashAsync(string password) =>
+        _services.GetRequiredService<Passwords>().HashAsync(password, default);
 
-    private async Task AsNodeAsync(KvCommand command) => await _store.ExecuteAsync(command with { Caller = _store.View.Auth.ThisNode }, default);
+    private async Task AsNodeAsync(KvCommand command) =>
+        await _store.ExecuteAsync(command with { Caller = _store.View.Auth.ThisNode }, default);
 
     private static Task<KvErrorCode> PutAsync(CallerStore store, string key) =>
-        CodeAsync(async () => await store.ExecuteAsync(new WriteCommand(new PutOp(System.Text.Encoding.ASCII.GetBytes(key), "v"u8.ToArray())), default));
+        CodeAsync(async () =>
+            await store.ExecuteAsync(
+                new WriteCommand(new PutOp(System.Text.Encoding.ASCII.GetBytes(key), "v"u8.ToArray())),
+                default
+            )
+        );
 
     private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> step)
     {

@@ -12,7 +12,9 @@ using static PaxosStore.Api.Tests.Etcd.Expect;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>One port serves two protocols. Each connection reaches the right one, however its first bytes arrive.</summary>
+/// <summary>
+/// One port serves two protocols. Each connection reaches the right one, however its first bytes arrive.
+/// </summary>
 public sealed class SharedPortTests
 {
     private const string Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -27,12 +29,24 @@ public sealed class SharedPortTests
         for (var round = 0; round < 60; round++)
         {
             var http2 = random.Next(2) == 0;
-            var begin = http2 ? Preface + "\0\0\0\u0004\0\0\0\0\0" : "POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+            var begin = http2
+                ? Preface + "\0\0\0\u0004\0\0\0\0\0"
+                : "POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
             using var socket = await ConnectAsync(api.Port);
-            foreach (var piece in Cut(Encoding.Latin1.GetBytes(begin), random)) await socket.SendAsync(piece);
+            foreach (var piece in Cut(Encoding.Latin1.GetBytes(begin), random))
+            {
+                await socket.SendAsync(piece);
+            }
+
             var answer = await FirstBytesAsync(socket);
-            if (http2) Assert.Equal(4, answer[3]);
-            else Assert.StartsWith("HTTP/1.1 400", Encoding.Latin1.GetString(answer), StringComparison.Ordinal);
+            if (http2)
+            {
+                Assert.Equal(4, answer[3]);
+            }
+            else
+            {
+                Assert.StartsWith("HTTP/1.1 400", Encoding.Latin1.GetString(answer), StringComparison.Ordinal);
+            }
         }
 
         Assert.Empty(api.Log.Lines);
@@ -64,9 +78,19 @@ public sealed class SharedPortTests
             random.NextBytes(bytes);
             var known = random.Next(Preface.Length + 1);
             await SendAsync(socket, [.. Encoding.Latin1.GetBytes(Preface[..known]), .. bytes]);
-            if (random.Next(3) == 0) socket.Close(0);
-            else socket.Shutdown(SocketShutdown.Send);
-            if (socket.Connected) await FirstBytesAsync(socket);
+            if (random.Next(3) == 0)
+            {
+                socket.Close(0);
+            }
+            else
+            {
+                socket.Shutdown(SocketShutdown.Send);
+            }
+
+            if (socket.Connected)
+            {
+                await FirstBytesAsync(socket);
+            }
         }
 
         var json = new JsonApi(api.Endpoint);
@@ -81,15 +105,22 @@ public sealed class SharedPortTests
     public async Task A_connection_that_does_not_say_what_it_is_is_cut_after_a_while(string begin)
     {
         var time = new ManualTime();
-        var sockets = new SocketTransportFactory(Options.Create(new SocketTransportOptions()), NullLoggerFactory.Instance);
-        await using var sorter = new ConnectionSorter(await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)), time);
+        var sockets = new SocketTransportFactory(
+            Options.Create(new SocketTransportOptions()),
+            NullLoggerFactory.Instance
+        );
+        await using var sorter = new ConnectionSorter(
+            await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
+            time
+        );
         using var silent = await ConnectAsync(((IPEndPoint)sorter.Http1.EndPoint).Port);
         await silent.SendAsync(Encoding.Latin1.GetBytes(begin));
 
         // When the second connection arrives, the sorter has accepted the first.
         using var spoken = await ConnectAsync(((IPEndPoint)sorter.Http1.EndPoint).Port);
         await spoken.SendAsync("GET"u8.ToArray());
-        await using var connection = await sorter.Http1.AcceptAsync() ?? throw new InvalidOperationException("Nothing came.");
+        await using var connection = await sorter.Http1.AcceptAsync()
+            ?? throw new InvalidOperationException("Nothing came.");
         var end = FirstBytesAsync(silent);
         time.Advance(ConnectionSorter.MaxWait / 2);
         Assert.False(end.IsCompleted);
@@ -112,14 +143,21 @@ public sealed class SharedPortTests
     [Fact]
     public async Task Nothing_of_a_connection_is_lost_or_copied_by_looking_at_it()
     {
-        var sockets = new SocketTransportFactory(Options.Create(new SocketTransportOptions()), NullLoggerFactory.Instance);
-        await using var sorter = new ConnectionSorter(await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)), TimeProvider.System);
+        var sockets = new SocketTransportFactory(
+            Options.Create(new SocketTransportOptions()),
+            NullLoggerFactory.Instance
+        );
+        await using var sorter = new ConnectionSorter(
+            await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
+            TimeProvider.System
+        );
         using var socket = await ConnectAsync(((IPEndPoint)sorter.Http2.EndPoint).Port);
         await socket.SendAsync(Encoding.Latin1.GetBytes(Preface[..10]));
         await Task.Delay(20);
         await socket.SendAsync(Encoding.Latin1.GetBytes(Preface[10..] + "more"));
 
-        await using var connection = await sorter.Http2.AcceptAsync() ?? throw new InvalidOperationException("Nothing came.");
+        await using var connection = await sorter.Http2.AcceptAsync()
+            ?? throw new InvalidOperationException("Nothing came.");
         var read = await connection.Transport.Input.ReadAsync();
         Assert.Equal(Preface + "more", Encoding.Latin1.GetString(read.Buffer));
         connection.Transport.Input.AdvanceTo(read.Buffer.End);
@@ -127,7 +165,7 @@ public sealed class SharedPortTests
 
     private static IEnumerable<ArraySegment<byte>> Cut(byte[] bytes, Random random)
     {
-        for (var at = 0; at < bytes.Length;)
+        for (var at = 0; at < bytes.Length; )
         {
             var length = Math.Min(bytes.Length - at, 1 + random.Next(random.Next(2) == 0 ? 3 : 40));
             yield return new ArraySegment<byte>(bytes, at, length);
@@ -144,7 +182,10 @@ public sealed class SharedPortTests
 
     private static async Task SendAsync(Socket socket, byte[] bytes)
     {
-        if (bytes.Length > 0) await socket.SendAsync(bytes);
+        if (bytes.Length > 0)
+        {
+            await socket.SendAsync(bytes);
+        }
     }
 
     // Returns the first bytes; none when the server closed or reset the connection.

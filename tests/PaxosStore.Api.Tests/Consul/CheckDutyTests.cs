@@ -8,7 +8,20 @@ namespace PaxosStore.Api.Tests.Consul;
 public class CheckDutyTests
 {
     private static readonly CatalogRunner[] Three = [new(1, 1), new(2, 1), new(3, 1)];
-    private static readonly CatalogCheck Passing = new("n", "c", "", "", "", CheckStatus.Passing, "", "up", "tcp", "{}", default, default);
+    private static readonly CatalogCheck Passing = new(
+        "n",
+        "c",
+        "",
+        "",
+        "",
+        CheckStatus.Passing,
+        "",
+        "up",
+        "tcp",
+        "{}",
+        default,
+        default
+    );
     private static readonly ProbeResult Up = new(CheckStatus.Passing, "up");
     private static readonly ProbeResult Down = new(CheckStatus.Critical, "down");
 
@@ -18,7 +31,9 @@ public class CheckDutyTests
         var checks = Enumerable.Range(0, 3000).Select(i => Passing with { Id = $"service:s{i}" }).ToList();
 
         Assert.All(checks.CountBy(check => First(Three, check)), share => Assert.InRange(share.Value, 900, 1100));
-        Assert.All(checks, check => Assert.Equal(First(Three, check) == 1, First(Three[1..], check) != First(Three, check)));
+        Assert.All(checks, check =>
+            Assert.Equal(First(Three, check) == 1, First(Three[1..], check) != First(Three, check))
+        );
     }
 
     [Fact]
@@ -29,7 +44,8 @@ public class CheckDutyTests
         Assert.Equal([CheckRole.None, CheckRole.None, CheckRole.First], Roles(doubter: 9));
         Assert.Equal(CheckRole.Alone, CheckDuty.RoleOf(1, Three[..1], Passing, 0));
 
-        static IEnumerable<CheckRole> Roles(ulong doubter) => Three.Select(runner => CheckDuty.RoleOf(runner.Member, Three, Passing, doubter)).Order();
+        static IEnumerable<CheckRole> Roles(ulong doubter) =>
+            Three.Select(runner => CheckDuty.RoleOf(runner.Member, Three, Passing, doubter)).Order();
     }
 
     [Fact]
@@ -59,7 +75,10 @@ public class CheckDutyTests
         var critical = Passing with { Status = CheckStatus.Critical };
 
         Assert.Null(new CheckDuty(CheckRole.Alone, 3, 3).Take(critical, Up));
-        Assert.Equal((ProbeVerdict.Sure, Up), new CheckDuty(CheckRole.Alone, 3, 3).Take(critical with { Output = "" }, Up));
+        Assert.Equal(
+            (ProbeVerdict.Sure, Up),
+            new CheckDuty(CheckRole.Alone, 3, 3).Take(critical with { Output = "" }, Up)
+        );
     }
 
     [Theory]
@@ -76,9 +95,13 @@ public class CheckDutyTests
     [InlineData("10.1.0.7:80", "10.1.0.0/16", true)]
     public void The_guard_keeps_probes_out_of_the_servers_own_network(string target, string? network, bool isAllowed)
     {
-        var (guard, end) = (new CheckGuard(network is null ? [] : [IPNetwork.Parse(network)]), IPEndPoint.Parse(target));
+        var guard = new CheckGuard(network is null ? [] : [IPNetwork.Parse(network)]);
+        var end = IPEndPoint.Parse(target);
 
-        Assert.Equal(isAllowed, guard.Refusal(end.Address, end.Port, [new MemberInfo(1, "n1", ["http://10.0.0.1:2380"], [], false)]) is null);
+        Assert.Equal(
+            isAllowed,
+            guard.Refusal(end.Address, end.Port, [new MemberInfo(1, "n1", ["http://10.0.0.1:2380"], [], false)]) is null
+        );
     }
 
     private static ulong First(CatalogRunner[] runners, CatalogCheck check) =>

@@ -28,23 +28,54 @@ public class ConsulAclTests
 
     private static readonly string[] Data =
     [
-        "PUT kv/a/a 1", "PUT kv/a/b 1", "PUT kv/a/secret 1", "PUT kv/z 1", """PUT session/create {"Checks":[]}""",
+        "PUT kv/a/a 1",
+        "PUT kv/a/b 1",
+        "PUT kv/a/secret 1",
+        "PUT kv/z 1",
+        """PUT session/create {"Checks":[]}""",
         """PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"web"},"Check":{"Name":"cw","ServiceID":"web"}}""",
         """PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"db"},"Check":{"Name":"cd","ServiceID":"db"}}""",
-        """PUT agent/service/register {"Name":"db","Check":{"TTL":"1h"}}""", """PUT session/create {"Node":"x","Checks":[]}""",
+        """PUT agent/service/register {"Name":"db","Check":{"TTL":"1h"}}""",
+        """PUT session/create {"Node":"x","Checks":[]}""",
     ];
 
     private static readonly string[] Requests =
     [
-        "GET kv/a/b", "GET kv/a/secret", "GET kv/?recurse", "GET kv/a?keys", "GET catalog/nodes", "GET catalog/services", "GET catalog/service/web",
-        "GET health/service/db", "GET health/checks/web", "GET health/state/critical", "GET catalog/node/x", "GET session/list", "GET agent/services",
-        "GET agent/checks", "GET agent/service/db", "GET agent/self", "GET agent/members", "GET operator/raft/configuration", "GET acl/tokens",
-        "GET acl/policies", "GET acl/token/self", "GET snapshot", "PUT acl/token {}", """PUT acl/policy {"Name":"mine"}""", "PUT event/fire/e", .. Data,
-        "PUT agent/check/pass/service:db", """PUT agent/service/register {"Name":"web","ID":"db"}""", "PUT agent/service/deregister/db",
+        "GET kv/a/b",
+        "GET kv/a/secret",
+        "GET kv/?recurse",
+        "GET kv/a?keys",
+        "GET catalog/nodes",
+        "GET catalog/services",
+        "GET catalog/service/web",
+        "GET health/service/db",
+        "GET health/checks/web",
+        "GET health/state/critical",
+        "GET catalog/node/x",
+        "GET session/list",
+        "GET agent/services",
+        "GET agent/checks",
+        "GET agent/service/db",
+        "GET agent/self",
+        "GET agent/members",
+        "GET operator/raft/configuration",
+        "GET acl/tokens",
+        "GET acl/policies",
+        "GET acl/token/self",
+        "GET snapshot",
+        "PUT acl/token {}",
+        """PUT acl/policy {"Name":"mine"}""",
+        "PUT event/fire/e",
+        .. Data,
+        "PUT agent/check/pass/service:db",
+        """PUT agent/service/register {"Name":"web","ID":"db"}""",
+        "PUT agent/service/deregister/db",
         """PUT catalog/register {"Node":"x","Address":"10.0.0.1","Service":{"Service":"web","ID":"db"}}""",
         """PUT txn [{"Node":{"Verb":"set","Node":{"Node":"x","Address":"10.0.0.2"}}}]""",
         """PUT txn [{"Service":{"Verb":"set","Node":"x","Service":{"ID":"web","Service":"web"}}}]""",
-        """PUT catalog/deregister {"Node":"x","ServiceID":"db"}""", """PUT catalog/deregister {"Node":"x"}""", "DELETE kv/a?recurse",
+        """PUT catalog/deregister {"Node":"x","ServiceID":"db"}""",
+        """PUT catalog/deregister {"Node":"x"}""",
+        "DELETE kv/a?recurse",
     ];
 
     /// <summary>Compares the status, and how many items each answer has.</summary>
@@ -60,21 +91,35 @@ public class ConsulAclTests
         {
             var secret = Secret[..^1] + i;
             var token = $$"""PUT acl/token {"SecretID":"{{secret}}","Policies":[{"Name":"p{{i}}"},{"Name":"deny"}]}""";
-            foreach (var request in (string[])[.. Data, Policy($"p{i}", rules), token]) Assert.Equal(200, await BothAsync(Root, request, i));
-            foreach (var request in Requests) await BothAsync(secret, request, i);
+            foreach (var request in (string[])[.. Data, Policy($"p{i}", rules), token])
+            {
+                Assert.Equal(200, await BothAsync(Root, request, i));
+            }
+
+            foreach (var request in Requests)
+            {
+                await BothAsync(secret, request, i);
+            }
         }
 
         Assert.True(differences.Count == 0, string.Join('\n', differences));
 
         async Task<int> BothAsync(string token, string request, int policy)
         {
-            var (theirs, ours) = (await AskAsync(real.Address, token, request), await AskAsync(host.Address, token, request));
-            if ((theirs.Status, Count(theirs.Body)) != (ours.Status, Count(ours.Body))) differences.Add($"policy {policy}, {request}: {theirs}, ours {ours}");
+            var theirs = await AskAsync(real.Address, token, request);
+            var ours = await AskAsync(host.Address, token, request);
+            if ((theirs.Status, Count(theirs.Body)) != (ours.Status, Count(ours.Body)))
+            {
+                differences.Add($"policy {policy}, {request}: {theirs}, ours {ours}");
+            }
+
             return theirs.Status;
         }
 
-        static int Count(string body) => body is ['[', ..] ? JsonNode.Parse(body)!.AsArray().Count
-            : body is ['{', ..] ? JsonNode.Parse(body)!.AsObject().Count : -1;
+        static int Count(string body) =>
+            body is ['[', ..] ? JsonNode.Parse(body)!.AsArray().Count
+            : body is ['{', ..] ? JsonNode.Parse(body)!.AsObject().Count
+            : -1;
     }
 
     [Fact]
@@ -85,16 +130,29 @@ public class ConsulAclTests
 
         await using var host = await StartAsync();
         Assert.Equal(403, (await AskAsync(host.Address, "", "PUT acl/bootstrap")).Status);
-        var secret = JsonNode.Parse((await AskAsync(host.Address, Root, "PUT acl/bootstrap")).Body)!["SecretID"]!.ToString();
+        var secret = JsonNode.Parse((await AskAsync(host.Address, Root, "PUT acl/bootstrap")).Body)![
+            "SecretID"
+        ]!.ToString();
         Assert.Equal((200, "true"), await AskAsync(host.Address, secret, "PUT kv/a 1"));
-        Assert.Contains("no longer allowed", (await AskAsync(host.Address, Root, "PUT acl/bootstrap")).Body, StringComparison.Ordinal);
+        Assert.Contains(
+            "no longer allowed",
+            (await AskAsync(host.Address, Root, "PUT acl/bootstrap")).Body,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
     public async Task A_token_has_the_stores_roles_until_it_is_deleted_or_expires()
     {
-        await using var host = await StartAsync(new RoleAddCommand("r"), new RoleGrantCommand("r", new(Access.Write, KeyRange.Prefix("a"u8.ToArray()))));
-        await AskAsync(host.Address, Root, $$"""PUT acl/token {"AccessorID":"{{Accessor}}","SecretID":"{{Secret}}","Roles":[{"Name":"r"}]}""");
+        await using var host = await StartAsync(
+            new RoleAddCommand("r"),
+            new RoleGrantCommand("r", new(Access.Write, KeyRange.Prefix("a"u8.ToArray())))
+        );
+        await AskAsync(
+            host.Address,
+            Root,
+            $$"""PUT acl/token {"AccessorID":"{{Accessor}}","SecretID":"{{Secret}}","Roles":[{"Name":"r"}]}"""
+        );
         host.Store.TimeJump = TimeSpan.FromMinutes(30);
         Assert.Equal((200, "true"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));
         Assert.Equal((403, "Permission denied"), await AskAsync(host.Address, Secret, "PUT kv/b 1"));
@@ -103,7 +161,10 @@ public class ConsulAclTests
         Assert.Equal((403, "ACL not found"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));
 
         var expired = new AclToken(Accessor, Tokens.Id(Secret), "", [], false, 1, ExpiresUnixMs: 2);
-        await host.Store.ExecuteAsync(new AclTokenCommand(AclTokenMode.Create, ["r"], expired) { Caller = Caller.Node }, default);
+        await host.Store.ExecuteAsync(
+            new AclTokenCommand(AclTokenMode.Create, ["r"], expired) { Caller = Caller.Node },
+            default
+        );
         Assert.Equal((403, "ACL not found"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));
         await AskAsync(host.Address, Root, Policy("any", ""));
         Assert.DoesNotContain(expired.User, host.Store.View.Auth.Users.Keys);
@@ -116,12 +177,22 @@ public class ConsulAclTests
         await AskAsync(host.Address, Root, """PUT agent/service/register {"Name":"web"}""");
         Assert.False(IsFound());
 
-        await AskAsync(host.Address, Root, Policy("dns", """node_prefix "" { policy = "read" } service "web" { policy = "read" }"""));
-        await AskAsync(host.Address, Root, $$"""PUT acl/token/{{AclToken.Anonymous.Accessor}} {"Policies":[{"Name":"dns"}]}""");
+        await AskAsync(
+            host.Address,
+            Root,
+            Policy("dns", """node_prefix "" { policy = "read" } service "web" { policy = "read" }""")
+        );
+        await AskAsync(
+            host.Address,
+            Root,
+            $$"""PUT acl/token/{{AclToken.Anonymous.Accessor}} {"Policies":[{"Name":"dns"}]}"""
+        );
         Assert.True(IsFound());
 
-        bool IsFound() => new DnsAnswers(new ConsulCatalog(CallerView.Anonymous(host.Store.View), []))
-            .Answer(new DnsQuestion(DomainName.Parse("web.service.consul"), RecordType.A, RecordClass.INet)).Exists;
+        bool IsFound() =>
+            new DnsAnswers(new ConsulCatalog(CallerView.Anonymous(host.Store.View), []))
+                .Answer(new DnsQuestion(DomainName.Parse("web.service.consul"), RecordType.A, RecordClass.INet))
+                .Exists;
     }
 
     [Theory]
@@ -132,9 +203,11 @@ public class ConsulAclTests
     [InlineData("""key "a { policy = "deny" }""")]
     [InlineData("""/* key "a" { policy = "deny" }""")]
     [InlineData("[[[[[[[[[[[[]]]]]]]]]]]]")]
-    public void Rules_that_are_not_understood_are_refused(string rules) => Assert.Throws<ConsulException>(() => AclRules.Parse(rules));
+    public void Rules_that_are_not_understood_are_refused(string rules) =>
+        Assert.Throws<ConsulException>(() => AclRules.Parse(rules));
 
-    private static string Policy(string name, string rules) => "PUT acl/policy " + JsonSerializer.Serialize(new { name, rules });
+    private static string Policy(string name, string rules) =>
+        "PUT acl/policy " + JsonSerializer.Serialize(new { name, rules });
 
     private static async Task<ConsulHost> StartAsync(params KvCommand[] more)
     {
@@ -142,10 +215,17 @@ public class ConsulAclTests
         var token = new AclToken(Guid.Empty.ToString(), Tokens.Id(Root), "", [AclPolicy.Management.Id], false, 0, 0);
         KvCommand[] commands =
         [
-            new UserAddCommand("root", null), new UserRoleCommand("root", "root", Grant: true), new AuthSwitchCommand(true),
-            new AclTokenCommand(AclTokenMode.Create, [], token), .. more,
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(true),
+            new AclTokenCommand(AclTokenMode.Create, [], token),
+            .. more,
         ];
-        foreach (var command in commands) await host.Store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+        foreach (var command in commands)
+        {
+            await host.Store.ExecuteAsync(command with { Caller = Caller.Node }, default);
+        }
+
         return host;
     }
 
@@ -154,7 +234,11 @@ public class ConsulAclTests
         var parts = request.Split(' ', 3);
         using var client = new HttpClient { DefaultRequestHeaders = { { "X-Consul-Token", token } } };
         using var message = new HttpRequestMessage(new HttpMethod(parts[0]), new Uri(address, "/v1/" + parts[1]));
-        if (parts.Length > 2) message.Content = new StringContent(parts[2]);
+        if (parts.Length > 2)
+        {
+            message.Content = new StringContent(parts[2]);
+        }
+
         using var response = await client.SendAsync(message);
         return ((int)response.StatusCode, await response.Content.ReadAsStringAsync());
     }

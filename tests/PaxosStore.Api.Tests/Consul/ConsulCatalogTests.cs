@@ -50,7 +50,11 @@ public class ConsulCatalogTests
 
         var (events, index) = await GetAsync(client, "event/list?name=deploy");
         var id = Assert.Single(events.AsArray())!["ID"]!.ToString().Replace("-", "", StringComparison.Ordinal);
-        Assert.Equal(index, long.Parse(id[..16], NumberStyles.HexNumber, CultureInfo.InvariantCulture) ^ long.Parse(id[16..], NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+        Assert.Equal(
+            index,
+            long.Parse(id[..16], NumberStyles.HexNumber, CultureInfo.InvariantCulture)
+                ^ long.Parse(id[16..], NumberStyles.HexNumber, CultureInfo.InvariantCulture)
+        );
 
         var waiting = GetAsync(client, $"event/list?name=deploy&index={index}&wait=1m");
         await PutAsync(client, "event/fire/deploy", "v2");
@@ -61,12 +65,18 @@ public class ConsulCatalogTests
     [InlineData(1024, 256, HttpStatusCode.OK)]
     [InlineData(1025, 1, HttpStatusCode.BadRequest)]
     [InlineData(1, 257, HttpStatusCode.BadRequest)]
-    public async Task A_registration_does_not_copy_a_long_name_into_countless_checks(int letters, int checks, HttpStatusCode expected)
+    public async Task A_registration_does_not_copy_a_long_name_into_countless_checks(
+        int letters,
+        int checks,
+        HttpStatusCode expected
+    )
     {
         await using var host = await ConsulHost.StartAsync();
         using var client = new HttpClient { BaseAddress = host.Address };
         using var response = await client.PutAsJsonAsync(
-            "/v1/agent/service/register", new { Name = new string('n', letters), Checks = Enumerable.Repeat(new { TTL = "1h" }, checks) });
+            "/v1/agent/service/register",
+            new { Name = new string('n', letters), Checks = Enumerable.Repeat(new { TTL = "1h" }, checks) }
+        );
         Assert.Equal(expected, response.StatusCode);
     }
 
@@ -74,14 +84,22 @@ public class ConsulCatalogTests
     public async Task Hosts_that_register_the_same_id_stay_apart()
     {
         using var store = new InMemoryKvStore();
-        var services = new ServiceCollection().AddLogging().AddSingleton<IKvStore>(store).AddSingleton<IStoreAdmin>(store).AddConsulApi(new ServerPlace("one", "10.0.0.1"));
+        var services = new ServiceCollection()
+            .AddLogging()
+            .AddSingleton<IKvStore>(store)
+            .AddSingleton<IStoreAdmin>(store)
+            .AddConsulApi(new ServerPlace("one", "10.0.0.1"));
         await using var provider = services.BuildServiceProvider();
         var routes = provider.GetRequiredService<ConsulRoutes>();
-        Task<string> AskAsync(string caller, string method, string path, string body = "") => ConsulCatalogTests.AskAsync(routes, caller, method, path, body);
+        Task<string> AskAsync(string caller, string method, string path, string body = "") =>
+            ConsulCatalogTests.AskAsync(routes, caller, method, path, body);
 
         await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/register", """{"Name":"web","Port":7}""");
         await AskAsync("10.0.0.8", "PUT", "/v1/agent/service/register", """{"Name":"web","Port":8}""");
-        Assert.Equal(["10.0.0.7", "10.0.0.8"], Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/service/web"), "Address"));
+        Assert.Equal(
+            ["10.0.0.7", "10.0.0.8"],
+            Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/service/web"), "Address")
+        );
 
         // A later node with the same address does not take the client over.
         await AskAsync("10.0.0.9", "PUT", "/v1/catalog/register", """{"Node":"aaa","Address":"10.0.0.7"}""");
@@ -90,8 +108,17 @@ public class ConsulCatalogTests
 
         // A node that was made for a client goes with its last service.
         await AskAsync("10.0.0.7", "PUT", "/v1/agent/service/deregister/web");
-        Assert.Equal(["one", "host-10-0-0-8"], Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/nodes"), "Node").Order(StringComparer.Ordinal).Reverse());
-        Assert.Contains("\"Port\":8", await AskAsync("10.0.0.8", "GET", "/v1/agent/services"), StringComparison.Ordinal);
+        Assert.Equal(
+            ["one", "host-10-0-0-8"],
+            Texts(await AskAsync("10.0.0.9", "GET", "/v1/catalog/nodes"), "Node")
+                .Order(StringComparer.Ordinal)
+                .Reverse()
+        );
+        Assert.Contains(
+            "\"Port\":8",
+            await AskAsync("10.0.0.8", "GET", "/v1/agent/services"),
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -100,7 +127,11 @@ public class ConsulCatalogTests
     public async Task Old_clients_deregister_by_get_and_browsers_do_not(string agent, HttpStatusCode status, int left)
     {
         await using var host = await ConsulHost.StartAsync();
-        using var client = new HttpClient { BaseAddress = host.Address, DefaultRequestHeaders = { { "User-Agent", agent } } };
+        using var client = new HttpClient
+        {
+            BaseAddress = host.Address,
+            DefaultRequestHeaders = { { "User-Agent", agent } },
+        };
         await PutAsync(client, "agent/service/register", """{"Name":"web"}""");
 
         using var response = await client.GetAsync(new Uri("/v1/agent/service/deregister/web", UriKind.Relative));
@@ -121,8 +152,18 @@ public class ConsulCatalogTests
         await using var host = await ConsulHost.StartAsync();
         using var client = new HttpClient { BaseAddress = host.Address };
         Assert.Equal(HttpStatusCode.OK, await StatusAsync());
-        foreach (var command in (KvCommand[])[new UserAddCommand("root", null), new RoleAddCommand("root"), new UserRoleCommand("root", "root", Grant: true), new AuthSwitchCommand(Enable: true)])
+        foreach (
+            var command in (KvCommand[])
+                [
+                    new UserAddCommand("root", null),
+                    new RoleAddCommand("root"),
+                    new UserRoleCommand("root", "root", Grant: true),
+                    new AuthSwitchCommand(Enable: true),
+                ]
+        )
+        {
             Assert.IsNotType<RefusedResult>(await host.Store.ExecuteAsync(command, default));
+        }
 
         Assert.Equal(HttpStatusCode.Forbidden, await StatusAsync());
 
@@ -133,9 +174,16 @@ public class ConsulCatalogTests
         }
     }
 
-    private static IEnumerable<string> Texts(string json, string field) => JsonNode.Parse(json)!.AsArray().Select(item => item![field]!.ToString());
+    private static IEnumerable<string> Texts(string json, string field) =>
+        JsonNode.Parse(json)!.AsArray().Select(item => item![field]!.ToString());
 
-    private static async Task<string> AskAsync(ConsulRoutes routes, string caller, string method, string path, string body)
+    private static async Task<string> AskAsync(
+        ConsulRoutes routes,
+        string caller,
+        string method,
+        string path,
+        string body
+    )
     {
         var http = new DefaultHttpContext { Connection = { RemoteIpAddress = IPAddress.Parse(caller) } };
         http.Features.Get<IHttpRequestFeature>()!.RawTarget = path;
@@ -159,6 +207,9 @@ public class ConsulCatalogTests
     private static async Task<(JsonNode Body, long Index)> GetAsync(HttpClient client, string path)
     {
         using var response = await client.GetAsync(new Uri("/v1/" + path, UriKind.Relative));
-        return ((await response.Content.ReadFromJsonAsync<JsonNode>())!, long.Parse(response.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture));
+        return (
+            (await response.Content.ReadFromJsonAsync<JsonNode>())!,
+            long.Parse(response.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture)
+        );
     }
 }

@@ -12,8 +12,14 @@ public class ConsulDifferentialTests
     public async Task Random_requests_are_answered_as_by_consul()
     {
         Skip.IfNot(RealConsul.Missing() is null, RealConsul.Missing());
-        var wanted = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_REQUESTS") ?? "3000", CultureInfo.InvariantCulture);
-        var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_SEED") ?? "1", CultureInfo.InvariantCulture);
+        var wanted = int.Parse(
+            Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_REQUESTS") ?? "3000",
+            CultureInfo.InvariantCulture
+        );
+        var seed = int.Parse(
+            Environment.GetEnvironmentVariable("PAXOSSTORE_CONSUL_SEED") ?? "1",
+            CultureInfo.InvariantCulture
+        );
         await using var real = await RealConsul.StartAsync();
         await using var host = await ConsulHost.StartAsync();
         using var theirs = new ConsulSide(real.Address);
@@ -26,11 +32,20 @@ public class ConsulDifferentialTests
             ours.Reset();
             var generator = new ConsulGenerator(seed, run);
             var story = new List<string>();
-            foreach (var request in generator.Begin().Concat(Enumerable.Range(0, RequestsPerRun).Select(_ => generator.Next())))
+            foreach (
+                var request in generator
+                    .Begin()
+                    .Concat(Enumerable.Range(0, RequestsPerRun).Select(_ => generator.Next()))
+            )
             {
-                var (expected, got) = (await theirs.AskAsync(request), await ours.AskAsync(request));
+                var expected = await theirs.AskAsync(request);
+                var got = await ours.AskAsync(request);
                 story.Add($"{request}\n    {expected}");
-                if (expected == got) continue;
+                if (expected == got)
+                {
+                    continue;
+                }
+
                 differences.Add($"run {run}:\n  {string.Join("\n  ", story.TakeLast(45))}\n  ours: {got}");
                 break;
             }

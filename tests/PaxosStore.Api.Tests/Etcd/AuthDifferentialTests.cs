@@ -18,7 +18,9 @@ public class AuthDifferentialTests(ITestOutputHelper output)
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
 
-        var report = await new AuthDifferentialRun(etcd.Endpoint, api.Endpoint, seed, operations, overJson).RunAsync(limit.Token);
+        var report = await new AuthDifferentialRun(etcd.Endpoint, api.Endpoint, seed, operations, overJson).RunAsync(
+            limit.Token
+        );
 
         output.WriteLine(report.ToString());
         Assert.True(report.Differences.Count == 0, report.ToString());

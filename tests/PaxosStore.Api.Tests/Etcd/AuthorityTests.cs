@@ -6,7 +6,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>No host name is a reason to refuse a call. The test writes frames itself, because HTTP clients correct such names.</summary>
+/// <summary>
+/// No host name is a reason to refuse a call. The test writes frames itself, because HTTP clients correct such names.
+/// </summary>
 public sealed class AuthorityTests : IAsyncLifetime
 {
     private ApiHost api = null!;
@@ -53,7 +55,8 @@ public sealed class AuthorityTests : IAsyncLifetime
     [InlineData(301)]
     [InlineData(40_000)]
     [InlineData(200_000)]
-    public async Task Its_length_does_not_matter(int length) => Assert.Equal("a message", await CallAsync("http", (":authority", new string('a', length))));
+    public async Task Its_length_does_not_matter(int length) =>
+        Assert.Equal("a message", await CallAsync("http", (":authority", new string('a', length))));
 
     [Theory]
     [InlineData("https")]
@@ -81,10 +84,29 @@ public sealed class AuthorityTests : IAsyncLifetime
         await using var stream = new NetworkStream(socket);
         await stream.WriteAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray());
         await stream.WriteAsync(Frame(type: 4, stream: 0, flags: 0, []));
-        (string, string)[] head = [(":method", "POST"), (":scheme", scheme), (":path", "/etcdserverpb.Maintenance/Status"), .. names, ("content-type", "application/grpc"), ("te", "trailers")];
+        (string, string)[] head =
+        [
+            (":method", "POST"),
+            (":scheme", scheme),
+            (":path", "/etcdserverpb.Maintenance/Status"),
+            .. names,
+            ("content-type", "application/grpc"),
+            ("te", "trailers"),
+        ];
         byte[] block = [.. head.SelectMany(field => (byte[])[0, .. Text(field.Item1), .. Text(field.Item2)])];
         var pieces = block.Chunk(16_000).ToArray();
-        for (var i = 0; i < pieces.Length; i++) await stream.WriteAsync(Frame(type: i == 0 ? (byte)1 : (byte)9, stream: 1, flags: i == pieces.Length - 1 ? (byte)4 : (byte)0, pieces[i]));
+        for (var i = 0; i < pieces.Length; i++)
+        {
+            await stream.WriteAsync(
+                Frame(
+                    type: i == 0 ? (byte)1 : (byte)9,
+                    stream: 1,
+                    flags: i == pieces.Length - 1 ? (byte)4 : (byte)0,
+                    pieces[i]
+                )
+            );
+        }
+
         await stream.WriteAsync(Frame(type: 0, stream: 1, flags: 1, new byte[5]));
         return await FirstAnswerAsync(stream);
     }
@@ -100,10 +122,18 @@ public sealed class AuthorityTests : IAsyncLifetime
     private static byte[] Text(string text)
     {
         var bytes = Encoding.UTF8.GetBytes(text);
-        if (bytes.Length < 127) return [(byte)bytes.Length, .. bytes];
+        if (bytes.Length < 127)
+        {
+            return [(byte)bytes.Length, .. bytes];
+        }
+
         var length = new List<byte> { 127 };
         var rest = bytes.Length - 127;
-        for (; rest >= 128; rest >>= 7) length.Add((byte)(rest | 128));
+        for (; rest >= 128; rest >>= 7)
+        {
+            length.Add((byte)(rest | 128));
+        }
+
         return [.. length, (byte)rest, .. bytes];
     }
 
@@ -117,18 +147,41 @@ public sealed class AuthorityTests : IAsyncLifetime
             await stream.ReadExactlyAsync(frame, limit.Token);
             var payload = new byte[(frame[0] << 16) | (frame[1] << 8) | frame[2]];
             await stream.ReadExactlyAsync(payload, limit.Token);
-            if (frame[3] == 7) return $"goodbye {payload[7]}";
-            if (frame[8] != 1) continue;
-            if (frame[3] == 0) return "a message";
-            if (frame[3] == 3) return $"reset {payload[3]}";
-            if (frame[3] == 1 && (frame[4] & 1) != 0) return "an error";
+            if (frame[3] == 7)
+            {
+                return $"goodbye {payload[7]}";
+            }
+
+            if (frame[8] != 1)
+            {
+                continue;
+            }
+
+            if (frame[3] == 0)
+            {
+                return "a message";
+            }
+
+            if (frame[3] == 3)
+            {
+                return $"reset {payload[3]}";
+            }
+
+            if (frame[3] == 1 && (frame[4] & 1) != 0)
+            {
+                return "an error";
+            }
         }
     }
 
     private static byte[] Frame(byte type, int stream, byte flags, byte[] payload)
     {
         var frame = new byte[9 + payload.Length];
-        (frame[0], frame[1], frame[2], frame[3], frame[4]) = ((byte)(payload.Length >> 16), (byte)(payload.Length >> 8), (byte)payload.Length, type, flags);
+        frame[0] = (byte)(payload.Length >> 16);
+        frame[1] = (byte)(payload.Length >> 8);
+        frame[2] = (byte)payload.Length;
+        frame[3] = type;
+        frame[4] = flags;
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(5), stream);
         payload.CopyTo(frame, 9);
         return frame;

@@ -35,7 +35,10 @@ public sealed class ClusterContractTests : IAsyncLifetime
     {
         var reply = await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer }, IsLearner = learner });
         Assert.Equal((0L, 7ul), (reply.Header.Revision, reply.Header.RaftTerm));
-        Assert.Equal((Peer, "", true), (Assert.Single(reply.Member.PeerURLs), reply.Member.Name, reply.Member.IsLearner));
+        Assert.Equal(
+            (Peer, "", true),
+            (Assert.Single(reply.Member.PeerURLs), reply.Member.Name, reply.Member.IsLearner)
+        );
         Assert.Empty(reply.Member.ClientURLs);
         Assert.Equal([InMemoryKvStore.Self, reply.Member.ID], reply.Members.Select(m => m.ID));
         Assert.Equal(reply.Members, (await Members.MemberListAsync(new MemberListRequest())).Members);
@@ -45,11 +48,17 @@ public sealed class ClusterContractTests : IAsyncLifetime
     public async Task A_member_changes_its_address_gets_its_vote_and_goes()
     {
         var id = (await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer } })).Member.ID;
-        var updated = await Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { "http://127.0.0.1:2391" } });
+        var updated = await Members.MemberUpdateAsync(
+            new MemberUpdateRequest { ID = id, PeerURLs = { "http://127.0.0.1:2391" } }
+        );
         Assert.Equal(["http://127.0.0.1:2391"], updated.Members.Single(m => m.ID == id).PeerURLs);
 
         api.Store.Members = [.. api.Store.Members.Select(m => m.Id == id ? m with { Name = "two" } : m)];
-        Assert.False((await Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id })).Members.Single(m => m.ID == id).IsLearner);
+        Assert.False(
+            (await Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }))
+                .Members.Single(m => m.ID == id)
+                .IsLearner
+        );
         Assert.Single((await Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id })).Members);
     }
 
@@ -85,28 +94,50 @@ public sealed class ClusterContractTests : IAsyncLifetime
         const string exists = "etcdserver: Peer URLs already exists";
         const string unknown = "etcdserver: member not found";
         await ErrorAsync(
-            StatusCode.FailedPrecondition, exists, Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:2380" } }));
-        var id = (await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer }, IsLearner = true })).Member.ID;
+            StatusCode.FailedPrecondition,
+            exists,
+            Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:2380" } })
+        );
+        var id = (await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer }, IsLearner = true }))
+            .Member
+            .ID;
         await ErrorAsync(
-            StatusCode.FailedPrecondition, "etcdserver: too many learner members in cluster",
-            Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:2391" }, IsLearner = true }));
+            StatusCode.FailedPrecondition,
+            "etcdserver: too many learner members in cluster",
+            Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:2391" }, IsLearner = true })
+        );
         await ErrorAsync(
-            StatusCode.FailedPrecondition, exists, Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { "http://127.0.0.1:2380" } }));
+            StatusCode.FailedPrecondition,
+            exists,
+            Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { "http://127.0.0.1:2380" } })
+        );
         await ErrorAsync(
-            StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader",
-            Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }));
+            StatusCode.FailedPrecondition,
+            "etcdserver: can only promote a learner member which is in sync with leader",
+            Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id })
+        );
         await ErrorAsync(
-            StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member",
-            Members.MemberPromoteAsync(new MemberPromoteRequest { ID = InMemoryKvStore.Self }));
+            StatusCode.FailedPrecondition,
+            "etcdserver: can only promote a learner member",
+            Members.MemberPromoteAsync(new MemberPromoteRequest { ID = InMemoryKvStore.Self })
+        );
         await ErrorAsync(StatusCode.NotFound, unknown, Members.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 }));
         await ErrorAsync(StatusCode.NotFound, unknown, Members.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 }));
-        await ErrorAsync(StatusCode.NotFound, unknown, Members.MemberUpdateAsync(new MemberUpdateRequest { ID = 5, PeerURLs = { Peer } }));
         await ErrorAsync(
-            StatusCode.Unknown, "etcdserver: re-configuration failed due to not enough started members",
-            Members.MemberRemoveAsync(new MemberRemoveRequest { ID = InMemoryKvStore.Self }));
+            StatusCode.NotFound,
+            unknown,
+            Members.MemberUpdateAsync(new MemberUpdateRequest { ID = 5, PeerURLs = { Peer } })
+        );
+        await ErrorAsync(
+            StatusCode.Unknown,
+            "etcdserver: re-configuration failed due to not enough started members",
+            Members.MemberRemoveAsync(new MemberRemoveRequest { ID = InMemoryKvStore.Self })
+        );
         api.Store.Fault = new KvException(KvErrorCode.ReconfigurationInProgress);
         await ErrorAsync(
-            StatusCode.Unavailable, "etcdserver: another change of the members is under way, try again shortly",
-            Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id }));
+            StatusCode.Unavailable,
+            "etcdserver: another change of the members is under way, try again shortly",
+            Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id })
+        );
     }
 }

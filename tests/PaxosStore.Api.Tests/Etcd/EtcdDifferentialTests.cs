@@ -19,7 +19,9 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
         await using var api = await ApiHost.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
 
-        var report = await new DifferentialRun(etcd.Endpoint, api.Endpoint, seed, operations, overJson).RunAsync(limit.Token);
+        var report = await new DifferentialRun(etcd.Endpoint, api.Endpoint, seed, operations, overJson).RunAsync(
+            limit.Token
+        );
 
         output.WriteLine(report.ToString());
         Assert.True(report.Differences.Count == 0, report.ToString());
@@ -38,7 +40,9 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
 
         var report = await new DifferentialRun(etcd.Endpoint, api.Endpoint, 1, 200, overJson).RunAsync();
 
-        Assert.Contains(report.Differences, d => d.Contains("too many operations in txn request", StringComparison.Ordinal));
+        Assert.Contains(report.Differences, d =>
+            d.Contains("too many operations in txn request", StringComparison.Ordinal)
+        );
     }
 
     [SkippableTheory]

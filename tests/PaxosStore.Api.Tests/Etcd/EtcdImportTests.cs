@@ -79,16 +79,24 @@ public class EtcdImportTests(ITestOutputHelper output)
         var everything = new RangeOp(new KeyRange(Zero.Memory, ReadOnlyMemory<byte>.Empty));
         for (var revision = Math.Max(1, view.CompactRevision); revision <= view.Revision; revision++)
         {
-            var expected = await etcd.Kv.RangeAsync(new() { Key = Zero, RangeEnd = Zero, Revision = revision });
-            var actual = view.Range(everything with { Revision = revision }).Kvs.Select(kv => new Mvccpb.KeyValue
-            {
-                Key = ByteString.CopyFrom(kv.Key.Span),
-                Value = ByteString.CopyFrom(kv.Value.Span),
-                CreateRevision = kv.CreateRevision,
-                ModRevision = kv.ModRevision,
-                Version = kv.Version,
-                Lease = kv.Lease,
-            });
+            var expected = await etcd.Kv.RangeAsync(
+                new()
+                {
+                    Key = Zero,
+                    RangeEnd = Zero,
+                    Revision = revision,
+                }
+            );
+            var actual = view.Range(everything with { Revision = revision })
+                .Kvs.Select(kv => new Mvccpb.KeyValue
+                {
+                    Key = ByteString.CopyFrom(kv.Key.Span),
+                    Value = ByteString.CopyFrom(kv.Value.Span),
+                    CreateRevision = kv.CreateRevision,
+                    ModRevision = kv.ModRevision,
+                    Version = kv.Version,
+                    Lease = kv.Lease,
+                });
             Assert.Equal(expected.Header.Revision, view.Revision);
             Assert.Equal(expected.Kvs, actual);
         }
@@ -131,7 +139,8 @@ public class EtcdImportTests(ITestOutputHelper output)
             _duplicatePermissions += ranges.Count(range => range.Count() > 1);
             AssertSameItems(
                 ranges.Select(range => $"{range.Key} {range.Aggregate((x, y) => x | y)}"),
-                role.Permissions.Select(p => $"{Hex(p.Range.Start)}-{EndOf(p.Range)} {p.Access}"));
+                role.Permissions.Select(p => $"{Hex(p.Range.Start)}-{EndOf(p.Range)} {p.Access}")
+            );
         }
     }
 
@@ -146,23 +155,29 @@ public class EtcdImportTests(ITestOutputHelper output)
         Assert.Equal(view.ComputeDigest(), reader.Complete().View.ComputeDigest());
     }
 
-    private static void AssertSameItems(IEnumerable<string> expected, IEnumerable<string> actual) => Assert.Equal(
-        expected.Order(StringComparer.Ordinal), actual.Order(StringComparer.Ordinal), StringComparer.Ordinal);
+    private static void AssertSameItems(IEnumerable<string> expected, IEnumerable<string> actual) =>
+        Assert.Equal(
+            expected.Order(StringComparer.Ordinal),
+            actual.Order(StringComparer.Ordinal),
+            StringComparer.Ordinal
+        );
 
-    private static Access AccessOf(Authpb.Permission permission) => permission.PermType switch
-    {
-        PermissionType.Read => Access.Read,
-        PermissionType.Write => Access.Write,
-        PermissionType.Readwrite => Access.ReadWrite,
-        _ => Access.None,
-    };
+    private static Access AccessOf(Authpb.Permission permission) =>
+        permission.PermType switch
+        {
+            PermissionType.Read => Access.Read,
+            PermissionType.Write => Access.Write,
+            PermissionType.Readwrite => Access.ReadWrite,
+            _ => Access.None,
+        };
 
-    private static string EndOf(KeyRange range) => range.End switch
-    {
-        null => "",
-        { IsEmpty: true } => "00",
-        { } end => Hex(end),
-    };
+    private static string EndOf(KeyRange range) =>
+        range.End switch
+        {
+            null => "",
+            { IsEmpty: true } => "00",
+            { } end => Hex(end),
+        };
 
     private static string Hex(ReadOnlyMemory<byte> bytes) => Convert.ToHexString(bytes.Span);
 }

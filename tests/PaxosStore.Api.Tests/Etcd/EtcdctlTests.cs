@@ -17,28 +17,63 @@ public sealed class EtcdctlTests
         {
             Assert.Contains("OK", await RunAsync(api, "put", "a", "b"), StringComparison.Ordinal);
             var file = Path.Combine(folder, "backup");
-            Assert.Contains($"Snapshot saved at {file}", await RunAsync(api, "snapshot", "save", file), StringComparison.Ordinal);
+            Assert.Contains(
+                $"Snapshot saved at {file}",
+                await RunAsync(api, "snapshot", "save", file),
+                StringComparison.Ordinal
+            );
             Assert.Contains(", 2, ", await RunAsync(api, "snapshot", "status", file), StringComparison.Ordinal);
 
             var added = await RunAsync(api, "member", "add", "two", "--learner", "--peer-urls=http://127.0.0.1:2390");
             Assert.Contains("added to cluster", added, StringComparison.Ordinal);
             var updated = await RunAsync(api, "member", "update", "100", "--peer-urls=http://127.0.0.1:2391");
             Assert.Contains("updated in cluster", updated, StringComparison.Ordinal);
-            Assert.Contains("in sync with leader", await RunAsync(api, "member", "promote", "100"), StringComparison.Ordinal);
-            Assert.Contains("100, unstarted, , http://127.0.0.1:2391, , true", await RunAsync(api, "member", "list"), StringComparison.Ordinal);
-            Assert.Contains("removed from cluster", await RunAsync(api, "member", "remove", "100"), StringComparison.Ordinal);
+            Assert.Contains(
+                "in sync with leader",
+                await RunAsync(api, "member", "promote", "100"),
+                StringComparison.Ordinal
+            );
+            Assert.Contains(
+                "100, unstarted, , http://127.0.0.1:2391, , true",
+                await RunAsync(api, "member", "list"),
+                StringComparison.Ordinal
+            );
+            Assert.Contains(
+                "removed from cluster",
+                await RunAsync(api, "member", "remove", "100"),
+                StringComparison.Ordinal
+            );
 
-            await api.Store.ExecuteAsync(new AlarmCommand(Raise: true, InMemoryKvStore.Self, AlarmKind.NoSpace), default);
+            await api.Store.ExecuteAsync(
+                new AlarmCommand(Raise: true, InMemoryKvStore.Self, AlarmKind.NoSpace),
+                default
+            );
             Assert.Contains("database space exceeded", await RunAsync(api, "put", "a", "b"), StringComparison.Ordinal);
-            Assert.Contains("memberID:34 alarm:NOSPACE", await RunAsync(api, "alarm", "list"), StringComparison.Ordinal);
-            Assert.Contains("memberID:34 alarm:NOSPACE", await RunAsync(api, "endpoint", "status"), StringComparison.Ordinal);
-            Assert.Contains("memberID:34 alarm:NOSPACE", await RunAsync(api, "alarm", "disarm"), StringComparison.Ordinal);
+            Assert.Contains(
+                "memberID:34 alarm:NOSPACE",
+                await RunAsync(api, "alarm", "list"),
+                StringComparison.Ordinal
+            );
+            Assert.Contains(
+                "memberID:34 alarm:NOSPACE",
+                await RunAsync(api, "endpoint", "status"),
+                StringComparison.Ordinal
+            );
+            Assert.Contains(
+                "memberID:34 alarm:NOSPACE",
+                await RunAsync(api, "alarm", "disarm"),
+                StringComparison.Ordinal
+            );
             Assert.Contains("is healthy", await RunAsync(api, "endpoint", "health"), StringComparison.Ordinal);
             Assert.Contains(api.Port.ToString(), await RunAsync(api, "endpoint", "hashkv"), StringComparison.Ordinal);
             Assert.Contains("Finished defragmenting", await RunAsync(api, "defrag"), StringComparison.Ordinal);
 
             api.Store.Members = [.. api.Store.Members, new MemberInfo(5, "five", ["http://127.0.0.1:1"], [], false)];
-            Assert.Contains("Leadership transferred from 22 to 5", await RunAsync(api, "move-leader", "5"), StringComparison.Ordinal);
+            Assert.Contains(
+                "Leadership transferred from 22 to 5",
+                await RunAsync(api, "move-leader", "5"),
+                StringComparison.Ordinal
+            );
         }
         finally
         {
@@ -48,11 +83,20 @@ public sealed class EtcdctlTests
 
     private static async Task<string> RunAsync(ApiHost api, params string[] arguments)
     {
-        var start = new ProcessStartInfo(RealEtcd.Find("etcdctl")!) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(RealEtcd.Find("etcdctl")!)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         start.Environment["ETCDCTL_API"] = "3";
-        foreach (var argument in (string[])[$"--endpoints=127.0.0.1:{api.Port}", .. arguments]) start.ArgumentList.Add(argument);
+        foreach (var argument in (string[])[$"--endpoints=127.0.0.1:{api.Port}", .. arguments])
+        {
+            start.ArgumentList.Add(argument);
+        }
+
         using var process = Process.Start(start)!;
-        var (output, error) = (process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
+        var output = process.StandardOutput.ReadToEndAsync();
+        var error = process.StandardError.ReadToEndAsync();
         await process.WaitForExitAsync().WaitAsync(TimeSpan.FromSeconds(30));
         return await output + await error;
     }

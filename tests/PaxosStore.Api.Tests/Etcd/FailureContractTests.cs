@@ -15,7 +15,8 @@ public sealed class FailureContractTests : IAsyncLifetime
 
     private ApiHost api = null!;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync(common: o => o.LeaderLossGrace = TimeSpan.FromMilliseconds(300));
+    public async Task InitializeAsync() =>
+        api = await ApiHost.StartAsync(common: o => o.LeaderLossGrace = TimeSpan.FromMilliseconds(300));
 
     public async Task DisposeAsync() => await api.DisposeAsync();
 
@@ -47,7 +48,12 @@ public sealed class FailureContractTests : IAsyncLifetime
     public async Task Every_error_code_of_the_store_has_an_answer()
     {
         // No request of etcd's API touches the catalog.
-        foreach (var code in Enum.GetValues<KvErrorCode>().Where(c => c is not (KvErrorCode.None or (>= KvErrorCode.NodeNotFound and <= KvErrorCode.SessionNotFound))))
+        foreach (
+            var code in Enum.GetValues<KvErrorCode>()
+                .Where(c =>
+                    c is not (KvErrorCode.None or (>= KvErrorCode.NodeNotFound and <= KvErrorCode.SessionNotFound))
+                )
+        )
         {
             api.Store.Fault = new KvException(code);
             var error = await Assert.ThrowsAsync<RpcException>(() => api.Client.PutAsync("k"));
@@ -62,7 +68,10 @@ public sealed class FailureContractTests : IAsyncLifetime
     public async Task A_deadline_passes_as_such()
     {
         api.Store.Stall = new TaskCompletionSource();
-        var put = api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, deadline: DateTime.UtcNow.AddMilliseconds(200));
+        var put = api.Client.Kv.PutAsync(
+            new PutRequest { Key = Bytes("k") },
+            deadline: DateTime.UtcNow.AddMilliseconds(200)
+        );
         var error = await Assert.ThrowsAsync<RpcException>(() => put.ResponseAsync);
         Assert.Equal(StatusCode.DeadlineExceeded, error.StatusCode);
         api.Store.Stall.SetResult();
@@ -74,8 +83,10 @@ public sealed class FailureContractTests : IAsyncLifetime
         api.Store.LeaderId = 0;
         const string text = "etcdserver: no leader";
         await ErrorAsync(
-            StatusCode.Unavailable, text,
-            api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Serializable = true }, RequireLeader));
+            StatusCode.Unavailable,
+            text,
+            api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Serializable = true }, RequireLeader)
+        );
         using var watch = api.Client.Watch.Watch(RequireLeader);
         await ErrorAsync(StatusCode.Unavailable, text, () => watch.ResponseStream.MoveNext(default));
         var status = await api.Client.Maintenance.StatusAsync(new StatusRequest());
@@ -89,12 +100,16 @@ public sealed class FailureContractTests : IAsyncLifetime
         using var lenient = api.Client.Watch.Watch();
         foreach (var stream in (AsyncDuplexStreamingCall<WatchRequest, WatchResponse>[])[strict, lenient])
         {
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
+            await stream.RequestStream.WriteAsync(
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } }
+            );
             Assert.True(await stream.ResponseStream.MoveNext(default));
         }
 
         api.Store.LeaderId = 0;
-        await ErrorAsync(StatusCode.Unavailable, "etcdserver: no leader", () => strict.ResponseStream.MoveNext(default));
+        await ErrorAsync(StatusCode.Unavailable, "etcdserver: no leader", () =>
+            strict.ResponseStream.MoveNext(default)
+        );
         api.Store.LeaderId = 1;
         await api.Client.PutAsync("k");
         Assert.True(await lenient.ResponseStream.MoveNext(default));
@@ -105,7 +120,11 @@ public sealed class FailureContractTests : IAsyncLifetime
     {
         await api.Client.Lock.LockAsync(new LockRequest { Name = Bytes("lock") });
         var waiting = api.Client.Lock.LockAsync(new LockRequest { Name = Bytes("lock") }, RequireLeader);
-        while (api.Store.View.Range(new RangeOp(new KeyRange("lock/"u8.ToArray(), "lock0"u8.ToArray()))).Count < 2) await Task.Delay(5);
+        while (api.Store.View.Range(new RangeOp(new KeyRange("lock/"u8.ToArray(), "lock0"u8.ToArray()))).Count < 2)
+        {
+            await Task.Delay(5);
+        }
+
         await api.Client.Election.CampaignAsync(new CampaignRequest { Name = Bytes("vote") });
         using var observer = api.Client.Election.Observe(new LeaderRequest { Name = Bytes("vote") }, RequireLeader);
         Assert.True(await observer.ResponseStream.MoveNext(default));
@@ -124,16 +143,21 @@ public sealed class FailureContractTests : IAsyncLifetime
     public async Task A_server_that_stops_tells_its_streams()
     {
         using var watch = api.Client.Watch.Watch();
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } }
+        );
         Assert.True(await watch.ResponseStream.MoveNext(default));
         var stop = api.StopAsync();
-        var error = await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(5)));
+        var error = await Assert.ThrowsAsync<RpcException>(() =>
+            watch.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(5))
+        );
 
         // .NET's client sometimes notices the end of the connection before it has read the status.
         Assert.True(
             (error.StatusCode, error.Status.Detail) == (StatusCode.Unavailable, "etcdserver: server stopped")
-            || error.Status.Detail.Contains("NO_ERROR", StringComparison.Ordinal),
-            error.ToString());
+                || error.Status.Detail.Contains("NO_ERROR", StringComparison.Ordinal),
+            error.ToString()
+        );
         await stop.WaitAsync(TimeSpan.FromSeconds(5));
     }
 
@@ -147,7 +171,10 @@ public sealed class FailureContractTests : IAsyncLifetime
         api.Store.Fault = new KvException(KvErrorCode.Timeout);
         var reply = await http.GetAsync("/health");
         Assert.Equal(503, (int)reply.StatusCode);
-        Assert.Equal("""{"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}""", await reply.Content.ReadAsStringAsync());
+        Assert.Equal(
+            """{"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}""",
+            await reply.Content.ReadAsStringAsync()
+        );
         api.Store.LeaderId = 0;
         reply = await http.GetAsync("/health");
         Assert.Equal("""{"health":"false","reason":"RAFT NO LEADER"}""", await reply.Content.ReadAsStringAsync());

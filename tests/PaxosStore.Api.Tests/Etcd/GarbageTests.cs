@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
+using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
-using System.Net;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
@@ -27,7 +27,11 @@ public sealed class GarbageTests : IAsyncLifetime
         for (var round = 0; round < 40; round++)
         {
             using var socket = await ConnectAsync();
-            if (round % 2 == 1) await socket.SendAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray());
+            if (round % 2 == 1)
+            {
+                await socket.SendAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray());
+            }
+
             var bytes = new byte[random.Next(1, 20_000)];
             random.NextBytes(bytes);
             await SendAsFarAsPossibleAsync(socket, bytes);
@@ -56,11 +60,17 @@ public sealed class GarbageTests : IAsyncLifetime
         for (var i = 0; i < 200; i++)
         {
             sockets.Add(await ConnectAsync());
-            if (i % 2 == 0) await sockets[^1].SendAsync("PRI * HTT"u8.ToArray());
+            if (i % 2 == 0)
+            {
+                await sockets[^1].SendAsync("PRI * HTT"u8.ToArray());
+            }
         }
 
         await StillServesAsync();
-        foreach (var socket in sockets) socket.Dispose();
+        foreach (var socket in sockets)
+        {
+            socket.Dispose();
+        }
     }
 
     [Theory]
@@ -122,7 +132,11 @@ public sealed class GarbageTests : IAsyncLifetime
     private static byte[] Frame(int length, byte type, int stream, byte flags = 0)
     {
         var frame = new byte[9];
-        (frame[0], frame[1], frame[2], frame[3], frame[4]) = ((byte)(length >> 16), (byte)(length >> 8), (byte)length, type, flags);
+        frame[0] = (byte)(length >> 16);
+        frame[1] = (byte)(length >> 8);
+        frame[2] = (byte)length;
+        frame[3] = type;
+        frame[4] = flags;
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(5), stream);
         return frame;
     }
@@ -140,7 +154,9 @@ public sealed class GarbageTests : IAsyncLifetime
         using var http = new HttpClient { Timeout = TimeSpan.FromSeconds(10) };
         using var request = new HttpRequestMessage(HttpMethod.Post, api.Endpoint + method)
         {
-            Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact, Content = new ByteArrayContent(body),
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new ByteArrayContent(body),
         };
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         request.Headers.TE.Add(new TransferCodingWithQualityHeaderValue("trailers"));
@@ -151,7 +167,8 @@ public sealed class GarbageTests : IAsyncLifetime
 
     private static string Header(HttpResponseMessage response, string name) =>
         response.TrailingHeaders.TryGetValues(name, out var trailer) ? trailer.First()
-        : response.Headers.TryGetValues(name, out var header) ? header.First() : "";
+        : response.Headers.TryGetValues(name, out var header) ? header.First()
+        : "";
 
     private async Task<Socket> ConnectAsync()
     {
@@ -179,9 +196,7 @@ public sealed class GarbageTests : IAsyncLifetime
         var buffer = new byte[4096];
         try
         {
-            while (await socket.ReceiveAsync(buffer, limit.Token) > 0)
-            {
-            }
+            while (await socket.ReceiveAsync(buffer, limit.Token) > 0) { }
         }
         catch (SocketException)
         {

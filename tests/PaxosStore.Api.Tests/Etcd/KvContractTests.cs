@@ -37,7 +37,11 @@ public sealed class KvContractTests : IAsyncLifetime
         await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.DeleteRangeAsync(new DeleteRangeRequest()));
         await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(Txn([Put("")])));
         await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(Txn([], [Nested([Range("")])])));
-        await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.TxnAsync(new TxnRequest { Compare = { new Compare() } }));
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            EmptyKey,
+            Kv.TxnAsync(new TxnRequest { Compare = { new Compare() } })
+        );
     }
 
     [Theory]
@@ -48,7 +52,9 @@ public sealed class KvContractTests : IAsyncLifetime
     {
         var request = new RangeRequest
         {
-            Key = Bytes("k"), SortOrder = (RangeRequest.Types.SortOrder)order, SortTarget = (RangeRequest.Types.SortTarget)target,
+            Key = Bytes("k"),
+            SortOrder = (RangeRequest.Types.SortOrder)order,
+            SortTarget = (RangeRequest.Types.SortTarget)target,
         };
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: invalid sort option", Kv.RangeAsync(request));
     }
@@ -56,9 +62,19 @@ public sealed class KvContractTests : IAsyncLifetime
     [Fact]
     public async Task Ignore_value_and_ignore_lease_exclude_what_they_ignore()
     {
-        var put = new PutRequest { Key = Bytes("k"), Value = Bytes("v"), IgnoreValue = true };
+        var put = new PutRequest
+        {
+            Key = Bytes("k"),
+            Value = Bytes("v"),
+            IgnoreValue = true,
+        };
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: value is provided", Kv.PutAsync(put));
-        put = new PutRequest { Key = Bytes("k"), Lease = 1, IgnoreLease = true };
+        put = new PutRequest
+        {
+            Key = Bytes("k"),
+            Lease = 1,
+            IgnoreLease = true,
+        };
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: lease is provided", Kv.PutAsync(put));
         put = new PutRequest { Key = Bytes("k"), IgnoreValue = true };
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.PutAsync(put));
@@ -69,14 +85,26 @@ public sealed class KvContractTests : IAsyncLifetime
     {
         var put = new PutRequest { Key = Bytes("k"), Lease = 5 };
         await ErrorAsync(StatusCode.NotFound, "etcdserver: requested lease not found", Kv.PutAsync(put));
-        for (var i = 0; i < 4; i++) await api.Client.PutAsync("k");
+        for (var i = 0; i < 4; i++)
+        {
+            await api.Client.PutAsync("k");
+        }
+
         await Kv.CompactAsync(new CompactionRequest { Revision = 4 });
 
         const string compacted = "etcdserver: mvcc: required revision has been compacted";
         const string future = "etcdserver: mvcc: required revision is a future revision";
-        await ErrorAsync(StatusCode.OutOfRange, compacted, Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 3 }));
+        await ErrorAsync(
+            StatusCode.OutOfRange,
+            compacted,
+            Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 3 })
+        );
         await ErrorAsync(StatusCode.OutOfRange, compacted, Kv.CompactAsync(new CompactionRequest { Revision = 4 }));
-        await ErrorAsync(StatusCode.OutOfRange, future, Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 9 }));
+        await ErrorAsync(
+            StatusCode.OutOfRange,
+            future,
+            Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 9 })
+        );
         await ErrorAsync(StatusCode.OutOfRange, future, Kv.CompactAsync(new CompactionRequest { Revision = 9 }));
         Assert.Single((await Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 4 })).Kvs);
     }
@@ -88,7 +116,11 @@ public sealed class KvContractTests : IAsyncLifetime
         RequestOp[] ops = [.. Enumerable.Range(0, 128).Select(i => Put("k" + i))];
         Assert.True((await Kv.TxnAsync(Txn(ops))).Succeeded);
         await ErrorAsync(StatusCode.InvalidArgument, text, Kv.TxnAsync(Txn([.. ops, Put("x")])));
-        await ErrorAsync(StatusCode.InvalidArgument, text, Kv.TxnAsync(Txn([.. ops.Take(100), Nested(ops.Skip(100).Append(Range("x")))])));
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            text,
+            Kv.TxnAsync(Txn([.. ops.Take(100), Nested(ops.Skip(100).Append(Range("x")))]))
+        );
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: key not found", Kv.TxnAsync(Txn([new RequestOp()])));
     }
 
@@ -105,7 +137,10 @@ public sealed class KvContractTests : IAsyncLifetime
             Txn([Delete("a", "c"), Nested([Put("b")])]),
             Txn([Nested([Delete("a", "c")]), Nested([Put("b")])]),
         ];
-        foreach (var txn in refused) await ErrorAsync(StatusCode.InvalidArgument, Duplicate, Kv.TxnAsync(txn));
+        foreach (var txn in refused)
+        {
+            await ErrorAsync(StatusCode.InvalidArgument, Duplicate, Kv.TxnAsync(txn));
+        }
 
         TxnRequest[] accepted =
         [
@@ -115,7 +150,10 @@ public sealed class KvContractTests : IAsyncLifetime
             Txn([Put("b"), Delete("a", "\0")]),
             Txn([Put("b"), Delete("a", "b")]),
         ];
-        foreach (var txn in accepted) await Kv.TxnAsync(txn);
+        foreach (var txn in accepted)
+        {
+            await Kv.TxnAsync(txn);
+        }
     }
 
     [Fact]
@@ -148,7 +186,11 @@ public sealed class KvContractTests : IAsyncLifetime
     public async Task Replies_larger_than_four_megabytes_pass()
     {
         var value = new string('x', 1_000_000);
-        for (var i = 0; i < 6; i++) await api.Client.PutAsync("big" + i, value);
+        for (var i = 0; i < 6; i++)
+        {
+            await api.Client.PutAsync("big" + i, value);
+        }
+
         var reply = await Kv.RangeAsync(new RangeRequest { Key = Bytes("big"), RangeEnd = Bytes("bih") });
         Assert.Equal(6_000_000, reply.Kvs.Sum(kv => kv.Value.Length));
     }

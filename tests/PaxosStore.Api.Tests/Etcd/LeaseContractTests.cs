@@ -20,14 +20,26 @@ public sealed class LeaseContractTests : IAsyncLifetime
     public async Task Grants_keep_to_floor_and_ceiling()
     {
         Assert.Equal(2, (await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = -3 })).TTL);
-        Assert.Equal(9_000_000_000, (await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 9_000_000_000 })).TTL);
+        Assert.Equal(
+            9_000_000_000,
+            (await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 9_000_000_000 })).TTL
+        );
         Assert.True((await Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 })).ID > 0);
         await ErrorAsync(
-            StatusCode.OutOfRange, "etcdserver: too large lease TTL", Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9_000_000_001 }));
+            StatusCode.OutOfRange,
+            "etcdserver: too large lease TTL",
+            Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9_000_000_001 })
+        );
         await ErrorAsync(
-            StatusCode.FailedPrecondition, "etcdserver: lease already exists", Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 9 }));
+            StatusCode.FailedPrecondition,
+            "etcdserver: lease already exists",
+            Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 9 })
+        );
         await ErrorAsync(
-            StatusCode.NotFound, "etcdserver: requested lease not found", Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 77 }));
+            StatusCode.NotFound,
+            "etcdserver: requested lease not found",
+            Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 77 })
+        );
     }
 
     [Fact]
@@ -37,7 +49,12 @@ public sealed class LeaseContractTests : IAsyncLifetime
         await api.Client.PutAsync("a", lease: 1);
         await api.Client.PutAsync("b", lease: 1);
         using var watch = api.Client.Watch.Watch();
-        var create = new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("c"), StartRevision = 4 };
+        var create = new WatchCreateRequest
+        {
+            Key = Bytes("a"),
+            RangeEnd = Bytes("c"),
+            StartRevision = 4,
+        };
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
         Assert.True(await watch.ResponseStream.MoveNext(default));
         Assert.True(await watch.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(10)));
@@ -52,10 +69,18 @@ public sealed class LeaseContractTests : IAsyncLifetime
         await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 10 });
         await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 20 });
         using var call = Leases.LeaseKeepAlive();
-        for (var i = 0; i < 3000; i++) await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = i % 3 });
+        for (var i = 0; i < 3000; i++)
+        {
+            await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = i % 3 });
+        }
+
         await call.RequestStream.CompleteAsync();
         var got = new List<(long, long)>();
-        while (await call.ResponseStream.MoveNext(default)) got.Add((call.ResponseStream.Current.ID, call.ResponseStream.Current.TTL));
+        while (await call.ResponseStream.MoveNext(default))
+        {
+            got.Add((call.ResponseStream.Current.ID, call.ResponseStream.Current.TTL));
+        }
+
         Assert.Equal(Enumerable.Range(0, 3000).Select(i => ((long)(i % 3), (long)(i % 3 * 10))), got);
     }
 
@@ -66,7 +91,9 @@ public sealed class LeaseContractTests : IAsyncLifetime
         await api.Client.PutAsync("b", lease: 1);
         await api.Client.PutAsync("a", lease: 1);
         var reply = await Leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1, Keys = true });
-        Assert.Equal((100L, new[] { Bytes("a"), Bytes("b") }), (reply.GrantedTTL, reply.Keys.ToArray()), (x, y) => x.Item1 == y.Item1 && x.Item2.SequenceEqual(y.Item2));
+        Assert.Equal((100L, new[] { Bytes("a"), Bytes("b") }), (reply.GrantedTTL, reply.Keys.ToArray()), (x, y) =>
+            x.Item1 == y.Item1 && x.Item2.SequenceEqual(y.Item2)
+        );
         Assert.InRange(reply.TTL, 90, 100);
         Assert.Equal([1L], (await Leases.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases.Select(l => l.ID));
     }
@@ -76,6 +103,10 @@ public sealed class LeaseContractTests : IAsyncLifetime
     {
         var reply = await api.Client.Health.CheckAsync(new HealthCheckRequest());
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, reply.Status);
-        await ErrorAsync(StatusCode.NotFound, "unknown service", api.Client.Health.CheckAsync(new HealthCheckRequest { Service = "x" }));
+        await ErrorAsync(
+            StatusCode.NotFound,
+            "unknown service",
+            api.Client.Health.CheckAsync(new HealthCheckRequest { Service = "x" })
+        );
     }
 }

@@ -8,7 +8,9 @@ using static PaxosStore.Api.Tests.Etcd.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Locks and elections whose calls wait. Most scenarios also run on a real etcd and must end the same way.</summary>
+/// <summary>
+/// Locks and elections whose calls wait. Most scenarios also run on a real etcd and must end the same way.
+/// </summary>
 public sealed class LockElectionTests : IAsyncLifetime
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
@@ -21,46 +23,51 @@ public sealed class LockElectionTests : IAsyncLifetime
 
     [SkippableTheory, InlineData(false), InlineData(true)]
     public Task A_lock_is_handed_on_in_the_order_of_asking(bool real) => OnAsync(real, async client =>
-    {
-        await GrantAsync(client, 1, 2, 3);
-        var first = await LockAsync(client, 1);
-        var second = LockAsync(client, 2);
-        await WaitForKeysAsync(client, "lock/", 2);
-        var third = LockAsync(client, 3);
-        await WaitForKeysAsync(client, "lock/", 3);
-        Assert.False(second.IsCompleted || third.IsCompleted);
-        Assert.Equal("lock/1", first.Key.ToStringUtf8());
+        {
+            await GrantAsync(client, 1, 2, 3);
+            var first = await LockAsync(client, 1);
+            var second = LockAsync(client, 2);
+            await WaitForKeysAsync(client, "lock/", 2);
+            var third = LockAsync(client, 3);
+            await WaitForKeysAsync(client, "lock/", 3);
+            Assert.False(second.IsCompleted || third.IsCompleted);
+            Assert.Equal("lock/1", first.Key.ToStringUtf8());
 
-        await client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key });
-        Assert.Equal("lock/2", (await second.WaitAsync(MaxWait)).Key.ToStringUtf8());
-        Assert.False(third.IsCompleted);
-        await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
-        var last = await third.WaitAsync(MaxWait);
-        Assert.Equal("lock/3", last.Key.ToStringUtf8());
-        Assert.Equal((await LockAsync(client, 3)).Key, last.Key);
-    });
+            await client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key });
+            Assert.Equal("lock/2", (await second.WaitAsync(MaxWait)).Key.ToStringUtf8());
+            Assert.False(third.IsCompleted);
+            await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 2 });
+            var last = await third.WaitAsync(MaxWait);
+            Assert.Equal("lock/3", last.Key.ToStringUtf8());
+            Assert.Equal((await LockAsync(client, 3)).Key, last.Key);
+        });
 
     [SkippableTheory, InlineData(false), InlineData(true)]
     public Task A_lock_without_a_lease_gets_one_of_a_minute(bool real) => OnAsync(real, async client =>
-    {
-        var held = await LockAsync(client, 0);
-        var lease = Assert.Single((await client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases).ID;
-        Assert.Equal($"lock/{lease:x}", held.Key.ToStringUtf8());
-        Assert.Equal(60, (await client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease })).GrantedTTL);
-    });
+        {
+            var held = await LockAsync(client, 0);
+            var lease = Assert.Single((await client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases).ID;
+            Assert.Equal($"lock/{lease:x}", held.Key.ToStringUtf8());
+            Assert.Equal(
+                60,
+                (await client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease })).GrantedTTL
+            );
+        });
 
     [SkippableTheory, InlineData(false), InlineData(true)]
     public Task A_cancelled_wait_leaves_the_queue(bool real) => OnAsync(real, async client =>
-    {
-        await GrantAsync(client, 1, 2);
-        await LockAsync(client, 1);
-        using var enough = new CancellationTokenSource();
-        var waiting = client.Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: enough.Token).ResponseAsync;
-        await WaitForKeysAsync(client, "lock/", 2);
-        await enough.CancelAsync();
-        Assert.Equal(StatusCode.Cancelled, (await Assert.ThrowsAsync<RpcException>(() => waiting)).StatusCode);
-        await WaitForKeysAsync(client, "lock/", 1);
-    });
+        {
+            await GrantAsync(client, 1, 2);
+            await LockAsync(client, 1);
+            using var enough = new CancellationTokenSource();
+            var waiting = client
+                .Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: enough.Token)
+                .ResponseAsync;
+            await WaitForKeysAsync(client, "lock/", 2);
+            await enough.CancelAsync();
+            Assert.Equal(StatusCode.Cancelled, (await Assert.ThrowsAsync<RpcException>(() => waiting)).StatusCode);
+            await WaitForKeysAsync(client, "lock/", 1);
+        });
 
     [Fact]
     public async Task A_cancelled_second_wait_leaves_the_first_its_place()
@@ -71,7 +78,9 @@ public sealed class LockElectionTests : IAsyncLifetime
         var first = LockAsync(client, 2);
         await WaitForKeysAsync(client, "lock/", 2);
         using var enough = new CancellationTokenSource();
-        var second = client.Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: enough.Token).ResponseAsync;
+        var second = client
+            .Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: enough.Token)
+            .ResponseAsync;
         await enough.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => second);
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
@@ -94,27 +103,34 @@ public sealed class LockElectionTests : IAsyncLifetime
 
     [SkippableTheory, InlineData(false), InlineData(true)]
     public Task An_election_passes_to_the_next_candidate(bool real) => OnAsync(real, async client =>
-    {
-        await GrantAsync(client, 1, 2);
-        var name = new LeaderRequest { Name = Bytes("vote") };
-        await ErrorAsync(StatusCode.Unknown, "election: no leader", client.Election.LeaderAsync(name));
-        using var observer = client.Election.Observe(name);
-        var won = await CampaignAsync(client, 1, "one");
-        var next = CampaignAsync(client, 2, "two");
-        await WaitForKeysAsync(client, "vote/", 2);
-        Assert.Equal("one", await ObservedAsync(observer));
-        await client.Election.ProclaimAsync(new ProclaimRequest { Leader = won.Leader, Value = Bytes("uno") });
-        Assert.Equal("uno", await ObservedAsync(observer));
-        Assert.Equal("uno", (await client.Election.LeaderAsync(name)).Kv.Value.ToStringUtf8());
+        {
+            await GrantAsync(client, 1, 2);
+            var name = new LeaderRequest { Name = Bytes("vote") };
+            await ErrorAsync(StatusCode.Unknown, "election: no leader", client.Election.LeaderAsync(name));
+            using var observer = client.Election.Observe(name);
+            var won = await CampaignAsync(client, 1, "one");
+            var next = CampaignAsync(client, 2, "two");
+            await WaitForKeysAsync(client, "vote/", 2);
+            Assert.Equal("one", await ObservedAsync(observer));
+            await client.Election.ProclaimAsync(new ProclaimRequest { Leader = won.Leader, Value = Bytes("uno") });
+            Assert.Equal("uno", await ObservedAsync(observer));
+            Assert.Equal("uno", (await client.Election.LeaderAsync(name)).Kv.Value.ToStringUtf8());
 
-        await client.Election.ResignAsync(new ResignRequest { Leader = won.Leader });
-        var leader = (await next.WaitAsync(MaxWait)).Leader;
-        Assert.Equal(("vote/2", 2L), (leader.Key.ToStringUtf8(), leader.Lease));
-        Assert.Equal("two", await ObservedAsync(observer));
-        await ErrorAsync(
-            StatusCode.Unknown, "election: not leader", client.Election.ProclaimAsync(new ProclaimRequest { Leader = won.Leader, Value = Bytes("late") }));
-        await ErrorAsync(StatusCode.Unknown, "\"leader\" field must be provided", client.Election.ResignAsync(new ResignRequest()));
-    });
+            await client.Election.ResignAsync(new ResignRequest { Leader = won.Leader });
+            var leader = (await next.WaitAsync(MaxWait)).Leader;
+            Assert.Equal(("vote/2", 2L), (leader.Key.ToStringUtf8(), leader.Lease));
+            Assert.Equal("two", await ObservedAsync(observer));
+            await ErrorAsync(
+                StatusCode.Unknown,
+                "election: not leader",
+                client.Election.ProclaimAsync(new ProclaimRequest { Leader = won.Leader, Value = Bytes("late") })
+            );
+            await ErrorAsync(
+                StatusCode.Unknown,
+                "\"leader\" field must be provided",
+                client.Election.ResignAsync(new ResignRequest())
+            );
+        });
 
     [Fact]
     public async Task A_candidate_whose_lease_has_ended_is_told_so()
@@ -128,16 +144,26 @@ public sealed class LockElectionTests : IAsyncLifetime
         await ErrorAsync(StatusCode.Unknown, "election: session is expired", () => waiting.WaitAsync(MaxWait));
     }
 
-    /// <summary>A call without a lease gets one granted. When the call fails, that lease must go at once and not after its minute.</summary>
+    /// <summary>
+    /// A call without a lease gets one granted. When the call fails, that lease must go at once and not after its
+    /// minute.
+    /// </summary>
     [Fact]
     public async Task A_refused_call_leaves_no_lease_behind()
     {
         api.Store.BeforeCommand = command =>
         {
-            if (command is WriteCommand) throw new KvException(KvErrorCode.NoSpace);
+            if (command is WriteCommand)
+            {
+                throw new KvException(KvErrorCode.NoSpace);
+            }
         };
-        await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () => LockAsync(api.Client, 0));
-        await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () => CampaignAsync(api.Client, 0, "one"));
+        await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
+            LockAsync(api.Client, 0)
+        );
+        await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
+            CampaignAsync(api.Client, 0, "one")
+        );
         Assert.Empty((await api.Client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);
     }
 
@@ -158,14 +184,26 @@ public sealed class LockElectionTests : IAsyncLifetime
 
     private static async Task GrantAsync(EtcdClient client, params long[] ids)
     {
-        foreach (var id in ids) await client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 600 });
+        foreach (var id in ids)
+        {
+            await client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 600 });
+        }
     }
 
     private static Task<LockResponse> LockAsync(EtcdClient client, long lease) =>
         client.Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = lease }).ResponseAsync;
 
     private static Task<CampaignResponse> CampaignAsync(EtcdClient client, long lease, string value) =>
-        client.Election.CampaignAsync(new CampaignRequest { Name = Bytes("vote"), Lease = lease, Value = Bytes(value) }).ResponseAsync;
+        client
+            .Election.CampaignAsync(
+                new CampaignRequest
+                {
+                    Name = Bytes("vote"),
+                    Lease = lease,
+                    Value = Bytes(value),
+                }
+            )
+            .ResponseAsync;
 
     private static async Task<string> ObservedAsync(AsyncServerStreamingCall<LeaderResponse> observer)
     {
@@ -176,7 +214,15 @@ public sealed class LockElectionTests : IAsyncLifetime
     private static async Task WaitForKeysAsync(EtcdClient client, string prefix, long count)
     {
         using var limit = new CancellationTokenSource(MaxWait);
-        var request = new RangeRequest { Key = Bytes(prefix), RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)), CountOnly = true };
-        while ((await client.Kv.RangeAsync(request, cancellationToken: limit.Token)).Count != count) await Task.Yield();
+        var request = new RangeRequest
+        {
+            Key = Bytes(prefix),
+            RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)),
+            CountOnly = true,
+        };
+        while ((await client.Kv.RangeAsync(request, cancellationToken: limit.Token)).Count != count)
+        {
+            await Task.Yield();
+        }
     }
 }

@@ -26,9 +26,13 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [Fact]
     public async Task Status_comes_from_the_node()
     {
-        (api.Store.QuotaBytes, api.Store.StorageBytesInUse) = (1 << 20, 50_000);
+        api.Store.QuotaBytes = 1 << 20;
+        api.Store.StorageBytesInUse = 50_000;
         var status = await Maintenance.StatusAsync(new StatusRequest());
-        Assert.Equal(("3.5.21", 50_000L, 50_000L, 0x22ul, 7ul), (status.Version, status.DbSize, status.DbSizeInUse, status.Leader, status.RaftTerm));
+        Assert.Equal(
+            ("3.5.21", 50_000L, 50_000L, 0x22ul, 7ul),
+            (status.Version, status.DbSize, status.DbSizeInUse, status.Leader, status.RaftTerm)
+        );
         Assert.Equal((1L << 20, "", false), (status.DbSizeQuota, status.StorageVersion, status.IsLearner));
         Assert.Empty(status.Errors);
     }
@@ -36,7 +40,8 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [Fact]
     public async Task An_empty_store_has_a_size_and_no_quota_is_less_than_nothing()
     {
-        (api.Store.QuotaBytes, api.Store.StorageBytesInUse) = (0, 0);
+        api.Store.QuotaBytes = 0;
+        api.Store.StorageBytesInUse = 0;
         var status = await Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal((4096L, 4096L, -1L), (status.DbSize, status.DbSizeInUse, status.DbSizeQuota));
     }
@@ -51,7 +56,10 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         Assert.Equal(both, await AlarmAsync(AlarmAction.Get, AlarmType.None));
         Assert.Equal(both, await AlarmAsync(AlarmAction.Get, AlarmType.Nospace, 5));
         Assert.Empty(await AlarmAsync(AlarmAction.Get, AlarmType.Corrupt));
-        Assert.Equal(["alarm:NOSPACE ", "memberID:77 alarm:NOSPACE "], (await Maintenance.StatusAsync(new StatusRequest())).Errors);
+        Assert.Equal(
+            ["alarm:NOSPACE ", "memberID:77 alarm:NOSPACE "],
+            (await Maintenance.StatusAsync(new StatusRequest())).Errors
+        );
 
         Assert.Empty(await AlarmAsync(AlarmAction.Deactivate, AlarmType.Nospace, 78));
         Assert.Empty(await AlarmAsync(AlarmAction.Deactivate, AlarmType.None, 77));
@@ -67,7 +75,10 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [InlineData((AlarmAction)3, AlarmType.Nospace)]
     public async Task An_alarm_that_is_none_is_refused(AlarmAction action, AlarmType alarm) =>
         await ErrorAsync(
-            StatusCode.InvalidArgument, "etcdserver: unknown alarm", Maintenance.AlarmAsync(new AlarmRequest { Action = action, Alarm = alarm }));
+            StatusCode.InvalidArgument,
+            "etcdserver: unknown alarm",
+            Maintenance.AlarmAsync(new AlarmRequest { Action = action, Alarm = alarm })
+        );
 
     [Fact]
     public async Task Without_space_nothing_is_added_and_all_else_goes_on()
@@ -77,7 +88,11 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         var kv = api.Client.Kv;
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("a")], [Put("a")])));
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 }));
+        await ErrorAsync(
+            StatusCode.ResourceExhausted,
+            NoSpace,
+            api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
+        );
         Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Bytes("a") })).Count);
         await kv.TxnAsync(Txn([Range("a")]));
         await kv.TxnAsync(Txn([Delete("a")]));
@@ -93,11 +108,19 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         await AlarmAsync(AlarmAction.Activate, AlarmType.Corrupt, 77);
         var kv = api.Client.Kv;
         await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
-        await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") }));
+        await ErrorAsync(
+            StatusCode.DataLoss,
+            Corrupt,
+            kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a") })
+        );
         await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.CompactAsync(new CompactionRequest { Revision = 2 }));
         await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.RangeAsync(new RangeRequest { Key = Bytes("a") }));
         await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.TxnAsync(Txn([Range("a")])));
-        await ErrorAsync(StatusCode.DataLoss, Corrupt, api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 }));
+        await ErrorAsync(
+            StatusCode.DataLoss,
+            Corrupt,
+            api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
+        );
         Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Bytes("a"), Serializable = true })).Count);
         Assert.True((await kv.TxnAsync(Txn([Range("a", serializable: true)]))).Succeeded);
         await api.Client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true });
@@ -128,22 +151,34 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         Assert.NotEqual(whole.Hash, (await Maintenance.HashAsync(new HashRequest())).Hash);
         Assert.Equal(first.Hash, (await Maintenance.HashKVAsync(new HashKVRequest { Revision = 2 })).Hash);
         await ErrorAsync(
-            StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision", Maintenance.HashKVAsync(new HashKVRequest { Revision = 4 }));
+            StatusCode.OutOfRange,
+            "etcdserver: mvcc: required revision is a future revision",
+            Maintenance.HashKVAsync(new HashKVRequest { Revision = 4 })
+        );
         await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 3 });
         await ErrorAsync(
-            StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted", Maintenance.HashKVAsync(new HashKVRequest { Revision = 2 }));
+            StatusCode.OutOfRange,
+            "etcdserver: mvcc: required revision has been compacted",
+            Maintenance.HashKVAsync(new HashKVRequest { Revision = 2 })
+        );
     }
 
     [Fact]
     public async Task The_leader_is_moved_by_the_leader_to_a_voter()
     {
         await ErrorAsync(
-            StatusCode.FailedPrecondition, "etcdserver: bad leader transferee", Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 }));
+            StatusCode.FailedPrecondition,
+            "etcdserver: bad leader transferee",
+            Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 })
+        );
         api.Store.Members = [.. api.Store.Members, new MemberInfo(5, "five", ["http://127.0.0.1:1"], [], false)];
         Assert.Null((await Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 })).Header);
         Assert.Equal(5ul, api.Store.LeaderId);
         await ErrorAsync(
-            StatusCode.FailedPrecondition, "etcdserver: not leader", Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = InMemoryKvStore.Self }));
+            StatusCode.FailedPrecondition,
+            "etcdserver: not leader",
+            Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = InMemoryKvStore.Self })
+        );
     }
 
     [Fact]
@@ -154,22 +189,56 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(DowngradeRequest.Types.DowngradeAction.Validate, "3.4", StatusCode.InvalidArgument, "invalid downgrade target version")]
-    [InlineData(DowngradeRequest.Types.DowngradeAction.Enable, "3.4.0", StatusCode.InvalidArgument, "invalid downgrade target version")]
-    [InlineData(DowngradeRequest.Types.DowngradeAction.Validate, "x", StatusCode.InvalidArgument, "wrong downgrade target version format")]
-    [InlineData(DowngradeRequest.Types.DowngradeAction.Cancel, "", StatusCode.FailedPrecondition, "no inflight downgrade job")]
-    public async Task No_version_is_a_target_of_a_downgrade(DowngradeRequest.Types.DowngradeAction action, string version, StatusCode code, string text) =>
-        await ErrorAsync(code, "etcdserver: " + text, Maintenance.DowngradeAsync(new DowngradeRequest { Action = action, Version = version }));
+    [InlineData(
+        DowngradeRequest.Types.DowngradeAction.Validate,
+        "3.4",
+        StatusCode.InvalidArgument,
+        "invalid downgrade target version"
+    )]
+    [InlineData(
+        DowngradeRequest.Types.DowngradeAction.Enable,
+        "3.4.0",
+        StatusCode.InvalidArgument,
+        "invalid downgrade target version"
+    )]
+    [InlineData(
+        DowngradeRequest.Types.DowngradeAction.Validate,
+        "x",
+        StatusCode.InvalidArgument,
+        "wrong downgrade target version format"
+    )]
+    [InlineData(
+        DowngradeRequest.Types.DowngradeAction.Cancel,
+        "",
+        StatusCode.FailedPrecondition,
+        "no inflight downgrade job"
+    )]
+    public async Task No_version_is_a_target_of_a_downgrade(
+        DowngradeRequest.Types.DowngradeAction action,
+        string version,
+        StatusCode code,
+        string text
+    ) =>
+        await ErrorAsync(
+            code,
+            "etcdserver: " + text,
+            Maintenance.DowngradeAsync(new DowngradeRequest { Action = action, Version = version })
+        );
 
     [Theory]
     [InlineData(0)]
     [InlineData(1_400_000)]
     public async Task A_snapshot_announces_its_length_and_ends_with_its_hash(int valueBytes)
     {
-        await api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(valueBytes)) });
+        await api.Client.Kv.PutAsync(
+            new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(valueBytes)) }
+        );
         using var call = Maintenance.Snapshot(new SnapshotRequest());
         var blobs = new List<SnapshotResponse>();
-        while (await call.ResponseStream.MoveNext(default)) blobs.Add(call.ResponseStream.Current);
+        while (await call.ResponseStream.MoveNext(default))
+        {
+            blobs.Add(call.ResponseStream.Current);
+        }
 
         var image = blobs.SkipLast(1).SelectMany(b => b.Blob.ToByteArray()).ToArray();
         Assert.True(image.Length > valueBytes);
@@ -183,7 +252,14 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
 
     private async Task<(ulong, AlarmType)[]> AlarmAsync(AlarmAction action, AlarmType alarm, ulong member = 0)
     {
-        var reply = await Maintenance.AlarmAsync(new AlarmRequest { Action = action, Alarm = alarm, MemberID = member });
+        var reply = await Maintenance.AlarmAsync(
+            new AlarmRequest
+            {
+                Action = action,
+                Alarm = alarm,
+                MemberID = member,
+            }
+        );
         return [.. reply.Alarms.Select(a => (a.MemberID, a.Alarm))];
     }
 }

@@ -10,7 +10,8 @@ namespace PaxosStore.Api.Tests.Etcd;
 /// <summary>A real etcd and this API answer the same requests of an operator in the same way.</summary>
 public sealed class OperatorDifferentialTests
 {
-    // Two requests are missing because they crash etcd 3.4: the update of a member to a bad URL, and an unknown alarm action.
+    // Two requests are missing because they crash etcd 3.4: the update of a member to a bad URL, and an unknown alarm
+    // action.
     private static readonly (string Name, Func<EtcdClient, Task<object>> Ask)[] Members =
     [
         ("add nothing", c => AddAsync(c)),
@@ -22,21 +23,36 @@ public sealed class OperatorDifferentialTests
         ("add a member's own url", async c => await AddAsync(c, (await FirstAsync(c)).PeerURLs[0])),
         ("add", c => AddAsync(c, "http://127.0.0.1:44")),
         ("add one more learner", c => AddAsync(c, "http://127.0.0.1:45")),
-        ("promote unstarted", async c => await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = (await LearnerAsync(c)).ID })),
-        ("promote voter", async c => await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = (await FirstAsync(c)).ID })),
+        ("promote unstarted", async c =>
+            await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = (await LearnerAsync(c)).ID })
+        ),
+        ("promote voter", async c =>
+            await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = (await FirstAsync(c)).ID })
+        ),
         ("promote nobody", async c => await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 })),
-        ("update nobody", async c => await c.Cluster.MemberUpdateAsync(new MemberUpdateRequest { ID = 5, PeerURLs = { "http://127.0.0.1:46" } })),
+        ("update nobody", async c =>
+            await c.Cluster.MemberUpdateAsync(new MemberUpdateRequest { ID = 5, PeerURLs = { "http://127.0.0.1:46" } })
+        ),
         ("update to a taken url", async c => await UpdateAsync(c, (await FirstAsync(c)).PeerURLs[0])),
         ("lead, learner", async c => await MoveAsync(c, (await LearnerAsync(c)).ID)),
         ("lead, nobody", c => MoveAsync(c, 5)),
         ("lead, leader", async c => await MoveAsync(c, (await FirstAsync(c)).ID)),
-        ("remove the only voter", async c => await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await FirstAsync(c)).ID })),
+        ("remove the only voter", async c =>
+            await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await FirstAsync(c)).ID })
+        ),
         ("remove nobody", async c => await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 })),
-
         // After all requests that depend on the vote: etcd 3.4 forgets that a member has none when its URL changes.
         ("update", c => UpdateAsync(c, "http://127.0.0.1:46")),
-        ("remove", async c => (await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await LearnerAsync(c)).ID })).Members.Count),
-        ("list", async c => (await c.Cluster.MemberListAsync(new MemberListRequest())) is var list ? (list.Members.Count, list.Header.Revision) : default),
+        ("remove", async c =>
+            (await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await LearnerAsync(c)).ID }))
+                .Members
+                .Count
+        ),
+        ("list", async c =>
+            (await c.Cluster.MemberListAsync(new MemberListRequest())) is var list
+                ? (list.Members.Count, list.Header.Revision)
+                : default
+        ),
     ];
 
     private static readonly (string Name, Func<EtcdClient, Task<object>> Ask)[] Storage =
@@ -62,7 +78,9 @@ public sealed class OperatorDifferentialTests
         ("corrupt: compact", async c => await c.Kv.CompactAsync(new CompactionRequest { Revision = 3 })),
         ("corrupt: grant", async c => await c.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })),
         ("corrupt: revoke", async c => await c.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 9 })),
-        ("corrupt: own read", async c => (await c.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), Serializable = true })).Count),
+        ("corrupt: own read", async c =>
+            (await c.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), Serializable = true })).Count
+        ),
         ("disarm no kind", c => AlarmAsync(c, AlarmAction.Deactivate, AlarmType.None, 77)),
         ("disarm another", c => AlarmAsync(c, AlarmAction.Deactivate, AlarmType.Nospace, 78)),
         ("disarm", c => AlarmAsync(c, AlarmAction.Deactivate, AlarmType.Nospace, 77)),
@@ -71,7 +89,11 @@ public sealed class OperatorDifferentialTests
         ("put again", async c => (await c.PutAsync("a")).Header.Revision),
         ("hash of the past", async c => await c.Maintenance.HashKVAsync(new HashKVRequest { Revision = 1 })),
         ("hash of the future", async c => await c.Maintenance.HashKVAsync(new HashKVRequest { Revision = 99 })),
-        ("hash", async c => (await c.Maintenance.HashKVAsync(new HashKVRequest())) is var hash ? (hash.CompactRevision, hash.Header.Revision) : default),
+        ("hash", async c =>
+            (await c.Maintenance.HashKVAsync(new HashKVRequest())) is var hash
+                ? (hash.CompactRevision, hash.Header.Revision)
+                : default
+        ),
         ("defragment", async c => (await c.Maintenance.DefragmentAsync(new DefragmentRequest())).Header is null),
         ("snapshot", SnapshotAsync),
     ];
@@ -88,7 +110,10 @@ public sealed class OperatorDifferentialTests
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         using var real = new EtcdClient(etcd.Endpoint);
-        foreach (var (name, ask) in requests) Assert.Equal($"{name}: {await AnswerAsync(ask, real)}", $"{name}: {await AnswerAsync(ask, api.Client)}");
+        foreach (var (name, ask) in requests)
+        {
+            Assert.Equal($"{name}: {await AnswerAsync(ask, real)}", $"{name}: {await AnswerAsync(ask, api.Client)}");
+        }
     }
 
     private static async Task<string> AnswerAsync(Func<EtcdClient, Task<object>> ask, EtcdClient client)
@@ -113,12 +138,21 @@ public sealed class OperatorDifferentialTests
         request.PeerURLs.AddRange(urls);
         var reply = await client.Cluster.MemberAddAsync(request);
         var member = reply.Member;
-        return (member.Name, string.Join(',', member.PeerURLs), member.ClientURLs.Count, member.IsLearner, reply.Members.Count, reply.Header.Revision);
+        return (
+            member.Name,
+            string.Join(',', member.PeerURLs),
+            member.ClientURLs.Count,
+            member.IsLearner,
+            reply.Members.Count,
+            reply.Header.Revision
+        );
     }
 
     private static async Task<object> UpdateAsync(EtcdClient client, string url)
     {
-        var reply = await client.Cluster.MemberUpdateAsync(new MemberUpdateRequest { ID = (await LearnerAsync(client)).ID, PeerURLs = { url } });
+        var reply = await client.Cluster.MemberUpdateAsync(
+            new MemberUpdateRequest { ID = (await LearnerAsync(client)).ID, PeerURLs = { url } }
+        );
         return string.Join(',', reply.Members.Single(m => m.Name.Length == 0).PeerURLs);
     }
 
@@ -131,16 +165,30 @@ public sealed class OperatorDifferentialTests
     private static async Task<Member> LearnerAsync(EtcdClient client) =>
         (await client.Cluster.MemberListAsync(new MemberListRequest())).Members.Single(m => m.Name.Length == 0);
 
-    private static async Task<object> AlarmAsync(EtcdClient client, AlarmAction action, AlarmType alarm, ulong member = 0)
+    private static async Task<object> AlarmAsync(
+        EtcdClient client,
+        AlarmAction action,
+        AlarmType alarm,
+        ulong member = 0
+    )
     {
-        var reply = await client.Maintenance.AlarmAsync(new AlarmRequest { Action = action, Alarm = alarm, MemberID = member });
+        var reply = await client.Maintenance.AlarmAsync(
+            new AlarmRequest
+            {
+                Action = action,
+                Alarm = alarm,
+                MemberID = member,
+            }
+        );
         return string.Join(',', reply.Alarms.Select(a => $"{a.MemberID} {a.Alarm}"));
     }
 
     private static async Task<object> SnapshotAsync(EtcdClient client)
     {
         using var call = client.Maintenance.Snapshot(new SnapshotRequest());
-        var (image, last, largest) = (new List<byte>(), Array.Empty<byte>(), 0);
+        var image = new List<byte>();
+        var last = Array.Empty<byte>();
+        var largest = 0;
         while (await call.ResponseStream.MoveNext(default))
         {
             image.AddRange(last);

@@ -23,7 +23,9 @@ public sealed class QuotaAndLearnerTests
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
 
         // Neither a disarmed alarm nor a delete makes room: the history still holds the value.
-        await api.Client.Maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace });
+        await api.Client.Maintenance.AlarmAsync(
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace }
+        );
         Assert.Empty(api.Store.View.Alarms);
         var deleted = await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
@@ -40,10 +42,21 @@ public sealed class QuotaAndLearnerTests
         await using var api = await ApiHost.StartAsync();
         await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 });
         api.Store.QuotaBytes = 1;
-        await ErrorAsync(StatusCode.Unknown, NoSpace, api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = Bytes("l"), Lease = 7 }));
+        await ErrorAsync(
+            StatusCode.Unknown,
+            NoSpace,
+            api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = Bytes("l"), Lease = 7 })
+        );
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
-        await ErrorAsync(StatusCode.Unknown, NoSpace, api.Client.Election.CampaignAsync(new V3Electionpb.CampaignRequest { Name = Bytes("e") }));
-        Assert.Equal(0, (await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("l/"), RangeEnd = Bytes("l0") })).Count);
+        await ErrorAsync(
+            StatusCode.Unknown,
+            NoSpace,
+            api.Client.Election.CampaignAsync(new V3Electionpb.CampaignRequest { Name = Bytes("e") })
+        );
+        Assert.Equal(
+            0,
+            (await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("l/"), RangeEnd = Bytes("l0") })).Count
+        );
     }
 
     [Fact]
@@ -75,14 +88,21 @@ public sealed class QuotaAndLearnerTests
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 64;
         await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
-        await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 }));
+        await ErrorAsync(
+            StatusCode.ResourceExhausted,
+            NoSpace,
+            api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
+        );
         Assert.Single(api.Store.View.Alarms);
     }
 
     [Theory]
     [InlineData("3.5.21", StatusCode.Unavailable)]
     [InlineData("3.6.1", StatusCode.FailedPrecondition)]
-    public async Task A_member_without_a_vote_serves_its_status_its_own_reads_and_its_state(string version, StatusCode code)
+    public async Task A_member_without_a_vote_serves_its_status_its_own_reads_and_its_state(
+        string version,
+        StatusCode code
+    )
     {
         await using var api = await ApiHost.StartAsync(options => options.ReportedVersion = version);
         api.Store.IsNonVoting = true;

@@ -24,7 +24,7 @@ internal sealed class RandomEtcdWriter(EtcdClient etcd, Random random)
     public async Task WriteAsync(int count)
     {
         var refused = 0;
-        for (var accepted = 0; accepted < count;)
+        for (var accepted = 0; accepted < count; )
         {
             try
             {
@@ -38,30 +38,41 @@ internal sealed class RandomEtcdWriter(EtcdClient etcd, Random random)
         }
     }
 
-    private static bool IsRefusal(StatusCode code) => code
-        is StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.FailedPrecondition or StatusCode.OutOfRange;
+    private static bool IsRefusal(StatusCode code) =>
+        code
+            is StatusCode.InvalidArgument
+                or StatusCode.NotFound
+                or StatusCode.FailedPrecondition
+                or StatusCode.OutOfRange;
 
-    private Task SendAsync() => random.Next(40) switch
-    {
-        < 8 => etcd.Kv.PutAsync(Put()).ResponseAsync,
-        < 14 => TxnAsync(),
-        < 16 => etcd.Kv.DeleteRangeAsync(Delete()).ResponseAsync,
-        < 18 => CompactAsync(),
-        < 21 => etcd.Lease.LeaseGrantAsync(new() { ID = Pick(LeaseIds), TTL = Pick(Ttls) }).ResponseAsync,
-        < 22 => etcd.Lease.LeaseRevokeAsync(new() { ID = Pick(LeaseIds) }).ResponseAsync,
-        < 25 => etcd.Auth.UserAddAsync(User()).ResponseAsync,
-        < 26 => etcd.Auth.UserDeleteAsync(new() { Name = Pick(Names) }).ResponseAsync,
-        < 29 => etcd.Auth.RoleAddAsync(new() { Name = Pick(Names) }).ResponseAsync,
-        < 30 => etcd.Auth.RoleDeleteAsync(new() { Role = Pick(Names) }).ResponseAsync,
-        < 34 => etcd.Auth.UserGrantRoleAsync(new() { User = Pick(Names), Role = Pick(Names) }).ResponseAsync,
-        < 35 => etcd.Auth.UserRevokeRoleAsync(new() { Name = Pick(Names), Role = Pick(Names) }).ResponseAsync,
-        < 37 => etcd.Auth.RoleRevokePermissionAsync(new() { Role = Pick(Names), Key = Key() }).ResponseAsync,
-        _ => GrantAsync(),
-    };
+    private Task SendAsync() =>
+        random.Next(40) switch
+        {
+            < 8 => etcd.Kv.PutAsync(Put()).ResponseAsync,
+            < 14 => TxnAsync(),
+            < 16 => etcd.Kv.DeleteRangeAsync(Delete()).ResponseAsync,
+            < 18 => CompactAsync(),
+            < 21 => etcd.Lease.LeaseGrantAsync(new() { ID = Pick(LeaseIds), TTL = Pick(Ttls) }).ResponseAsync,
+            < 22 => etcd.Lease.LeaseRevokeAsync(new() { ID = Pick(LeaseIds) }).ResponseAsync,
+            < 25 => etcd.Auth.UserAddAsync(User()).ResponseAsync,
+            < 26 => etcd.Auth.UserDeleteAsync(new() { Name = Pick(Names) }).ResponseAsync,
+            < 29 => etcd.Auth.RoleAddAsync(new() { Name = Pick(Names) }).ResponseAsync,
+            < 30 => etcd.Auth.RoleDeleteAsync(new() { Role = Pick(Names) }).ResponseAsync,
+            < 34 => etcd.Auth.UserGrantRoleAsync(new() { User = Pick(Names), Role = Pick(Names) }).ResponseAsync,
+            < 35 => etcd.Auth.UserRevokeRoleAsync(new() { Name = Pick(Names), Role = Pick(Names) }).ResponseAsync,
+            < 37 => etcd.Auth.RoleRevokePermissionAsync(new() { Role = Pick(Names), Key = Key() }).ResponseAsync,
+            _ => GrantAsync(),
+        };
 
     private async Task TxnAsync()
     {
-        var txn = new TxnRequest { Compare = { new Compare { Key = Key(), Version = 0 } } };
+        var txn = new TxnRequest
+        {
+            Compare =
+            {
+                new Compare { Key = Key(), Version = 0 },
+            },
+        };
         for (var i = random.Next(8); i > 0; i--)
         {
             var branch = OneIn(3) ? txn.Failure : txn.Success;
@@ -70,7 +81,10 @@ internal sealed class RandomEtcdWriter(EtcdClient etcd, Random random)
 
             // etcd 3.5 accepts a put into a deleted range with an open end, but a compaction at that revision
             // loses the key, and the next read ends the process.
-            if (op.RequestDeleteRange?.RangeEnd is [0]) break;
+            if (op.RequestDeleteRange?.RangeEnd is [0])
+            {
+                break;
+            }
         }
 
         _revision = (await etcd.Kv.TxnAsync(txn)).Header.Revision;
@@ -92,28 +106,42 @@ internal sealed class RandomEtcdWriter(EtcdClient etcd, Random random)
         for (var i = 0; i < 4; i++)
         {
             var type = (Authpb.Permission.Types.Type)random.Next(4);
-            var permission = new Authpb.Permission { Key = key, RangeEnd = Pick(ends), PermType = type };
+            var permission = new Authpb.Permission
+            {
+                Key = key,
+                RangeEnd = Pick(ends),
+                PermType = type,
+            };
             await etcd.Auth.RoleGrantPermissionAsync(new() { Name = role, Perm = permission });
         }
     }
 
-    private AuthUserAddRequest User() => OneIn(2)
-        ? new() { Name = Pick(Names), Password = "secret" }
-        : new() { Name = Pick(Names), Options = new() { NoPassword = true } };
+    private AuthUserAddRequest User() =>
+        OneIn(2)
+            ? new() { Name = Pick(Names), Password = "secret" }
+            : new()
+            {
+                Name = Pick(Names),
+                Options = new() { NoPassword = true },
+            };
 
     private PutRequest Put()
     {
         // Some values span several pages of the database.
         var value = new byte[random.Next(OneIn(20) ? 20_000 : 8)];
         random.NextBytes(value);
-        return new PutRequest { Key = Key(), Value = ByteString.CopyFrom(value), Lease = OneIn(3) ? Pick(LeaseIds) : 0 };
+        return new PutRequest
+        {
+            Key = Key(),
+            Value = ByteString.CopyFrom(value),
+            Lease = OneIn(3) ? Pick(LeaseIds) : 0,
+        };
     }
 
     private DeleteRangeRequest Delete() => new() { Key = Key(), RangeEnd = OneIn(3) ? Key() : ByteString.Empty };
 
-    private ByteString Key() => OneIn(2)
-        ? ByteString.CopyFrom(Pick(KeyBytes))
-        : ByteString.CopyFrom(Pick(KeyBytes), Pick(KeyBytes));
+    private ByteString Key() =>
+        OneIn(2) ? ByteString.CopyFrom(Pick(KeyBytes)) : ByteString.CopyFrom(Pick(KeyBytes), Pick(KeyBytes));
 
     private T Pick<T>(T[] choices) => choices[random.Next(choices.Length)];
 

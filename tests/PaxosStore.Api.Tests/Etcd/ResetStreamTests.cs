@@ -7,7 +7,10 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>A read from a stream that its client has reset fails, sometimes before the call is cancelled. The server must not log that as its own error.</summary>
+/// <summary>
+/// A read from a stream that its client has reset fails, sometimes before the call is cancelled. The server must not
+/// log that as its own error.
+/// </summary>
 public sealed class ResetStreamTests
 {
     [Fact]
@@ -15,10 +18,18 @@ public sealed class ResetStreamTests
     {
         await using var api = await ApiHost.StartAsync();
         var interceptor = api.Services.GetRequiredService<CallInterceptor>();
-        var call = new GatewayCall("/etcdserverpb.Watch/Watch", new Microsoft.AspNetCore.Http.DefaultHttpContext(), "", CancellationToken.None);
+        var call = new GatewayCall(
+            "/etcdserverpb.Watch/Watch",
+            new Microsoft.AspNetCore.Http.DefaultHttpContext(),
+            "",
+            CancellationToken.None
+        );
 
-        var error = await Assert.ThrowsAsync<RpcException>(() => interceptor.DuplexStreamingServerHandler<WatchRequest, WatchResponse>(
-            null!, null!, call, (_, _, _) => throw new IOException("The client reset the request stream.")));
+        var error = await Assert.ThrowsAsync<RpcException>(() =>
+            interceptor.DuplexStreamingServerHandler<WatchRequest, WatchResponse>(null!, null!, call, (_, _, _) =>
+                throw new IOException("The client reset the request stream.")
+            )
+        );
 
         Assert.Equal(StatusCode.Cancelled, error.StatusCode);
         Assert.Empty(api.Log.Lines);
@@ -29,10 +40,18 @@ public sealed class ResetStreamTests
     {
         await using var api = await ApiHost.StartAsync();
         var interceptor = api.Services.GetRequiredService<CallInterceptor>();
-        var call = new GatewayCall("/etcdserverpb.Maintenance/Status", new Microsoft.AspNetCore.Http.DefaultHttpContext(), "", CancellationToken.None);
+        var call = new GatewayCall(
+            "/etcdserverpb.Maintenance/Status",
+            new Microsoft.AspNetCore.Http.DefaultHttpContext(),
+            "",
+            CancellationToken.None
+        );
 
-        var error = await Assert.ThrowsAsync<RpcException>(() => interceptor.UnaryServerHandler<StatusRequest, StatusResponse>(
-            new StatusRequest(), call, (_, _) => throw new IOException("no space left on device")));
+        var error = await Assert.ThrowsAsync<RpcException>(() =>
+            interceptor.UnaryServerHandler<StatusRequest, StatusResponse>(new StatusRequest(), call, (_, _) =>
+                throw new IOException("no space left on device")
+            )
+        );
 
         Assert.Equal(StatusCode.Internal, error.StatusCode);
         Assert.Single(api.Log.Lines);

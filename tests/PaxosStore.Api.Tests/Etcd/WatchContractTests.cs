@@ -35,7 +35,10 @@ public sealed class WatchContractTests : IAsyncLifetime
         await PutAsync("k", 3);
         await CreateAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
         var created = await NextAsync();
-        Assert.Equal((true, 0L, 4L, 0), (created.Created, created.WatchId, created.Header.Revision, created.Events.Count));
+        Assert.Equal(
+            (true, 0L, 4L, 0),
+            (created.Created, created.WatchId, created.Header.Revision, created.Events.Count)
+        );
         Assert.Equal([2L, 3L, 4L], (await NextAsync()).Events.Select(e => e.Kv.ModRevision));
     }
 
@@ -72,9 +75,15 @@ public sealed class WatchContractTests : IAsyncLifetime
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), WatchId = 7 });
         (WatchCreateRequest Request, string Reason)[] refused =
         [
-            (new WatchCreateRequest { Key = Bytes("k"), WatchId = 7 }, "mvcc: duplicate watch ID provided on the WatchStream"),
+            (
+                new WatchCreateRequest { Key = Bytes("k"), WatchId = 7 },
+                "mvcc: duplicate watch ID provided on the WatchStream"
+            ),
             (new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("k") }, "mvcc: watcher range is empty"),
-            (new WatchCreateRequest { Key = Bytes("k"), StartRevision = -1 }, "etcdserver: mvcc: required revision has been compacted"),
+            (
+                new WatchCreateRequest { Key = Bytes("k"), StartRevision = -1 },
+                "etcdserver: mvcc: required revision has been compacted"
+            ),
         ];
         foreach (var (request, reason) in refused)
         {
@@ -99,7 +108,10 @@ public sealed class WatchContractTests : IAsyncLifetime
         await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 4 });
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 3 });
         var canceled = await NextAsync();
-        Assert.Equal((true, 4L, "", 0L), (canceled.Canceled, canceled.CompactRevision, canceled.CancelReason, canceled.WatchId));
+        Assert.Equal(
+            (true, 4L, "", 0L),
+            (canceled.Canceled, canceled.CompactRevision, canceled.CancelReason, canceled.WatchId)
+        );
         Assert.Equal(0, canceled.Header.Revision);
 
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 4 });
@@ -111,7 +123,14 @@ public sealed class WatchContractTests : IAsyncLifetime
     {
         await PutAsync("k", 5);
         await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 4 });
-        await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 3, WatchId = 1 });
+        await CreatedAsync(
+            new WatchCreateRequest
+            {
+                Key = Bytes("k"),
+                StartRevision = 3,
+                WatchId = 1,
+            }
+        );
         Assert.Equal(4, (await NextAsync()).CompactRevision);
 
         Assert.Equal(0, (await CreatedAsync(new WatchCreateRequest { Key = Bytes("a") })).WatchId);
@@ -119,7 +138,9 @@ public sealed class WatchContractTests : IAsyncLifetime
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a"), WatchId = 1 });
         Assert.Contains("duplicate watch ID", (await NextAsync()).CancelReason, StringComparison.Ordinal);
 
-        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } });
+        await stream.RequestStream.WriteAsync(
+            new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } }
+        );
         var canceled = await NextAsync();
         Assert.Equal((true, 1L, 0L), (canceled.Canceled, canceled.WatchId, canceled.CompactRevision));
         Assert.Equal(1, (await CreatedAsync(new WatchCreateRequest { Key = Bytes("a"), WatchId = 1 })).WatchId);
@@ -129,8 +150,12 @@ public sealed class WatchContractTests : IAsyncLifetime
     public async Task Cancel_answers_for_known_ids_only_and_numbers_are_not_given_twice()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("a") });
-        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 9 } });
-        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } });
+        await stream.RequestStream.WriteAsync(
+            new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 9 } }
+        );
+        await stream.RequestStream.WriteAsync(
+            new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } }
+        );
         var canceled = await NextAsync();
         Assert.Equal((true, 0L, 0L), (canceled.Canceled, canceled.WatchId, canceled.CompactRevision));
         await PutAsync("a", 1);
@@ -150,20 +175,42 @@ public sealed class WatchContractTests : IAsyncLifetime
     [Fact]
     public async Task Large_revisions_are_split_only_for_those_who_ask()
     {
-        await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), Fragment = true });
+        await CreatedAsync(
+            new WatchCreateRequest
+            {
+                Key = Bytes("k"),
+                RangeEnd = Bytes("l"),
+                Fragment = true,
+            }
+        );
         var value = new string('x', 40_000);
         await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 100 });
-        for (var i = 0; i < 6; i++) await api.Client.PutAsync("k" + i, value, lease: 1);
-        for (var n = 0; n < 6;) n += (await NextAsync()).Events.Count;
-        await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), StartRevision = 2, Fragment = true });
+        for (var i = 0; i < 6; i++)
+        {
+            await api.Client.PutAsync("k" + i, value, lease: 1);
+        }
+
+        for (var n = 0; n < 6; )
+        {
+            n += (await NextAsync()).Events.Count;
+        }
+
+        await CreatedAsync(
+            new WatchCreateRequest
+            {
+                Key = Bytes("k"),
+                RangeEnd = Bytes("l"),
+                StartRevision = 2,
+                Fragment = true,
+            }
+        );
         var parts = new List<(bool Fragment, int Count)>();
         do
         {
             var part = await NextAsync();
             Assert.True(part.CalculateSize() < 100_000);
             parts.Add((part.Fragment, part.Events.Count));
-        }
-        while (parts[^1].Fragment);
+        } while (parts[^1].Fragment);
         Assert.Equal([(true, 2), (true, 2), (false, 2)], parts);
     }
 
@@ -196,14 +243,25 @@ public sealed class WatchContractTests : IAsyncLifetime
     [Fact]
     public async Task Watchers_of_the_future_get_neither_events_nor_progress_before_it_comes()
     {
-        await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 5, ProgressNotify = true });
+        await CreatedAsync(
+            new WatchCreateRequest
+            {
+                Key = Bytes("k"),
+                StartRevision = 5,
+                ProgressNotify = true,
+            }
+        );
         await PutAsync("k", 2);
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         var next = NextAsync();
         Assert.NotSame(next, await Task.WhenAny(next, Task.Delay(700)));
         await PutAsync("k", 3);
         var reply = await next;
-        while (reply.Events.Count == 0) reply = await NextAsync();
+        while (reply.Events.Count == 0)
+        {
+            reply = await NextAsync();
+        }
+
         Assert.Equal(5, reply.Events[0].Kv.ModRevision);
     }
 
@@ -214,11 +272,17 @@ public sealed class WatchContractTests : IAsyncLifetime
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("silent") });
         await PutAsync("other", 4);
         var progress = await NextAsync();
-        while (progress.Header.Revision < 5) progress = await NextAsync();
+        while (progress.Header.Revision < 5)
+        {
+            progress = await NextAsync();
+        }
+
         Assert.Equal((0L, 5L, 0), (progress.WatchId, progress.Header.Revision, progress.Events.Count));
     }
 
-    /// <summary>Without progress, the client of a quiet prefix would have to load everything again after a lost connection.</summary>
+    /// <summary>
+    /// Without progress, the client of a quiet prefix would have to load everything again after a lost connection.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(2)]
@@ -226,16 +290,39 @@ public sealed class WatchContractTests : IAsyncLifetime
     {
         await using var patient = await ApiHost.StartAsync();
         using var quiet = patient.Client.Watch.Watch();
-        await quiet.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("quiet"), ProgressNotify = true, StartRevision = start } });
+        await quiet.RequestStream.WriteAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest
+                {
+                    Key = Bytes("quiet"),
+                    ProgressNotify = true,
+                    StartRevision = start,
+                },
+            }
+        );
         Assert.True(await quiet.ResponseStream.MoveNext(default));
-        for (var i = 0; i < 20; i++) await patient.Client.PutAsync("busy");
+        for (var i = 0; i < 20; i++)
+        {
+            await patient.Client.PutAsync("busy");
+        }
+
         await patient.Client.Kv.CompactAsync(new CompactionRequest { Revision = 21 });
         Assert.True(await quiet.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));
         var told = quiet.ResponseStream.Current;
         Assert.Equal((0L, 21L, 0), (told.WatchId, told.Header.Revision, told.Events.Count));
 
         using var again = patient.Client.Watch.Watch();
-        await again.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("quiet"), StartRevision = told.Header.Revision + 1 } });
+        await again.RequestStream.WriteAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest
+                {
+                    Key = Bytes("quiet"),
+                    StartRevision = told.Header.Revision + 1,
+                },
+            }
+        );
         Assert.True(await again.ResponseStream.MoveNext(default));
         await patient.Client.PutAsync("quiet");
         Assert.True(await again.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));
@@ -248,9 +335,16 @@ public sealed class WatchContractTests : IAsyncLifetime
         const int watchers = 5000;
         var creating = Task.Run(async () =>
         {
-            for (var i = 0; i < watchers; i++) await CreateAsync(new WatchCreateRequest { Key = Bytes("k" + i) });
+            for (var i = 0; i < watchers; i++)
+            {
+                await CreateAsync(new WatchCreateRequest { Key = Bytes("k" + i) });
+            }
         });
-        for (var i = 0; i < watchers; i++) Assert.Equal(i, (await NextAsync()).WatchId);
+        for (var i = 0; i < watchers; i++)
+        {
+            Assert.Equal(i, (await NextAsync()).WatchId);
+        }
+
         await creating;
         for (var i = 0; i < watchers; i += 500)
         {
@@ -264,13 +358,22 @@ public sealed class WatchContractTests : IAsyncLifetime
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k") });
         var value = new string('x', 50_000);
-        for (var i = 0; i < 400; i++) await api.Client.PutAsync("k", value);
+        for (var i = 0; i < 400; i++)
+        {
+            await api.Client.PutAsync("k", value);
+        }
+
         var seen = new List<long>();
-        while (seen.Count < 400) seen.AddRange((await NextAsync()).Events.Select(e => e.Kv.ModRevision));
+        while (seen.Count < 400)
+        {
+            seen.AddRange((await NextAsync()).Events.Select(e => e.Kv.ModRevision));
+        }
+
         Assert.Equal(Enumerable.Range(2, 400).Select(i => (long)i), seen);
     }
 
-    private Task CreateAsync(WatchCreateRequest request) => stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
+    private Task CreateAsync(WatchCreateRequest request) =>
+        stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
 
     private async Task<WatchResponse> CreatedAsync(WatchCreateRequest request)
     {
@@ -288,6 +391,9 @@ public sealed class WatchContractTests : IAsyncLifetime
 
     private async Task PutAsync(string key, int times)
     {
-        for (var i = 0; i < times; i++) await api.Client.PutAsync(key);
+        for (var i = 0; i < times; i++)
+        {
+            await api.Client.PutAsync(key);
+        }
     }
 }

@@ -7,12 +7,15 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Four-letter words and <c>/commands</c>, in the forms that tools parse. SID stands for the id of the one session.</summary>
+/// <summary>
+/// Four-letter words and <c>/commands</c>, in the forms that tools parse. SID stands for the id of the one session.
+/// </summary>
 public sealed class ZooKeeperAdminTests : ZooKeeperTest
 {
     private const string Version = @"3\.\d+\.\d+-.+, built on \d{4}-\d\d-\d\d \d\d:\d\d UTC\n";
     private const string Address = @" /127\.0\.0\.1:\d+\[1\]\(queued=\d,recved=\d+,sent=\d+";
-    private const string Figures = @"Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: 1\nOutstanding: \d\nZxid: 0xZXID\n"
+    private const string Figures =
+        @"Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: 1\nOutstanding: \d\nZxid: 0xZXID\n"
         + @"Mode: (standalone|leader)\nNode count: 6\n\z";
 
     [Theory]
@@ -36,7 +39,10 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     public async Task A_word_is_answered_in_zookeepers_form(string word, string pattern)
     {
         var client = await OwnerAsync();
-        Assert.Matches(pattern.Replace("SID", $"{client.Session.Id:x}").Replace("ZXID", $"{client.LastZxid:x}"), await ZkClient.WordAsync(Host.Port, word));
+        Assert.Matches(
+            pattern.Replace("SID", $"{client.Session.Id:x}").Replace("ZXID", $"{client.LastZxid:x}"),
+            await ZkClient.WordAsync(Host.Port, word)
+        );
     }
 
     [Fact]
@@ -54,10 +60,14 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     public async Task A_member_without_a_leader_answers_words_and_closes_idle_connections()
     {
         var idle = await ConnectAsync();
-        (Store.LeaderId, Store.Fault) = (0, new KvException(KvErrorCode.NoLeader));
+        Store.LeaderId = 0;
+        Store.Fault = new KvException(KvErrorCode.NoLeader);
         Assert.Equal("imok", await ZkClient.WordAsync(Host.Port, "ruok"));
         Assert.Equal("null", await ZkClient.WordAsync(Host.Port, "isro"));
-        Assert.Equal("This ZooKeeper instance is not currently serving requests\n", await ZkClient.WordAsync(Host.Port, "srvr"));
+        Assert.Equal(
+            "This ZooKeeper instance is not currently serving requests\n",
+            await ZkClient.WordAsync(Host.Port, "srvr")
+        );
         Assert.Null(await idle.ReceiveAsync());
         await Assert.ThrowsAnyAsync<IOException>(() => ConnectAsync());
     }
@@ -78,14 +88,19 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     {
         var expected = JsonNode.Parse(fields.Replace("SID", $"{(await OwnerAsync()).Session.Id}"))!.AsObject();
         var page = JsonNode.Parse(await GetAsync($"/commands/{name}"))!.AsObject();
-        Assert.All(expected, field => Assert.True(page.ContainsKey(field.Key) && JsonNode.DeepEquals(field.Value, page[field.Key]), $"{page}"));
+        Assert.All(expected, field =>
+            Assert.True(page.ContainsKey(field.Key) && JsonNode.DeepEquals(field.Value, page[field.Key]), $"{page}")
+        );
     }
 
     [Fact]
     public async Task Every_listed_page_answers_without_an_error()
     {
         await OwnerAsync();
-        var links = (await GetAsync("/commands")).Split('"').Where(part => part.StartsWith("/commands/", StringComparison.Ordinal)).ToList();
+        var links = (await GetAsync("/commands"))
+            .Split('"')
+            .Where(part => part.StartsWith("/commands/", StringComparison.Ordinal))
+            .ToList();
         Assert.Contains("/commands/stats", links);
         foreach (var link in links)
         {

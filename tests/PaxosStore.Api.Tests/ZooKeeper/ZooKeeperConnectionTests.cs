@@ -50,23 +50,56 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     {
         ZkRequest[] models =
         [
-            Create("/a"), CreateTtl("/a/b", 600_000), SetData("/a", "x"), SetAcl("/a/b", [new(31, "ip", "127.0.0.1/8")]), Delete("/a/b"), GetData("/a", true),
-            GetChildren("/a", true), Exists("/a/b", true), GetAcl("/a"), Multi(Create("/a/c"), Check("/a", 0), Delete("/a/c")), MultiRead(GetData("/a")),
-            SetWatches(1, ["/a"], ["/b"], ["/"]), AddWatch("/a", true), RemoveWatches("/a", ZkWatchType.Any), Sync(), new(ZkOp.GetEphemerals, "/"),
+            Create("/a"),
+            CreateTtl("/a/b", 600_000),
+            SetData("/a", "x"),
+            SetAcl("/a/b", [new(31, "ip", "127.0.0.1/8")]),
+            Delete("/a/b"),
+            GetData("/a", true),
+            GetChildren("/a", true),
+            Exists("/a/b", true),
+            GetAcl("/a"),
+            Multi(Create("/a/c"), Check("/a", 0), Delete("/a/c")),
+            MultiRead(GetData("/a")),
+            SetWatches(1, ["/a"], ["/b"], ["/"]),
+            AddWatch("/a", true),
+            RemoveWatches("/a", ZkWatchType.Any),
+            Sync(),
+            new(ZkOp.GetEphemerals, "/"),
         ];
-        var (client, random) = (await ConnectAsync(), new Random(1));
+        var client = await ConnectAsync();
+        var random = new Random(1);
         for (var xid = 1; xid <= 3_000; xid++)
         {
             var model = models[xid % models.Length];
             byte[] body = [.. model.Body];
-            if (random.Next(4) == 0) body = body[..random.Next(body.Length)];
-            else if (random.Next(2) == 0) body[random.Next(body.Length)] = (byte)random.Next(256);
-            else ZkWire.Encode(random.GetItems([-1, -2, 0, int.MaxValue, int.MinValue], 1)[0]).CopyTo(body, random.Next(body.Length - 3));
+            if (random.Next(4) == 0)
+            {
+                body = body[..random.Next(body.Length)];
+            }
+            else if (random.Next(2) == 0)
+            {
+                body[random.Next(body.Length)] = (byte)random.Next(256);
+            }
+            else
+            {
+                ZkWire
+                    .Encode(random.GetItems([-1, -2, 0, int.MaxValue, int.MinValue], 1)[0])
+                    .CopyTo(body, random.Next(body.Length - 3));
+            }
+
             await client.SendBytesAsync([.. ZkWire.Encode(8 + body.Length, xid, model.Op), .. body]);
 
             var frame = await client.ReceiveFrameAsync();
-            while (frame is [0xff, ..]) frame = await client.ReceiveFrameAsync();
-            Assert.True(frame.AsSpan().StartsWith(ZkWire.Encode(xid)), $"{model.Op} {Convert.ToHexString(body)} got no reply.");
+            while (frame is [0xff, ..])
+            {
+                frame = await client.ReceiveFrameAsync();
+            }
+
+            Assert.True(
+                frame.AsSpan().StartsWith(ZkWire.Encode(xid)),
+                $"{model.Op} {Convert.ToHexString(body)} got no reply."
+            );
         }
     }
 
@@ -77,7 +110,11 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     {
         using var client = await ZkClient.DialAsync(Host.Port);
         byte[] bytes = [.. ZkWire.Frame(0, 0L, 40_000, 0L, null), .. ZkWire.Frame(7, ZkOp.Create, Create("/a"))];
-        foreach (var piece in bytes.Chunk(size)) await client.SendBytesAsync(piece);
+        foreach (var piece in bytes.Chunk(size))
+        {
+            await client.SendBytesAsync(piece);
+        }
+
         Assert.Equal(36, (await client.ReceiveFrameAsync())!.Length);
         Assert.Equal(ZkWire.Encode(Ok, "/a"), (await client.ReceiveFrameAsync())![12..]);
     }
@@ -88,7 +125,10 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", acl: [ZkAcl.Digest("ann:1")]));
         var creates = Enumerable.Repeat(Create("/n", mode: ZkMode.Sequential), 3_000).ToList();
-        var errors = await PipelineAsync(client, [.. creates, SetData("/k", "x"), GetData("/k"), Auth("ann:1"), SetData("/k", "x"), GetData("/k")]);
+        var errors = await PipelineAsync(
+            client,
+            [.. creates, SetData("/k", "x"), GetData("/k"), Auth("ann:1"), SetData("/k", "x"), GetData("/k")]
+        );
         Assert.Equal([.. creates.Select(_ => Ok), NoAuth, NoAuth, Ok, Ok, Ok], errors);
     }
 
@@ -97,7 +137,9 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", "0"));
-        var sending = client.SendAsync(Enumerable.Range(1, 1_000).SelectMany(i => new[] { GetData("/k", watch: true), SetData("/k", $"{i}") }));
+        var sending = client.SendAsync(
+            Enumerable.Range(1, 1_000).SelectMany(i => new[] { GetData("/k", watch: true), SetData("/k", $"{i}") })
+        );
         for (var i = 0; i < 1_000; i++)
         {
             Assert.Equal($"{i}", Assert.IsType<ZkReply>(await client.ReceiveAsync()).Data);
@@ -108,32 +150,58 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
         await sending;
     }
 
-    /// <summary>A client asks only for changes above the zxid of its last reply, so an event on the wrong side of a reply is lost or doubled.</summary>
+    /// <summary>
+    /// A client asks only for changes above the zxid of its last reply, so an event on the wrong side of a reply is
+    /// lost or doubled.
+    /// </summary>
     [Fact]
     public async Task Events_and_replies_are_one_stream_in_zxid_order_while_others_write()
     {
         const int rounds = 300;
         ZkClient[] clients = [await ConnectAsync(), await ConnectAsync(), await ConnectAsync(await AddHostAsync())];
         await clients[0].DoAsync(Create("/k"));
-        foreach (var client in clients) await client.DoAsync(AddWatch("/k", recursive: false));
-        ZkRequest[] burst = [SetData("/k", "x"), Exists("/k"), Ping(), Create("/k"), SetData("/k", "y"), Sync(), GetData("/k")];
-        var streams = await Task.WhenAll(clients.Select(async client =>
+        foreach (var client in clients)
         {
-            var (replies, events) = (new List<(ZkReply Reply, int Events)>(), 0);
-            while (replies.Count < rounds * burst.Length)
-            {
-                if (replies.Count % burst.Length == 0) await client.SendAsync(burst);
-                replies.Add(((await client.ReplyAsync())!, events += client.TakeEvents().Length));
-            }
+            await client.DoAsync(AddWatch("/k", recursive: false));
+        }
 
-            return replies;
-        }));
+        ZkRequest[] burst =
+        [
+            SetData("/k", "x"),
+            Exists("/k"),
+            Ping(),
+            Create("/k"),
+            SetData("/k", "y"),
+            Sync(),
+            GetData("/k"),
+        ];
+        var streams = await Task.WhenAll(
+            clients.Select(async client =>
+            {
+                var replies = new List<(ZkReply Reply, int Events)>();
+                var events = 0;
+                while (replies.Count < rounds * burst.Length)
+                {
+                    if (replies.Count % burst.Length == 0)
+                    {
+                        await client.SendAsync(burst);
+                    }
+
+                    replies.Add(((await client.ReplyAsync())!, events += client.TakeEvents().Length));
+                }
+
+                return replies;
+            })
+        );
 
         var all = streams.SelectMany(stream => stream).ToList();
         var changes = all.Where(seen => seen.Reply.Op == ZkOp.SetData).Select(seen => seen.Reply.Stat!.Mzxid).ToList();
         foreach (var (reply, events) in all)
         {
-            Assert.True(changes.Count(zxid => zxid <= reply.Zxid) == events && (reply.Stat?.Version ?? events) == events, $"{events} events before {reply}");
+            Assert.True(
+                changes.Count(zxid => zxid <= reply.Zxid) == events && (reply.Stat?.Version ?? events) == events,
+                $"{events} events before {reply}"
+            );
         }
     }
 
@@ -141,7 +209,8 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     public async Task A_watcher_that_falls_far_behind_is_closed_and_holds_nobody_up()
     {
         var patient = await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1));
-        var (slow, writer) = (await ConnectAsync(patient), await ConnectAsync());
+        var slow = await ConnectAsync(patient);
+        var writer = await ConnectAsync();
         var path = "/" + new string('p', 200_000);
         await slow.DoAsync(Create(path), AddWatch("/", recursive: true));
         await writer.DoAsync([.. Enumerable.Repeat(SetData(path, "x"), 500)]);
@@ -153,7 +222,8 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [Fact]
     public async Task A_client_that_never_reads_its_replies_is_closed_and_loses_its_session()
     {
-        var (deaf, watcher) = (await ConnectAsync(timeoutMs: 4_000), await ConnectAsync());
+        var deaf = await ConnectAsync(timeoutMs: 4_000);
+        var watcher = await ConnectAsync();
         await deaf.DoAsync(Create("/e", new string('x', 1_000_000), ZkMode.Ephemeral));
         await watcher.DoAsync(Exists("/e", watch: true));
         await deaf.SendAsync(Enumerable.Repeat(GetData("/e"), 1_000));
@@ -167,12 +237,21 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", new string('x', 1_000_000)));
-        Assert.All(await PipelineAsync(client, [.. Enumerable.Repeat(GetData("/k"), 100)]), error => Assert.Equal(Ok, error));
+        Assert.All(await PipelineAsync(client, [.. Enumerable.Repeat(GetData("/k"), 100)]), error =>
+            Assert.Equal(Ok, error)
+        );
     }
 
     [Fact]
     public async Task A_reconfig_gets_a_code_that_old_clients_know() =>
-        Assert.Equal([Unimplemented, Ok], await PipelineAsync(await ConnectAsync(), new(ZkOp.Reconfig, null, "3", null, -1L), GetData("/zookeeper/config")));
+        Assert.Equal(
+            [Unimplemented, Ok],
+            await PipelineAsync(
+                await ConnectAsync(),
+                new(ZkOp.Reconfig, null, "3", null, -1L),
+                GetData("/zookeeper/config")
+            )
+        );
 
     [Fact]
     public async Task A_check_outside_a_multi_is_answered() =>

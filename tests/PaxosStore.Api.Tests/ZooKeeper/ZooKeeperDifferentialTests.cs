@@ -5,8 +5,9 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
 /// <summary>
-/// The store answers as a real ZooKeeper does, but for <c>ZooKeeperDifferences</c>. <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> makes the long run;
-/// <c>PAXOSSTORE_ZOOKEEPER_SEED</c> is the seed of the first story.
+/// The store answers as a real ZooKeeper does, but for <c>ZooKeeperDifferences</c>.
+/// <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> makes the long run; <c>PAXOSSTORE_ZOOKEEPER_SEED</c> is the seed of the
+/// first story.
 /// </summary>
 public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKeeperTest
 {
@@ -18,14 +19,23 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
         var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_SEED") ?? "1");
         var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
         await using var real = await RealZooKeeper.StartAsync(
-            2000, "zookeeper.enforceQuota=true", "znode.container.checkIntervalMs=86400000", $"zookeeper.DigestAuthenticationProvider.superDigest={super}");
+            2000,
+            "zookeeper.enforceQuota=true",
+            "znode.container.checkIntervalMs=86400000",
+            $"zookeeper.DigestAuthenticationProvider.superDigest={super}"
+        );
         var host = await AddHostAsync(options => (options.EnforceQuota, options.SuperDigest) = (true, super));
 
-        var (seen, differences) = (new List<ZkMessage>(), new List<string>());
+        var seen = new List<ZkMessage>();
+        var differences = new List<string>();
         for (var requests = 0; requests < wanted && differences.Count < 5; seed++)
         {
             using var run = new ZooKeeperRun(real.Port, host.Port, seed);
-            if (await run.CompareAsync() is { } story) differences.Add($"PAXOSSTORE_ZOOKEEPER_SEED={seed}:\n{story}");
+            if (await run.CompareAsync() is { } story)
+            {
+                differences.Add($"PAXOSSTORE_ZOOKEEPER_SEED={seed}:\n{story}");
+            }
+
             requests += run.Requests;
             seen.AddRange(run.Seen);
         }
@@ -33,8 +43,14 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
         Assert.True(differences.Count == 0, string.Join("\n\n", differences));
         var errors = seen.OfType<ZkReply>().CountBy(reply => reply.Error).ToDictionary();
         var events = seen.OfType<ZkEvent>().CountBy(happened => happened.Type).ToDictionary();
-        output.WriteLine($"{errors.Values.Sum()} requests without a difference: {string.Join(' ', errors)}; events: {string.Join(' ', events)}");
-        Assert.True(errors.Count >= 12 && events.Count == 4, "The requests were too few or too tame to meet most errors and all events.");
+        output.WriteLine(
+            $"{errors.Values.Sum()} requests without a difference: {string.Join(' ', errors)}; events: "
+                + $"{string.Join(' ', events)}"
+        );
+        Assert.True(
+            errors.Count >= 12 && events.Count == 4,
+            "The requests were too few or too tame to meet most errors and all events."
+        );
     }
 
     [SkippableFact]
@@ -50,7 +66,12 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
     {
         using var watcher = await ZkClient.ConnectAsync(port);
         using var owner = await ZkClient.ConnectAsync(port);
-        await owner.DoAsync(Create("/p"), Create("/p/a", mode: ZkMode.Ephemeral), Create("/p/b", mode: ZkMode.Ephemeral), Create("/p/stays"));
+        await owner.DoAsync(
+            Create("/p"),
+            Create("/p/a", mode: ZkMode.Ephemeral),
+            Create("/p/b", mode: ZkMode.Ephemeral),
+            Create("/p/stays")
+        );
         await watcher.DoAsync(Exists("/p/a", watch: true), AddWatch("/p", recursive: false));
 
         // The resume shortens the timeout only now, so that a slow machine cannot end the session too early.
@@ -59,6 +80,14 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
         var parent = (await watcher.DoAsync(Exists("/p"))).Stat!;
         var last = await silent.ReceiveAsync();
         using var late = await ZkClient.ConnectAsync(port, resume: owner.Session);
-        return [silent.Session.TimeoutMs, .. events.Select(e => $"{e}").Order(), parent.Cversion, await ChildrenAsync(watcher, "/p"), last, late.Session.Id];
+        return
+        [
+            silent.Session.TimeoutMs,
+            .. events.Select(e => $"{e}").Order(),
+            parent.Cversion,
+            await ChildrenAsync(watcher, "/p"),
+            last,
+            late.Session.Id,
+        ];
     }
 }

@@ -5,7 +5,9 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Faults that other servers of ZooKeeper's protocol had. Each name ends with the project and the number of its issue.</summary>
+/// <summary>
+/// Faults that other servers of ZooKeeper's protocol had. Each name ends with the project and the number of its issue.
+/// </summary>
 public sealed class ZooKeeperFaultTests : ZooKeeperTest
 {
     [Fact]
@@ -16,7 +18,15 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
         Assert.Equal(before, (await client.DoAsync(SetData("/p/c", "x"), Exists("/p"))).Stat);
         var delete = await client.DoAsync(Delete("/p/c"));
         Assert.True(delete.Zxid > before.Pzxid);
-        Assert.Equal(before with { Cversion = 2, NumChildren = 0, Pzxid = delete.Zxid }, (await client.DoAsync(Exists("/p"))).Stat);
+        Assert.Equal(
+            before with
+            {
+                Cversion = 2,
+                NumChildren = 0,
+                Pzxid = delete.Zxid,
+            },
+            (await client.DoAsync(Exists("/p"))).Stat
+        );
     }
 
     [Fact]
@@ -61,17 +71,21 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     [Fact]
     public async Task An_event_never_comes_before_the_reply_that_arms_its_watch_ClickHouse_18217()
     {
-        var (writer, reader) = (await ConnectAsync(), await ConnectAsync());
+        var writer = await ConnectAsync();
+        var reader = await ConnectAsync();
         await writer.DoAsync(Create("/k"));
         const int writes = 2_000;
         var writing = writer.DoAsync([.. Enumerable.Repeat(SetData("/k", "x"), writes)]);
-        for (var version = -1; version < writes;)
+        for (var version = -1; version < writes; )
         {
             await reader.SendAsync(GetData("/k", watch: true));
             var read = Assert.IsType<ZkReply>(await reader.ReceiveAsync()).Stat!.Version;
             Assert.True(read > version, $"The watch fired, but the version is still {read}.");
             version = read;
-            if (version < writes) Assert.Equal(DataChanged("/k"), await reader.ReceiveAsync());
+            if (version < writes)
+            {
+                Assert.Equal(DataChanged("/k"), await reader.ReceiveAsync());
+            }
         }
 
         await writing;
@@ -110,16 +124,25 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     [Fact]
     public async Task SetWatches_reports_what_was_missed_and_arms_the_rest_ClickHouse_48141()
     {
-        var (lost, writer) = (await ConnectAsync(), await ConnectAsync());
+        var lost = await ConnectAsync();
+        var writer = await ConnectAsync();
         await lost.DoAsync(Create("/set"), Create("/gone"), Create("/parent"), Create("/same"));
         lost.Dispose();
         await writer.DoAsync(SetData("/set", "x"), Delete("/gone"), Create("/parent/new"));
 
         var back = await ConnectAsync(resume: lost.Session, lastZxid: lost.LastZxid);
-        await back.DoAsync(SetWatches(lost.LastZxid, ["/set", "/gone", "/same"], ["/parent/new", "/same/later"], ["/parent", "/same"]));
-        Assert.Equal([DataChanged("/set"), Deleted("/gone"), Created("/parent/new"), ChildrenChanged("/parent")], back.TakeEvents());
+        await back.DoAsync(
+            SetWatches(lost.LastZxid, ["/set", "/gone", "/same"], ["/parent/new", "/same/later"], ["/parent", "/same"])
+        );
+        Assert.Equal(
+            [DataChanged("/set"), Deleted("/gone"), Created("/parent/new"), ChildrenChanged("/parent")],
+            back.TakeEvents()
+        );
         await writer.DoAsync(SetData("/set", "y"), SetData("/same", "x"), Create("/same/later"));
-        Assert.Equal([DataChanged("/same"), Created("/same/later"), ChildrenChanged("/same")], await back.EventsAsync());
+        Assert.Equal(
+            [DataChanged("/same"), Created("/same/later"), ChildrenChanged("/same")],
+            await back.EventsAsync()
+        );
     }
 
     [Fact]
@@ -150,13 +173,24 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     [InlineData(ZkOp.Multi)]
     [InlineData((ZkOp)999)]
     public async Task An_unsupported_operation_fails_its_multi_and_nothing_else_RaftKeeper_399(ZkOp op) =>
-        Assert.Equal([Marshalling, Ok], await PipelineAsync(await ConnectAsync(), Multi(Create("/a"), new ZkRequest(op, "/a", false)), Create("/a")));
+        Assert.Equal(
+            [Marshalling, Ok],
+            await PipelineAsync(await ConnectAsync(), Multi(Create("/a"), new ZkRequest(op, "/a", false)), Create("/a"))
+        );
 
     [Fact]
     public async Task A_ttl_does_not_garble_what_follows_it_RaftKeeper_399()
     {
         var client = await ConnectAsync();
-        Assert.Equal([Ok, Ok, Ok], await PipelineAsync(client, CreateTtl("/a", 600_000), Multi(CreateTtl("/b", 600_000), Create("/c")), Create("/d")));
+        Assert.Equal(
+            [Ok, Ok, Ok],
+            await PipelineAsync(
+                client,
+                CreateTtl("/a", 600_000),
+                Multi(CreateTtl("/b", 600_000), Create("/c")),
+                Create("/d")
+            )
+        );
         Assert.Equal("a b c d zookeeper", await ChildrenAsync(client, "/"));
     }
 
@@ -166,21 +200,28 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     [InlineData(500)]
     [InlineData(int.MinValue)]
     public async Task An_unknown_opcode_is_answered_in_its_turn_RaftKeeper_399(int op) =>
-        Assert.Equal([Ok, Unimplemented, Ok], await PipelineAsync(await ConnectAsync(), Create("/a"), new ZkRequest((ZkOp)op, "/a"), Exists("/a")));
+        Assert.Equal(
+            [Ok, Unimplemented, Ok],
+            await PipelineAsync(await ConnectAsync(), Create("/a"), new ZkRequest((ZkOp)op, "/a"), Exists("/a"))
+        );
 
     [Fact]
     public async Task A_failed_item_of_a_multiRead_has_the_type_minus_one_RaftKeeper_161()
     {
-        var reply = await (await ConnectAsync()).AskAsync(MultiRead(GetData("/none"), GetChildren("/"), GetChildren("/none")));
+        var reply = await (await ConnectAsync()).AskAsync(
+            MultiRead(GetData("/none"), GetChildren("/"), GetChildren("/none"))
+        );
         Assert.Equal(
             [(ZkOp.Failed, NoNode, -101), (ZkOp.GetChildren, Ok, null), (ZkOp.Failed, NoNode, -101)],
-            reply.Results!.Select(result => (result.Op, result.Error, result.Number)));
+            reply.Results!.Select(result => (result.Op, result.Error, result.Number))
+        );
     }
 
     [Fact]
     public async Task A_child_watch_fires_once_when_children_appear_zetcd_5()
     {
-        var (watcher, writer) = (await ConnectAsync(), await ConnectAsync(await AddHostAsync()));
+        var watcher = await ConnectAsync();
+        var writer = await ConnectAsync(await AddHostAsync());
         await watcher.DoAsync(Create("/p"), GetChildren("/p", watch: true));
         await writer.DoAsync(Create("/p/a"), Create("/p/b"));
         Assert.Equal(ChildrenChanged("/p"), await watcher.ReceiveAsync());
@@ -191,9 +232,14 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     public async Task Kafkas_multi_creates_and_sets_one_path_zetcd_98()
     {
         var client = await ConnectAsync();
-        var reply = await client.DoAsync(Multi(Create("/broker", "x", ZkMode.Ephemeral), SetData("/broker", "x", version: 0)));
+        var reply = await client.DoAsync(
+            Multi(Create("/broker", "x", ZkMode.Ephemeral), SetData("/broker", "x", version: 0))
+        );
         var stat = reply.Results![1].Stat!;
-        Assert.Equal((reply.Zxid, reply.Zxid, 1, client.Session.Id), (stat.Czxid, stat.Mzxid, stat.Version, stat.EphemeralOwner));
+        Assert.Equal(
+            (reply.Zxid, reply.Zxid, 1, client.Session.Id),
+            (stat.Czxid, stat.Mzxid, stat.Version, stat.EphemeralOwner)
+        );
         Assert.Equal(stat, (await client.DoAsync(Exists("/broker"))).Stat);
     }
 

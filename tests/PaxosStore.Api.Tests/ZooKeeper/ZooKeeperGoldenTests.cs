@@ -20,7 +20,9 @@ public sealed class ZooKeeperGoldenTests : ZooKeeperTest
 
     private static async Task ReplayAsync(int port)
     {
-        var connections = (await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "golden.txt"))).Split("\ndial\n")[1..];
+        var connections = (
+            await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "golden.txt"))
+        ).Split("\ndial\n")[1..];
         Assert.NotEmpty(connections);
         foreach (var dialogue in connections)
         {
@@ -33,11 +35,16 @@ public sealed class ZooKeeperGoldenTests : ZooKeeperTest
                 var bytes = new byte[expected.Length / 2];
                 await client.GetStream().ReadExactlyAsync(bytes).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
                 var got = Convert.ToHexStringLower(bytes);
-                Assert.True(expected.Zip(got).All(digit => digit.First == '.' || digit.First == digit.Second), $"{exchange}\nbut got {got}");
+                Assert.True(
+                    expected.Zip(got).All(digit => digit.First == '.' || digit.First == digit.Second),
+                    $"{exchange}\nbut got {got}"
+                );
             }
         }
     }
 
     private static string Hex(string exchange, char direction) =>
-        string.Concat(exchange.Split('\n').Where(line => line.StartsWith(direction)).SelectMany(line => line[1..].Split(' ')));
+        string.Concat(
+            exchange.Split('\n').Where(line => line.StartsWith(direction)).SelectMany(line => line[1..].Split(' '))
+        );
 }

@@ -22,7 +22,9 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     public async Task A_multi_does_not_count_the_tree_again_and_again()
     {
         const string stats = "/zookeeper/quota/zookeeper_stats";
-        var reply = await (await ConnectAsync()).AskAsync(Multi([.. Enumerable.Range(0, 100).Select(i => i % 2 == 0 ? Create(stats) : Delete(stats))]));
+        var reply = await (await ConnectAsync()).AskAsync(
+            Multi([.. Enumerable.Range(0, 100).Select(i => i % 2 == 0 ? Create(stats) : Delete(stats))])
+        );
         Assert.Single(reply.Results!, result => result.Error == ZkError.BadArguments);
     }
 
@@ -31,7 +33,10 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/a", new string('x', 1_000_000)));
-        Assert.Equal([(ZkError)(-5), ZkError.Ok], await PipelineAsync(client, MultiRead([.. Enumerable.Repeat(GetData("/a"), 20)]), Ping()));
+        Assert.Equal(
+            [(ZkError)(-5), ZkError.Ok],
+            await PipelineAsync(client, MultiRead([.. Enumerable.Repeat(GetData("/a"), 20)]), Ping())
+        );
     }
 
     [Fact]

@@ -15,7 +15,12 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     public async Task A_wrong_password_leaves_the_sessions_connection_alone()
     {
         var victim = await ConnectAsync();
-        Assert.Equal(0, (await ConnectAsync(resume: victim.Session with { Password = (await ConnectAsync()).Session.Password })).Session.Id);
+        Assert.Equal(
+            0,
+            (await ConnectAsync(resume: victim.Session with { Password = (await ConnectAsync()).Session.Password }))
+                .Session
+                .Id
+        );
         Assert.Equal([Ok], await PipelineAsync(victim, Create("/e", mode: ZkMode.Ephemeral)));
     }
 
@@ -37,7 +42,10 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     public async Task Requests_behind_a_closeSession_or_a_failed_auth_are_dropped(bool closes, ZkError error)
     {
         var last = closes ? CloseSession() : Auth("x", "nothing");
-        Assert.Equal([Ok, error, null], await PipelineAsync(await ConnectAsync(), Create("/before"), last, Create("/behind")));
+        Assert.Equal(
+            [Ok, error, null],
+            await PipelineAsync(await ConnectAsync(), Create("/before"), last, Create("/behind"))
+        );
         Assert.Equal("before zookeeper", await ChildrenAsync(await ConnectAsync(), "/"));
     }
 
@@ -47,7 +55,8 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     [InlineData(KvErrorCode.Timeout)]
     public async Task A_store_that_cannot_decide_closes_connections_and_ends_no_session(KvErrorCode code)
     {
-        var (writer, syncer) = (await ConnectAsync(), await ConnectAsync());
+        var writer = await ConnectAsync();
+        var syncer = await ConnectAsync();
         await writer.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
         Store.Fault = new KvException(code);
         Assert.Equal([null], await PipelineAsync(writer, SetData("/lock", "x")));
@@ -55,7 +64,10 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
         await Assert.ThrowsAnyAsync<IOException>(() => ConnectAsync(resume: writer.Session));
 
         Store.Fault = null;
-        Assert.Equal([Ok], await PipelineAsync(await ConnectAsync(resume: writer.Session), SetData("/lock", "x", version: 0)));
+        Assert.Equal(
+            [Ok],
+            await PipelineAsync(await ConnectAsync(resume: writer.Session), SetData("/lock", "x", version: 0))
+        );
     }
 
     [Fact]
@@ -66,10 +78,16 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
         var commands = 0;
         Store.BeforeCommand = _ =>
         {
-            if (Interlocked.Increment(ref commands) == 2) throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+            if (Interlocked.Increment(ref commands) == 2)
+            {
+                throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+            }
         };
         var names = Enumerable.Range(1_000, 500).ToList();
-        var errors = await PipelineAsync(client, [.. names.Select(name => name % 100 == 99 ? Sync() : Create($"/p/{name}"))]);
+        var errors = await PipelineAsync(
+            client,
+            [.. names.Select(name => name % 100 == 99 ? Sync() : Create($"/p/{name}"))]
+        );
 
         var made = (await (await ConnectAsync()).DoAsync(GetChildren("/p"))).Names!.Select(int.Parse).Order().ToList();
         Assert.Null(errors[^1]);
@@ -84,14 +102,17 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
         var owner = await ConnectAsync(timeoutMs: 4_500);
         await owner.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
         Store.Stall = new TaskCompletionSource();
-        var (expiry, answered) = (Store.View.NextLeaseDeadline!.Value, TimeSpan.Zero);
-        await Assert.ThrowsAnyAsync<IOException>(() => UntilAsync(async () =>
-        {
-            var sent = Store.LogTimeEstimate;
-            await owner.DoAsync(Ping());
-            answered = sent;
-            return false;
-        }));
+        var expiry = Store.View.NextLeaseDeadline!.Value;
+        var answered = TimeSpan.Zero;
+        await Assert.ThrowsAnyAsync<IOException>(() =>
+            UntilAsync(async () =>
+            {
+                var sent = Store.LogTimeEstimate;
+                await owner.DoAsync(Ping());
+                answered = sent;
+                return false;
+            })
+        );
         Assert.InRange(expiry - answered, TimeSpan.FromSeconds(3), TimeSpan.MaxValue);
         Store.Stall.SetResult();
     }
@@ -101,7 +122,14 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     {
         await (await ConnectAsync()).DoAsync(Create("/a"), Create("/b"));
         Store.QuotaBytes = 1;
-        var errors = await PipelineAsync(await ConnectAsync(), Create("/c"), Delete("/a"), SetData("/b", "x"), GetData("/b"), CloseSession());
+        var errors = await PipelineAsync(
+            await ConnectAsync(),
+            Create("/c"),
+            Delete("/a"),
+            SetData("/b", "x"),
+            GetData("/b"),
+            CloseSession()
+        );
         Assert.Equal([ConnectionLoss, Ok, ConnectionLoss, Ok, Ok], errors);
         Assert.Equal(AlarmKind.NoSpace, Assert.Single(Store.View.Alarms).Kind);
         Assert.Equal("b zookeeper", await ChildrenAsync(await ConnectAsync(), "/"));
@@ -113,14 +141,24 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
         var client = await ConnectAsync();
         await client.DoAsync(Create("/e", mode: ZkMode.Ephemeral), CreateTtl("/t", 600_000));
         using var etcd = new EtcdClient(Host.Http.OriginalString);
-        var (id, all) = (client.Session.Id, Expect.Bytes("\0"));
+        var id = client.Session.Id;
+        var all = Expect.Bytes("\0");
         const string unknown = "etcdserver: requested lease not found";
 
         Assert.Empty((await etcd.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);
-        Assert.Equal(-1, (await etcd.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = true })).TTL);
-        await Expect.ErrorAsync(StatusCode.NotFound, unknown, etcd.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }));
+        Assert.Equal(
+            -1,
+            (await etcd.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = true })).TTL
+        );
+        await Expect.ErrorAsync(
+            StatusCode.NotFound,
+            unknown,
+            etcd.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id })
+        );
         await Expect.ErrorAsync(StatusCode.NotFound, unknown, () => etcd.PutAsync("k", lease: id));
-        await Assert.ThrowsAsync<RpcException>(() => etcd.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 2 }).ResponseAsync);
+        await Assert.ThrowsAsync<RpcException>(() =>
+            etcd.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 2 }).ResponseAsync
+        );
         using var renewal = etcd.Lease.LeaseKeepAlive();
         await renewal.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id });
         Assert.True(await renewal.ResponseStream.MoveNext(default));

@@ -18,10 +18,21 @@ public abstract class ZooKeeperTest : IAsyncLifetime
 
     public async Task DisposeAsync()
     {
-        foreach (var client in _clients) client.Dispose();
-        foreach (var host in _hosts) await host.DisposeAsync();
+        foreach (var client in _clients)
+        {
+            client.Dispose();
+        }
+
+        foreach (var host in _hosts)
+        {
+            await host.DisposeAsync();
+        }
+
         Store.Dispose();
-        var errors = _hosts.SelectMany(host => host.Log.Lines).Where(line => !line.StartsWith("Warning", StringComparison.Ordinal)).ToList();
+        var errors = _hosts
+            .SelectMany(host => host.Log.Lines)
+            .Where(line => !line.StartsWith("Warning", StringComparison.Ordinal))
+            .ToList();
         Assert.True(errors.Count == 0, string.Join('\n', errors));
     }
 
@@ -33,12 +44,18 @@ public abstract class ZooKeeperTest : IAsyncLifetime
 
     protected static ZkEvent ChildrenChanged(string path) => new(ZkEventType.ChildrenChanged, path);
 
-    /// <summary>Sends requests in one write and returns their error codes; null where the connection was closed instead.</summary>
+    /// <summary>
+    /// Sends requests in one write and returns their error codes; null where the connection was closed instead.
+    /// </summary>
     protected static async Task<List<ZkError?>> PipelineAsync(ZkClient client, params ZkRequest[] requests)
     {
         var sending = client.SendAsync(requests);
         var errors = new List<ZkError?>();
-        while (errors.Count < requests.Length) errors.Add((await client.ReplyAsync())?.Error);
+        while (errors.Count < requests.Length)
+        {
+            errors.Add((await client.ReplyAsync())?.Error);
+        }
+
         await sending;
         return errors;
     }
@@ -61,7 +78,12 @@ public abstract class ZooKeeperTest : IAsyncLifetime
         return _hosts[^1];
     }
 
-    protected async Task<ZkClient> ConnectAsync(ZooKeeperHost? host = null, int timeoutMs = 40_000, ZkSession? resume = null, long lastZxid = 0)
+    protected async Task<ZkClient> ConnectAsync(
+        ZooKeeperHost? host = null,
+        int timeoutMs = 40_000,
+        ZkSession? resume = null,
+        long lastZxid = 0
+    )
     {
         _clients.Add(await ZkClient.ConnectAsync((host ?? Host).Port, timeoutMs, resume, lastZxid));
         return _clients[^1];
@@ -69,5 +91,10 @@ public abstract class ZooKeeperTest : IAsyncLifetime
 
     /// <summary>A number from <c>mntr</c>.</summary>
     protected async Task<long> MonitorAsync(string key) =>
-        long.Parse((await ZkClient.WordAsync(Host.Port, "mntr")).Split('\n').Select(line => line.Split('\t')).Single(pair => pair[0] == key)[1]);
+        long.Parse(
+            (await ZkClient.WordAsync(Host.Port, "mntr"))
+                .Split('\n')
+                .Select(line => line.Split('\t'))
+                .Single(pair => pair[0] == key)[1]
+        );
 }

@@ -4,7 +4,10 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>What the differential test cannot compare: nodes that end with time, and the intended differences from ZooKeeper 3.8.0.</summary>
+/// <summary>
+/// What the differential test cannot compare: nodes that end with time, and the intended differences from ZooKeeper
+/// 3.8.0.
+/// </summary>
 public sealed class ZooKeeperTreeTests : ZooKeeperTest
 {
     private const string Stats = "/zookeeper/quota/q/zookeeper_stats";
@@ -12,7 +15,11 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     private static readonly ZkAcl[] Open = [ZkAcl.World()];
 
     private static readonly ZkRequest[] QuotaOfTwoNodes =
-        [Create("/q"), Create("/zookeeper/quota/q"), Create("/zookeeper/quota/q/zookeeper_limits", "count=-1,bytes=-1=;countHardLimit=2")];
+    [
+        Create("/q"),
+        Create("/zookeeper/quota/q"),
+        Create("/zookeeper/quota/q/zookeeper_limits", "count=-1,bytes=-1=;countHardLimit=2"),
+    ];
 
     [Theory]
     [InlineData(ZkOp.CreateContainer)]
@@ -20,8 +27,18 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     public async Task A_container_goes_away_only_when_it_has_had_children_and_has_none(ZkOp op)
     {
         var client = await ConnectForHoursAsync();
-        foreach (var path in new[] { "/unused", "/emptied", "/refilled" }) await client.DoAsync(new ZkRequest(op, path, "", Open, ZkMode.Container));
-        await client.DoAsync(Create("/refilled/a"), Delete("/refilled/a"), Create("/refilled/b"), Create("/emptied/a"), Delete("/emptied/a"));
+        foreach (var path in new[] { "/unused", "/emptied", "/refilled" })
+        {
+            await client.DoAsync(new ZkRequest(op, path, "", Open, ZkMode.Container));
+        }
+
+        await client.DoAsync(
+            Create("/refilled/a"),
+            Delete("/refilled/a"),
+            Create("/refilled/b"),
+            Create("/emptied/a"),
+            Delete("/emptied/a")
+        );
         await PassAsync(client, minutes: 2, "/emptied");
         Assert.Equal("refilled unused zookeeper", await ChildrenAsync(client, "/"));
         await client.DoAsync(Delete("/refilled/b"));
@@ -32,8 +49,17 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     public async Task A_ttl_node_goes_away_only_when_its_data_is_old_and_it_has_no_children()
     {
         var client = await ConnectForHoursAsync();
-        foreach (var path in new[] { "/parent", "/renewed", "/replaced", "/old" }) await client.DoAsync(CreateTtl(path, 600_000));
-        await client.DoAsync(Create("/parent/c"), Delete("/replaced"), Create("/replaced"), CreateTtl("/short", 300_000));
+        foreach (var path in new[] { "/parent", "/renewed", "/replaced", "/old" })
+        {
+            await client.DoAsync(CreateTtl(path, 600_000));
+        }
+
+        await client.DoAsync(
+            Create("/parent/c"),
+            Delete("/replaced"),
+            Create("/replaced"),
+            CreateTtl("/short", 300_000)
+        );
         await PassAsync(client, minutes: 7, "/short");
         await client.DoAsync(SetData("/renewed", ""), SetAcl("/old", Open));
         await PassAsync(client, minutes: 5, "/old");
@@ -47,20 +73,34 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     public async Task Watches_of_different_kinds_share_a_path_and_are_removed_by_kind()
     {
         var client = await ConnectAsync();
-        await client.DoAsync(Create("/p"), AddWatch("/p", recursive: false), AddWatch("/p", recursive: true), GetData("/p", watch: true));
+        await client.DoAsync(
+            Create("/p"),
+            AddWatch("/p", recursive: false),
+            AddWatch("/p", recursive: true),
+            GetData("/p", watch: true)
+        );
         await client.DoAsync(SetData("/p", "x"), SetData("/p", "x"), Create("/p/a"));
-        Assert.Equal([DataChanged("/p"), DataChanged("/p"), Created("/p/a"), ChildrenChanged("/p")], client.TakeEvents());
+        Assert.Equal(
+            [DataChanged("/p"), DataChanged("/p"), Created("/p/a"), ChildrenChanged("/p")],
+            client.TakeEvents()
+        );
         Assert.Equal([NoWatcher], await PipelineAsync(client, RemoveWatches("/p", ZkWatchType.Data)));
         Assert.Equal([NoWatcher], await PipelineAsync(await ConnectAsync(), CheckWatches("/p", ZkWatchType.Any)));
 
-        await client.DoAsync(RemoveWatches("/p", ZkWatchType.Persistent), Create("/p/b"), RemoveWatches("/p", ZkWatchType.Recursive), Create("/p/c"));
+        await client.DoAsync(
+            RemoveWatches("/p", ZkWatchType.Persistent),
+            Create("/p/b"),
+            RemoveWatches("/p", ZkWatchType.Recursive),
+            Create("/p/c")
+        );
         Assert.Equal([Created("/p/b")], await client.EventsAsync());
     }
 
     [Fact]
     public async Task An_event_has_the_zxid_of_its_change()
     {
-        var (watcher, writer) = (await ConnectAsync(), await ConnectAsync());
+        var watcher = await ConnectAsync();
+        var writer = await ConnectAsync();
         await watcher.DoAsync(AddWatch("/k", recursive: false));
         var zxid = (await writer.DoAsync(Create("/k"))).Zxid;
         Assert.Equal(ZkWire.Encode(-1, zxid, Ok, ZkEventType.Created, 3, "/k"), await watcher.ReceiveFrameAsync());
@@ -69,8 +109,13 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     [Fact]
     public async Task An_auth_comes_behind_the_events_of_earlier_changes()
     {
-        var (watcher, writer) = (await ConnectAsync(), await ConnectAsync());
-        await watcher.DoAsync(Create("/k"), Create("/large", new string('x', 1_000_000)), AddWatch("/k", recursive: false));
+        var watcher = await ConnectAsync();
+        var writer = await ConnectAsync();
+        await watcher.DoAsync(
+            Create("/k"),
+            Create("/large", new string('x', 1_000_000)),
+            AddWatch("/k", recursive: false)
+        );
 
         // The unread reply keeps the connection from sending the event by itself.
         var sent = await MonitorAsync("zk_packets_sent");
@@ -85,39 +130,70 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     public async Task A_create2_in_a_multi_has_its_stat()
     {
         var client = await ConnectAsync();
-        var result = (await client.DoAsync(Multi(new ZkRequest(ZkOp.Create2, "/a", "x", Open, ZkMode.Persistent)))).Results![0];
+        var result = (
+            await client.DoAsync(Multi(new ZkRequest(ZkOp.Create2, "/a", "x", Open, ZkMode.Persistent)))
+        ).Results![0];
         Assert.Equal((ZkOp.Create2, (await client.DoAsync(Exists("/a"))).Stat), (result.Op, result.Stat));
     }
 
     [Fact]
     public async Task A_createTTL_without_a_ttl_is_an_ordinary_create() =>
-        Assert.Equal([Ok, Ok], await PipelineAsync(await ConnectAsync(), new(ZkOp.CreateTtl, "/a", "", Open, ZkMode.Persistent, -1L), Exists("/a")));
+        Assert.Equal(
+            [Ok, Ok],
+            await PipelineAsync(
+                await ConnectAsync(),
+                new(ZkOp.CreateTtl, "/a", "", Open, ZkMode.Persistent, -1L),
+                Exists("/a")
+            )
+        );
 
     [Fact]
     public async Task A_new_acl_holds_for_the_write_that_is_pipelined_behind_it() =>
-        Assert.Equal([Ok, Ok, NoAuth], await PipelineAsync(await ConnectAsync(), Create("/k"), SetAcl("/k", [ZkAcl.World(ZkAcl.Read)]), SetData("/k", "x")));
+        Assert.Equal(
+            [Ok, Ok, NoAuth],
+            await PipelineAsync(
+                await ConnectAsync(),
+                Create("/k"),
+                SetAcl("/k", [ZkAcl.World(ZkAcl.Read)]),
+                SetData("/k", "x")
+            )
+        );
 
     [Fact]
     public async Task A_quota_refuses_only_where_it_is_enforced_and_counts_writes_under_way()
     {
         var client = await ConnectAsync(await AddHostAsync(options => options.EnforceQuota = true));
         await client.DoAsync([.. QuotaOfTwoNodes, Create(Stats)]);
-        Assert.Equal([Ok, QuotaExceeded], (await client.AskAsync(Multi(Create("/q/a"), Create("/q/b")))).Results!.Select(result => result.Error));
+        Assert.Equal(
+            [Ok, QuotaExceeded],
+            (await client.AskAsync(Multi(Create("/q/a"), Create("/q/b")))).Results!.Select(result => result.Error)
+        );
         Assert.Equal([Ok, QuotaExceeded], await PipelineAsync(client, Create("/q/a"), Create("/q/b")));
-        Assert.Equal("count=3,bytes=2", (await (await ConnectAsync()).DoAsync(Create("/q/b", "xy"), GetData(Stats))).Data);
+        Assert.Equal(
+            "count=3,bytes=2",
+            (await (await ConnectAsync()).DoAsync(Create("/q/b", "xy"), GetData(Stats))).Data
+        );
     }
 
     [Fact]
     public async Task A_quota_that_is_set_within_a_multi_counts_all_of_that_multi()
     {
-        var reply = await (await ConnectAsync()).DoAsync(Multi([.. QuotaOfTwoNodes, Create(Stats, "count=0,bytes=0"), Create("/q/a", "xy")]), GetData(Stats));
+        var reply = await (await ConnectAsync()).DoAsync(
+            Multi([.. QuotaOfTwoNodes, Create(Stats, "count=0,bytes=0"), Create("/q/a", "xy")]),
+            GetData(Stats)
+        );
         Assert.Equal("count=2,bytes=2", reply.Data);
     }
 
     [Fact]
     public async Task A_session_ends_although_it_owns_the_node_that_counts_its_other_nodes()
     {
-        await (await ConnectAsync()).DoAsync([.. QuotaOfTwoNodes, Create(Stats, "", ZkMode.Ephemeral), Create("/q/a", "", ZkMode.Ephemeral), CloseSession()]);
+        await (await ConnectAsync()).DoAsync([
+            .. QuotaOfTwoNodes,
+            Create(Stats, "", ZkMode.Ephemeral),
+            Create("/q/a", "", ZkMode.Ephemeral),
+            CloseSession(),
+        ]);
         Assert.Equal([NoNode, NoNode], await PipelineAsync(await ConnectAsync(), Exists(Stats), Exists("/q/a")));
     }
 
@@ -127,10 +203,15 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     {
         ZkAcl[] users = [.. Enumerable.Range(0, 100).Select(i => ZkAcl.Digest($"service-account-{i}:secret"))];
         ZkAcl[] huge = [ZkAcl.World(), ZkAcl.Digest(new string('u', 1_000_000) + ":secret")];
-        Assert.Equal([Ok, InvalidAcl], await PipelineAsync(await ConnectAsync(), Create("/a", acl: users), Create("/b", acl: huge)));
+        Assert.Equal(
+            [Ok, InvalidAcl],
+            await PipelineAsync(await ConnectAsync(), Create("/a", acl: users), Create("/b", acl: huge))
+        );
     }
 
-    /// <summary>Each setACL copies the data into a new record, and the store checks its quota only between commands.</summary>
+    /// <summary>
+    /// Each setACL copies the data into a new record, and the store checks its quota only between commands.
+    /// </summary>
     [Fact]
     public async Task Pipelined_setACLs_do_not_multiply_a_large_node_within_one_command()
     {
@@ -138,7 +219,9 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         await client.DoAsync(Create("/k", new string('x', 1_000_000)));
         var commands = 0;
         Store.BeforeCommand = _ => Interlocked.Increment(ref commands);
-        Assert.All(await PipelineAsync(client, [.. Enumerable.Repeat(SetAcl("/k", Open), 20)]), error => Assert.Equal(Ok, error));
+        Assert.All(await PipelineAsync(client, [.. Enumerable.Repeat(SetAcl("/k", Open), 20)]), error =>
+            Assert.Equal(Ok, error)
+        );
         Assert.InRange(commands, 10, int.MaxValue);
     }
 

@@ -4,7 +4,9 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
-/// <summary>Three short black-box runs with two faults each. <c>scripts/campaign.sh blackbox</c> does many longer ones.</summary>
+/// <summary>
+/// Three short black-box runs with two faults each. <c>scripts/campaign.sh blackbox</c> does many longer ones.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public class BlackboxTests(ITestOutputHelper output)
 {
@@ -13,7 +15,13 @@ public class BlackboxTests(ITestOutputHelper output)
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
     [InlineData("isolate", "leader", "kill", "follower", 0)]
-    public async Task A_short_run_shows_no_violation(string first, string firstTarget, string second, string secondTarget, int compactEvery)
+    public async Task A_short_run_shows_no_violation(
+        string first,
+        string firstTarget,
+        string second,
+        string secondTarget,
+        int compactEvery
+    )
     {
         Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that an etcd keeps in its own way");
         var plan = new RunPlan
@@ -25,7 +33,11 @@ public class BlackboxTests(ITestOutputHelper output)
             Faulty = 6,
             After = 3,
             CompactEvery = compactEvery,
-            Faults = [new PlannedFault(0.2, first, firstTarget, 2), new PlannedFault(2.5, second, secondTarget, 2, Amount: second == "reset" ? 400 : 1)],
+            Faults =
+            [
+                new PlannedFault(0.2, first, firstTarget, 2),
+                new PlannedFault(2.5, second, secondTarget, 2, Amount: second == "reset" ? 400 : 1),
+            ],
         };
         var options = new RunOptions
         {
@@ -35,9 +47,21 @@ public class BlackboxTests(ITestOutputHelper output)
 
         var outcome = await BlackboxRun.RunAsync(plan, options);
 
-        Figures.Tell(output, $"black box, {first} and {second}: {outcome.Acknowledged} of {outcome.Operations} answered, {outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events");
-        Assert.True(outcome.Verdict == RunVerdict.Passed, $"{outcome.Verdict} at {outcome.Rate:F0} operations/s; all of it in {outcome.Directory}\n{string.Join('\n', outcome.Findings.Take(20))}");
-        Assert.All((string[])[first, second], kind => Assert.Contains(outcome.Faults, f => f.Key.Contains(Evidence(kind), StringComparison.Ordinal) && f.Value > 0));
+        Figures.Tell(
+            output,
+            $"black box, {first} and {second}: {outcome.Acknowledged} of {outcome.Operations} answered, "
+                + $"{outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events"
+        );
+        Assert.True(
+            outcome.Verdict == RunVerdict.Passed,
+            $"{outcome.Verdict} at {outcome.Rate:F0} operations/s; all of it in {outcome.Directory}\n"
+                + $"{string.Join('\n', outcome.Findings.Take(20))}"
+        );
+        Assert.All((string[])[first, second], kind =>
+            Assert.Contains(outcome.Faults, f =>
+                f.Key.Contains(Evidence(kind), StringComparison.Ordinal) && f.Value > 0
+            )
+        );
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these mistakes.</summary>
@@ -52,12 +76,13 @@ public class BlackboxTests(ITestOutputHelper output)
     }
 
     /// <summary>The count that proves that a fault of this kind happened.</summary>
-    private static string Evidence(string kind) => kind switch
-    {
-        "kill" => "kill -9",
-        "pause" => "SIGSTOP",
-        "reset" => "connections reset",
-        "isolate" => "partition",
-        _ => "one-way cut",
-    };
+    private static string Evidence(string kind) =>
+        kind switch
+        {
+            "kill" => "kill -9",
+            "pause" => "SIGSTOP",
+            "reset" => "connections reset",
+            "isolate" => "partition",
+            _ => "one-way cut",
+        };
 }

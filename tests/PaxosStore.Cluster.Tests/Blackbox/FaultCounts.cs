@@ -11,7 +11,9 @@ internal sealed class FaultCounts
     public void Add(string kind, long times)
     {
         if (times > 0)
+        {
             _counts.AddOrUpdate(kind, times, (_, before) => before + times);
+        }
     }
 
     /// <summary>The counts, ordered by name.</summary>

@@ -39,9 +39,13 @@ internal static class FaultTable
     {
         var (inject, isPossible) = Table[fault.Kind];
         if (!isPossible())
+        {
             world.Counts.Add($"skipped: {fault.Kind}", 1);
+        }
         else
+        {
             await inject(world, fault, heal);
+        }
     }
 
     private static bool Always() => true;

@@ -8,7 +8,8 @@ using PaxosStore.Cluster.Tests.Processes;
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
 /// <summary>
-/// The checks after the load: every lease ends, every watcher and node reaches the same revision, and all nodes hold the state that the log gives.
+/// The checks after the load: every lease ends, every watcher and node reaches the same revision, and all nodes hold
+/// the state that the log gives.
 /// </summary>
 internal sealed class Inquest(World world, LogBook book, Watchers watchers, List<string> findings)
 {
@@ -17,24 +18,43 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
     private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
 
     /// <summary>
-    /// Runs the checks. Returns the log as the watchers and, if <paramref name="whole"/>, each node show it; compacted nodes can't show theirs.
+    /// Runs the checks. Returns the log as the watchers and, if <paramref name="whole"/>, each node show it; compacted
+    /// nodes can't show theirs.
     /// </summary>
     public async Task<IReadOnlyList<(string Node, LogDump Log)>> RunAsync(bool whole)
     {
         var client = world.Cluster.Clients[0];
-        if (!await UntilAsync(async () => (await client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest(), deadline: NodeClient.Within(CallLimit))).Leases.Count == 0))
+        if (
+            !await UntilAsync(async () =>
+                (await client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest(), deadline: NodeClient.Within(CallLimit)))
+                    .Leases
+                    .Count == 0
+            )
+        )
+        {
             findings.Add($"lease: some have not ended {Limit.TotalSeconds} s after the load");
+        }
+
         var revision = await client.ReadRevisionAsync(CallLimit);
         if (!await watchers.KnowAsync(revision, Limit))
+        {
             findings.Add($"watch: not every watcher knew all up to revision {revision} within {Limit.TotalSeconds} s");
+        }
+
         if (book.Contiguous != revision)
+        {
             findings.Add($"watch: the scribes know all up to revision {book.Contiguous}, the store is at {revision}");
+        }
+
         findings.AddRange(book.Conflicts.Select(c => $"watch: {c}"));
         await CompareNodesAsync(revision);
 
         var dumps = new List<(string, LogDump)> { ("the scribes", book.Dump()) };
         foreach (var node in whole ? world.Cluster.Clients : [])
+        {
             dumps.Add((node.Name, await node.DumpAsync(Limit)));
+        }
+
         return dumps;
     }
 
@@ -58,34 +78,66 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
     }
 
     /// <summary>
-    /// Compares the nodes' hashes once all nodes have applied the last compaction, because a hash covers only the history above the compacted revision.
+    /// Compares the nodes' hashes once all nodes have applied the last compaction, because a hash covers only the
+    /// history above the compacted revision.
     /// </summary>
     private async Task CompareHashesAsync(List<NodeClient> nodes, long revision)
     {
         NodeHash[] hashes = [];
         if (!await UntilAsync(async () => NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))))
-            findings.Add($"liveness: the nodes are not compacted alike after {Limit.TotalSeconds} s: {string.Join(", ", hashes)}");
+        {
+            findings.Add(
+                $"liveness: the nodes are not compacted alike after {Limit.TotalSeconds} s: {string.Join(", ", hashes)}"
+            );
+        }
         else if (hashes.Distinct().Count() > 1)
+        {
             findings.Add($"state: the nodes' hashes at revision {revision} differ: {string.Join(", ", hashes)}");
+        }
 
         async Task<NodeHash> HashAsync(NodeClient node)
         {
-            var reply = await node.Maintenance.HashKVAsync(new HashKVRequest { Revision = revision }, deadline: NodeClient.Within(CallLimit));
+            var reply = await node.Maintenance.HashKVAsync(
+                new HashKVRequest { Revision = revision },
+                deadline: NodeClient.Within(CallLimit)
+            );
             return new NodeHash(reply.Hash, reply.CompactRevision);
         }
     }
 
     private void CompareState(string node, RangeResponse reply, IReadOnlyDictionary<string, SeenEvent> state)
     {
-        var holds = reply.Kvs.ToDictionary(kv => kv.Key.ToStringUtf8(), kv => (kv.Value.ToStringUtf8(), kv.ModRevision, kv.CreateRevision, kv.Version));
-        var should = state.ToDictionary(p => p.Key, p => (p.Value.Value!, p.Value.Revision, p.Value.CreateRevision, p.Value.Version));
-        var wrong = holds.Keys.Union(should.Keys).Where(k => holds.GetValueOrDefault(k) != should.GetValueOrDefault(k)).ToArray();
+        var holds = reply.Kvs.ToDictionary(
+            kv => kv.Key.ToStringUtf8(),
+            kv => (kv.Value.ToStringUtf8(), kv.ModRevision, kv.CreateRevision, kv.Version)
+        );
+        var should = state.ToDictionary(
+            p => p.Key,
+            p => (p.Value.Value!, p.Value.Revision, p.Value.CreateRevision, p.Value.Version)
+        );
+        var wrong = holds
+            .Keys.Union(should.Keys)
+            .Where(k => holds.GetValueOrDefault(k) != should.GetValueOrDefault(k))
+            .ToArray();
         if (wrong.Length > 0)
-            findings.Add($"state: {node} holds {holds.GetValueOrDefault(wrong[0])} at {wrong[0]}, the log says {should.GetValueOrDefault(wrong[0])} ({wrong.Length} keys differ)");
+        {
+            findings.Add(
+                $"state: {node} holds {holds.GetValueOrDefault(wrong[0])} at {wrong[0]}, the log says "
+                    + $"{should.GetValueOrDefault(wrong[0])} ({wrong.Length} keys differ)"
+            );
+        }
     }
 
     private static async Task<RangeResponse> StateAsync(NodeClient node) =>
-        await node.Kv.RangeAsync(new RangeRequest { Key = FromFirstKey, RangeEnd = FromFirstKey, Serializable = true }, deadline: NodeClient.Within(CallLimit));
+        await node.Kv.RangeAsync(
+            new RangeRequest
+            {
+                Key = FromFirstKey,
+                RangeEnd = FromFirstKey,
+                Serializable = true,
+            },
+            deadline: NodeClient.Within(CallLimit)
+        );
 
     private static async Task<bool> UntilAsync(Func<Task<bool>> holds)
     {
@@ -95,7 +147,9 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
             try
             {
                 if (await holds())
+                {
                     return true;
+                }
             }
             catch (RpcException) when (HistoryRecorder.Now < end)
             {
@@ -103,7 +157,10 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
             }
 
             if (HistoryRecorder.Now > end)
+            {
                 return false;
+            }
+
             await Task.Delay(50);
         }
     }
@@ -113,7 +170,8 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
 internal readonly record struct NodeHash(uint Hash, long CompactRevision)
 {
     /// <summary>Whether the hashes cover histories that begin at the same revision.</summary>
-    public static bool AreComparable(IEnumerable<NodeHash> hashes) => hashes.Select(h => h.CompactRevision).Distinct().Count() <= 1;
+    public static bool AreComparable(IEnumerable<NodeHash> hashes) =>
+        hashes.Select(h => h.CompactRevision).Distinct().Count() <= 1;
 
     public override string ToString() => $"{Hash:x8} above {CompactRevision}";
 }

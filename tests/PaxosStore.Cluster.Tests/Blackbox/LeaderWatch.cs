@@ -21,7 +21,9 @@ internal sealed class LeaderWatch
         get
         {
             lock (_gate)
+            {
                 return _changes.Count == 0 ? "" : _changes[^1].Node;
+            }
         }
     }
 
@@ -31,7 +33,9 @@ internal sealed class LeaderWatch
         get
         {
             lock (_gate)
+            {
                 return [.. _changes];
+            }
         }
     }
 
@@ -40,9 +44,14 @@ internal sealed class LeaderWatch
     {
         while (!stop.IsCancellationRequested)
         {
-            var answers = await Task.WhenAll(cluster.Nodes.Zip(cluster.Clients).Where(p => p.First.IsRunning).Select(p => AskAsync(p.Second)));
+            var answers = await Task.WhenAll(
+                cluster.Nodes.Zip(cluster.Clients).Where(p => p.First.IsRunning).Select(p => AskAsync(p.Second))
+            );
             if (answers.Where(a => a.Leads).DefaultIfEmpty().MaxBy(a => a.Term) is { Leads: true } leader)
+            {
                 Note(leader.Name, leader.Term);
+            }
+
             await Task.WhenAny(Task.Delay(Pace, stop));
         }
     }
@@ -51,8 +60,13 @@ internal sealed class LeaderWatch
     {
         lock (_gate)
         {
-            if (_changes.Count == 0 || (_changes[^1] is var last && (last.Node != name || last.Term != term) && term >= last.Term))
+            if (
+                _changes.Count == 0
+                || (_changes[^1] is var last && (last.Node != name || last.Term != term) && term >= last.Term)
+            )
+            {
                 _changes.Add(new LeaderChange(HistoryRecorder.Now, name, term));
+            }
         }
     }
 
@@ -60,7 +74,10 @@ internal sealed class LeaderWatch
     {
         try
         {
-            var status = await client.Maintenance.StatusAsync(new StatusRequest(), deadline: NodeClient.Within(TimeSpan.FromSeconds(1)));
+            var status = await client.Maintenance.StatusAsync(
+                new StatusRequest(),
+                deadline: NodeClient.Within(TimeSpan.FromSeconds(1))
+            );
             return (client.Name, status.Leader != 0 && status.Leader == status.Header.MemberId, status.RaftTerm);
         }
         catch (RpcException)

@@ -8,9 +8,13 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 internal readonly record struct LinkRule(TimeSpan Delay, bool Stalled, bool Refused, int BytesPerSecond)
 {
     /// <summary>Combines the rules of two faults on one link.</summary>
-    public static LinkRule operator +(LinkRule a, LinkRule b) => new(
-        a.Delay + b.Delay,
-        a.Stalled || b.Stalled,
-        a.Refused || b.Refused,
-        a.BytesPerSecond == 0 || (b.BytesPerSecond > 0 && b.BytesPerSecond < a.BytesPerSecond) ? b.BytesPerSecond : a.BytesPerSecond);
+    public static LinkRule operator +(LinkRule a, LinkRule b) =>
+        new(
+            a.Delay + b.Delay,
+            a.Stalled || b.Stalled,
+            a.Refused || b.Refused,
+            a.BytesPerSecond == 0 || (b.BytesPerSecond > 0 && b.BytesPerSecond < a.BytesPerSecond)
+                ? b.BytesPerSecond
+                : a.BytesPerSecond
+        );
 }

@@ -3,8 +3,8 @@ using PaxosStore.Cluster.Tests.History;
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
 /// <summary>
-/// Records the log while it grows, from watches on all keys: every revision with the time at which a watcher first saw it. The store may compact recorded
-/// revisions.
+/// Records the log while it grows, from watches on all keys: every revision with the time at which a watcher first saw
+/// it. The store may compact recorded revisions.
 /// </summary>
 internal sealed class LogBook
 {
@@ -21,7 +21,9 @@ internal sealed class LogBook
         get
         {
             lock (_gate)
+            {
                 return _contiguous;
+            }
         }
     }
 
@@ -31,7 +33,9 @@ internal sealed class LogBook
         get
         {
             lock (_gate)
+            {
                 return [.. _conflicts];
+            }
         }
     }
 
@@ -44,14 +48,24 @@ internal sealed class LogBook
             {
                 IReadOnlyList<KeyChange> changes = [.. group.Select(e => e.Change)];
                 if (_revisions.TryAdd(group.Key, changes))
+                {
                     _seenAt[group.Key] = reply.Time;
+                }
                 else if (!_revisions[group.Key].SequenceEqual(changes))
-                    _conflicts.Add($"revision {group.Key} was told as [{string.Join(", ", _revisions[group.Key])}] and as [{string.Join(", ", changes)}]");
+                {
+                    _conflicts.Add(
+                        $"revision {group.Key} was told as [{string.Join(", ", _revisions[group.Key])}] and "
+                            + $"as [{string.Join(", ", changes)}]"
+                    );
+                }
+
                 _seenAt[group.Key] = Math.Min(_seenAt[group.Key], reply.Time);
             }
 
             while (_revisions.ContainsKey(_contiguous + 1))
+            {
                 _contiguous++;
+            }
         }
     }
 
@@ -59,20 +73,33 @@ internal sealed class LogBook
     public void Compact(long revision)
     {
         lock (_gate)
+        {
             _compactions.Add(new Compaction(HistoryRecorder.Now, revision));
+        }
     }
 
     /// <summary>The time at which a watcher first saw each revision.</summary>
     public IReadOnlyDictionary<long, long> SeenAt()
     {
         lock (_gate)
+        {
             return new Dictionary<long, long>(_seenAt);
+        }
     }
 
     /// <summary>The log up to <see cref="Contiguous"/>.</summary>
     public LogDump Dump()
     {
         lock (_gate)
-            return new LogDump([.. Enumerable.Range(2, (int)_contiguous - 1).SelectMany(r => _revisions[r])], 2, _contiguous) { Compactions = [.. _compactions] };
+        {
+            return new LogDump(
+                [.. Enumerable.Range(2, (int)_contiguous - 1).SelectMany(r => _revisions[r])],
+                2,
+                _contiguous
+            )
+            {
+                Compactions = [.. _compactions],
+            };
+        }
     }
 }

@@ -5,8 +5,18 @@ using PaxosStore.Cluster.Tests.Processes;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
-/// <summary>Carries one connection between two nodes. Each direction has a short queue of bytes that were read and not yet passed on.</summary>
-internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, NodeProcess caller, NodeProcess called, Socket incoming, Socket outgoing) : IDisposable
+/// <summary>
+/// Carries one connection between two nodes. Each direction has a short queue of bytes that were read and not yet
+/// passed on.
+/// </summary>
+internal sealed class PeerConnection(
+    PeerNetwork network,
+    FaultCounts counts,
+    NodeProcess caller,
+    NodeProcess called,
+    Socket incoming,
+    Socket outgoing
+) : IDisposable
 {
     private const int ChunkBytes = 16 * 1024;
     private const int Queue = 64;
@@ -22,7 +32,11 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
     /// <summary>Passes bytes on until one side closes the connection.</summary>
     public async Task RunAsync()
     {
-        Task[] directions = [ForwardAsync(incoming, outgoing, caller, called), ForwardAsync(outgoing, incoming, called, caller)];
+        Task[] directions =
+        [
+            ForwardAsync(incoming, outgoing, caller, called),
+            ForwardAsync(outgoing, incoming, called, caller),
+        ];
         await Task.WhenAny(directions);
         Close(reset: false);
         await Task.WhenAll(directions);
@@ -32,10 +46,15 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
     public void Close(bool reset)
     {
         if (_closed.IsCancellationRequested)
+        {
             return;
+        }
+
         _closed.Cancel();
         foreach (var socket in (Socket[])[incoming, outgoing])
+        {
             socket.Close(reset ? 0 : 1);
+        }
     }
 
     public void Dispose() => _closed.Dispose();
@@ -60,7 +79,12 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
         await reading;
     }
 
-    private async Task ReadAsync(Socket from, ChannelWriter<(byte[] Bytes, long Due)> queue, NodeProcess sender, NodeProcess receiver)
+    private async Task ReadAsync(
+        Socket from,
+        ChannelWriter<(byte[] Bytes, long Due)> queue,
+        NodeProcess sender,
+        NodeProcess receiver
+    )
     {
         var buffer = new byte[ChunkBytes];
         try
@@ -69,8 +93,14 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
             {
                 var delay = network.RuleFor(sender, receiver).Delay;
                 if (delay > TimeSpan.Zero)
+                {
                     counts.Add("messages delayed", 1);
-                await queue.WriteAsync((buffer[..count], HistoryRecorder.Now + (long)delay.TotalNanoseconds), _closed.Token);
+                }
+
+                await queue.WriteAsync(
+                    (buffer[..count], HistoryRecorder.Now + (long)delay.TotalNanoseconds),
+                    _closed.Token
+                );
             }
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException or ObjectDisposedException)
@@ -85,12 +115,21 @@ internal sealed class PeerConnection(PeerNetwork network, FaultCounts counts, No
     private async Task PassAsync(int bytes, long due, NodeProcess sender, NodeProcess receiver)
     {
         if (due - HistoryRecorder.Now is var wait and > 0)
+        {
             await Task.Delay(TimeSpan.FromMilliseconds(wait / 1e6), _closed.Token);
+        }
+
         var rule = network.RuleFor(sender, receiver);
         if (rule.Stalled)
+        {
             counts.Add("messages stalled", 1);
+        }
+
         while (network.RuleFor(sender, receiver).Stalled)
+        {
             await Task.Delay(Look, _closed.Token);
+        }
+
         if (rule.BytesPerSecond > 0)
         {
             counts.Add("messages slowed", 1);

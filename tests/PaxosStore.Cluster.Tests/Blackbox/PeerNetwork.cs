@@ -8,8 +8,9 @@ using PaxosStore.Testing;
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
 /// <summary>
-/// The network between the nodes. Peers reach each node through a port of this class, which passes the bytes on by rules for each direction of each pair. As with
-/// TCP, no byte is lost or changed within a connection; connections break, stall and slow down.
+/// The network between the nodes. Peers reach each node through a port of this class, which passes the bytes on by
+/// rules for each direction of each pair. As with TCP, no byte is lost or changed within a connection; connections
+/// break, stall and slow down.
 /// </summary>
 internal sealed class PeerNetwork : IDisposable
 {
@@ -33,20 +34,27 @@ internal sealed class PeerNetwork : IDisposable
         var listener = new TcpListener(IPAddress.Loopback, ports.Advertised);
         listener.Start();
         lock (_gate)
+        {
             _listeners.Add(listener);
+        }
+
         _ = AcceptAsync(listener, ports.Peer);
         return ports;
     }
 
     /// <summary>
-    /// Imposes a rule on everything that nodes matching <paramref name="from"/> send to nodes matching <paramref name="to"/>, until the result is disposed.
+    /// Imposes a rule on everything that nodes matching <paramref name="from"/> send to nodes matching
+    /// <paramref name="to"/>, until the result is disposed.
     /// </summary>
     public IDisposable Impose(LinkRule rule, Func<NodeProcess, bool> from, Func<NodeProcess, bool> to)
     {
         var imposed = new Imposed(this, rule, from, to);
         ImmutableInterlocked.Update(ref _imposed, l => l.Add(imposed));
         if (rule.Refused)
+        {
             Break(from, to, reset: false);
+        }
+
         return imposed;
     }
 
@@ -54,7 +62,11 @@ internal sealed class PeerNetwork : IDisposable
     public int Break(Func<NodeProcess, bool> from, Func<NodeProcess, bool> to, bool reset)
     {
         var broken = 0;
-        foreach (var connection in _connections.Keys.Where(c => (from(c.Caller) && to(c.Called)) || (from(c.Called) && to(c.Caller))))
+        foreach (
+            var connection in _connections.Keys.Where(c =>
+                (from(c.Caller) && to(c.Called)) || (from(c.Called) && to(c.Caller))
+            )
+        )
         {
             connection.Close(reset);
             broken++;
@@ -68,14 +80,23 @@ internal sealed class PeerNetwork : IDisposable
     {
         _end.Cancel();
         lock (_gate)
+        {
             _listeners.ForEach(l => l.Stop());
+        }
+
         foreach (var connection in _connections.Keys)
+        {
             connection.Close(reset: true);
+        }
+
         _end.Dispose();
     }
 
     internal LinkRule RuleFor(NodeProcess from, NodeProcess to) =>
-        Volatile.Read(ref _imposed).Where(i => i.From(from) && i.To(to)).Aggregate(default(LinkRule), (sum, i) => sum + i.Rule);
+        Volatile
+            .Read(ref _imposed)
+            .Where(i => i.From(from) && i.To(to))
+            .Aggregate(default(LinkRule), (sum, i) => sum + i.Rule);
 
     private async Task AcceptAsync(TcpListener listener, int port)
     {
@@ -131,7 +152,12 @@ internal sealed class PeerNetwork : IDisposable
         _connections.TryRemove(connection, out _);
     }
 
-    private sealed class Imposed(PeerNetwork network, LinkRule rule, Func<NodeProcess, bool> from, Func<NodeProcess, bool> to) : IDisposable
+    private sealed class Imposed(
+        PeerNetwork network,
+        LinkRule rule,
+        Func<NodeProcess, bool> from,
+        Func<NodeProcess, bool> to
+    ) : IDisposable
     {
         public LinkRule Rule => rule;
 

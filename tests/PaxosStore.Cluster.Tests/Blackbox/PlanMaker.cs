@@ -9,8 +9,25 @@ internal static class PlanMaker
     /// <summary>Kinds of faults with their relative frequencies.</summary>
     private static readonly (string Kind, int Weight)[] Weights =
     [
-        ("kill", 5), ("pause", 4), ("isolate", 4), ("one-way", 3), ("partition", 3), ("delay", 2), ("reset", 2), ("bandwidth", 1), ("packet-loss", 2),
-        ("disk-error", 1), ("disk-no-space", 1), ("kill-at-sync", 2), ("slow-disk", 2), ("full-disk", 1), ("clock", 2), ("members", 2), ("rolling", 1), ("auth", 2), ("move-leader", 1),
+        ("kill", 5),
+        ("pause", 4),
+        ("isolate", 4),
+        ("one-way", 3),
+        ("partition", 3),
+        ("delay", 2),
+        ("reset", 2),
+        ("bandwidth", 1),
+        ("packet-loss", 2),
+        ("disk-error", 1),
+        ("disk-no-space", 1),
+        ("kill-at-sync", 2),
+        ("slow-disk", 2),
+        ("full-disk", 1),
+        ("clock", 2),
+        ("members", 2),
+        ("rolling", 1),
+        ("auth", 2),
+        ("move-leader", 1),
     ];
 
     /// <summary>The same seed makes the same plan.</summary>
@@ -39,7 +56,17 @@ internal static class PlanMaker
         string Any() => One[random.Next(One.Length)];
         return Pick(random) switch
         {
-            "kill" => new(at, "kill", random.Next(6) switch { 0 => "all", 1 => "majority", _ => Any() }, Lasts(0.1, 5)),
+            "kill" => new(
+                at,
+                "kill",
+                random.Next(6) switch
+                {
+                    0 => "all",
+                    1 => "majority",
+                    _ => Any(),
+                },
+                Lasts(0.1, 5)
+            ),
             "pause" => new(at, "pause", random.Next(6) == 0 ? "majority" : Any(), Lasts(0.2, 5)),
             "isolate" => new(at, "isolate", Any(), Lasts(1, 6)),
             "one-way" => new(at, "one-way", Any(), Lasts(1, 6), random.Next(2)),
@@ -67,7 +94,10 @@ internal static class PlanMaker
         foreach (var (kind, weight) in Weights)
         {
             if (ticket < weight)
+            {
                 return kind;
+            }
+
             ticket -= weight;
         }
 

@@ -19,9 +19,16 @@ public class PlanTests
 
     [Fact]
     public void Every_kind_of_fault_is_planned_by_some_seed() =>
-        Assert.Empty(FaultTable.Kinds.Except(Enumerable.Range(0, 500).SelectMany(s => BlackboxRun.PlanOf(s).Faults).Select(f => f.Kind)));
+        Assert.Empty(
+            FaultTable.Kinds.Except(
+                Enumerable.Range(0, 500).SelectMany(s => BlackboxRun.PlanOf(s).Faults).Select(f => f.Kind)
+            )
+        );
 
-    /// <summary>A hash taken before the last compaction differs from one taken after it, although the states are equal (seed 796084802).</summary>
+    /// <summary>
+    /// A hash taken before the last compaction differs from one taken after it, although the states are equal (seed
+    /// 796084802).
+    /// </summary>
     [Fact]
     public void Hashes_are_compared_only_where_history_begins_at_the_same_revision()
     {
@@ -32,9 +39,16 @@ public class PlanTests
 
     [Theory]
     [InlineData("{", "this is no plan")]
-    [InlineData("""{"seed":1,"nodes":3,"flags":[],"faulty":5,"faults":[{"at":1,"kind":"meteor","target":"n1"}]}""", "unknown kind meteor")]
+    [InlineData(
+        """{"seed":1,"nodes":3,"flags":[],"faulty":5,"faults":[{"at":1,"kind":"meteor","target":"n1"}]}""",
+        "unknown kind meteor"
+    )]
     public void What_is_no_plan_is_refused_with_a_reason(string text, string reason) =>
-        Assert.Contains(reason, Assert.Throws<FormatException>(() => RunPlan.FromJson(text)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            reason,
+            Assert.Throws<FormatException>(() => RunPlan.FromJson(text)).Message,
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public void What_was_recorded_reads_back_as_it_was()
@@ -52,7 +66,9 @@ public class PlanTests
         WatchFile.SaveLog(At("e"), store.Log with { Compactions = [new Compaction(1, 2)] });
         WatchFile.SaveLog(At("f"), WatchFile.LoadLog(At("e")));
 
-        Assert.All([("a", "b"), ("c", "d"), ("e", "f")], p => Assert.Equal(File.ReadAllText(At(p.Item1)), File.ReadAllText(At(p.Item2))));
+        Assert.All([("a", "b"), ("c", "d"), ("e", "f")], p =>
+            Assert.Equal(File.ReadAllText(At(p.Item1)), File.ReadAllText(At(p.Item2)))
+        );
         Assert.Equal("clean", RevisionWitness.Check(HistoryFile.Load(At("b")), WatchFile.LoadLog(At("f"))).ToString());
         Assert.Equal("clean", WatchWitness.Check(WatchFile.Load(At("d")), store.Log).ToString());
         Directory.Delete(folder, recursive: true);

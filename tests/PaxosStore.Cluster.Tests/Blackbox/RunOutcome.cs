@@ -53,11 +53,14 @@ public sealed record RunOutcome
 /// <summary>Options of a run.</summary>
 public sealed record RunOptions
 {
-    /// <summary>Least acknowledged operations a second before the faults, for three nodes. A slower run is invalid.</summary>
+    /// <summary>
+    /// Least acknowledged operations a second before the faults, for three nodes. A slower run is invalid.
+    /// </summary>
     public double MinRate { get; init; } = 100;
 
     /// <summary>
-    /// The least rate for a plan. It is lower for more nodes and for a shifted clock, because all nodes share one machine and libfaketime is slow.
+    /// The least rate for a plan. It is lower for more nodes and for a shifted clock, because all nodes share one
+    /// machine and libfaketime is slow.
     /// </summary>
     public double MinRateOf(RunPlan plan) => MinRate * 3 / plan.Nodes / (plan.ClockNode is null ? 1 : 2);
 

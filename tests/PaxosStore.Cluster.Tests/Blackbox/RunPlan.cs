@@ -11,7 +11,10 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 /// <param name="Amount">Strength, in the unit of its kind.</param>
 public sealed record PlannedFault(double At, string Kind, string Target, double Seconds = 0, int Amount = 0)
 {
-    public override string ToString() => $"{At:F1} s {Kind} {Target}" + (Seconds > 0 ? $" for {Seconds:F1} s" : "") + (Amount != 0 ? $" ({Amount})" : "");
+    public override string ToString() =>
+        $"{At:F1} s {Kind} {Target}"
+        + (Seconds > 0 ? $" for {Seconds:F1} s" : "")
+        + (Amount != 0 ? $" ({Amount})" : "");
 }
 
 /// <summary>Everything that a run does, so that it can be repeated.</summary>
@@ -56,11 +59,12 @@ public sealed record RunPlan
     public bool Has(string kind) => Faults.Any(f => f.Kind == kind);
 
     /// <summary>
-    /// The node whose clock faults can shift: the first that such a fault names; null if there is none. Only one node runs with libfaketime, because it makes a
-    /// node several times slower.
+    /// The node whose clock faults can shift: the first that such a fault names; null if there is none. Only one node
+    /// runs with libfaketime, because it makes a node several times slower.
     /// </summary>
     [JsonIgnore]
-    public string? ClockNode => Faults.Where(f => f.Kind == "clock").Select(f => f.Target is ['n', ..] ? f.Target : "n1").FirstOrDefault();
+    public string? ClockNode =>
+        Faults.Where(f => f.Kind == "clock").Select(f => f.Target is ['n', ..] ? f.Target : "n1").FirstOrDefault();
 
     public string ToJson() => JsonSerializer.Serialize(this, Json);
 
@@ -79,7 +83,12 @@ public sealed record RunPlan
         }
 
         if (plan.Faults.FirstOrDefault(f => !FaultTable.Kinds.Contains(f.Kind)) is { } unknown)
-            throw new FormatException($"the plan has a fault of unknown kind {unknown.Kind}; there are: {string.Join(", ", FaultTable.Kinds)}");
+        {
+            throw new FormatException(
+                $"the plan has a fault of unknown kind {unknown.Kind}; there are: {string.Join(", ", FaultTable.Kinds)}"
+            );
+        }
+
         return plan;
     }
 }

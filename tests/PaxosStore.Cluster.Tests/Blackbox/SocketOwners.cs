@@ -9,18 +9,29 @@ internal static class SocketOwners
     /// <summary>The node that connected from <paramref name="port"/>, or null.</summary>
     public static NodeProcess? Of(int port, IEnumerable<NodeProcess> nodes)
     {
-        var link = (string[])["/proc/net/tcp", "/proc/net/tcp6"] is var tables ? tables.Select(t => Inode(t, port)).FirstOrDefault(i => i is not null) : null;
+        var link = (string[])["/proc/net/tcp", "/proc/net/tcp6"] is var tables
+            ? tables.Select(t => Inode(t, port)).FirstOrDefault(i => i is not null)
+            : null;
         return link is null ? null : nodes.FirstOrDefault(n => n.IsRunning && Holds(n.Pid, $"socket:[{link}]"));
     }
 
-    /// <summary>The inode of a socket. The second column of the table is the local address as hexadecimal host:port, the tenth the inode.</summary>
+    /// <summary>
+    /// The inode of a socket. The second column of the table is the local address as hexadecimal host:port, the tenth
+    /// the inode.
+    /// </summary>
     private static string? Inode(string table, int port)
     {
         if (!File.Exists(table))
+        {
             return null;
+        }
+
         var end = ":" + port.ToString("X4", CultureInfo.InvariantCulture);
-        return File.ReadLines(table).Skip(1).Select(l => l.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-            .FirstOrDefault(c => c.Length > 9 && c[1].EndsWith(end, StringComparison.Ordinal) && c[9] != "0")?[9];
+        return File.ReadLines(table)
+            .Skip(1)
+            .Select(l => l.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .FirstOrDefault(c => c.Length > 9 && c[1].EndsWith(end, StringComparison.Ordinal) && c[9] != "0")
+            ?[9];
     }
 
     private static bool Holds(int pid, string socket)

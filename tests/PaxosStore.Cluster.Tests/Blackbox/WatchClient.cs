@@ -26,7 +26,9 @@ internal sealed record WatchHabit(string Prefix)
     /// <summary>Longest time (ms) after which it moves to another node by itself; 0 = it stays.</summary>
     public int LeavesAfter { get; init; }
 
-    /// <summary>Whether each of its streams is a new subscription, from a past, the current or a future revision.</summary>
+    /// <summary>
+    /// Whether each of its streams is a new subscription, from a past, the current or a future revision.
+    /// </summary>
     public bool Wanders { get; init; }
 
     /// <summary>Whether it records the log in the log book.</summary>
@@ -54,7 +56,12 @@ internal sealed class WatchClient
 
     public WatchClient(TestCluster cluster, LogBook book, WatchHabit habit, int id, int seed, CancellationToken stop)
     {
-        (_cluster, _book, _habit, _id, _stop, _random) = (cluster, book, habit, id, stop, new Random(seed));
+        _cluster = cluster;
+        _book = book;
+        _habit = habit;
+        _id = id;
+        _stop = stop;
+        _random = new Random(seed);
         _subscriptions.Add(NewSubscription());
         Running = Task.Run(RunAsync, CancellationToken.None);
     }
@@ -77,7 +84,11 @@ internal sealed class WatchClient
     /// <summary>Makes it ask for progress from now on, because the load has ended.</summary>
     public void Finish() => _finishing = true;
 
-    private Subscription NewSubscription() => new(_id, _habit.Prefix, _habit.Previous, _habit.NoPut, _habit.NoDelete, _habit.Fragment) { ToTheEnd = FollowsToTheEnd };
+    private Subscription NewSubscription() =>
+        new(_id, _habit.Prefix, _habit.Previous, _habit.NoPut, _habit.NoDelete, _habit.Fragment)
+        {
+            ToTheEnd = FollowsToTheEnd,
+        };
 
     private async Task RunAsync()
     {
@@ -86,7 +97,10 @@ internal sealed class WatchClient
         while (!_stop.IsCancellationRequested)
         {
             if (_habit.Wanders)
+            {
                 start = Wander();
+            }
+
             var node = connections.Any(_random);
             var stream = new WatchStream(node.Name, start, HistoryRecorder.Now);
             _subscriptions[^1].Streams.Add(stream);
@@ -94,7 +108,8 @@ internal sealed class WatchClient
             {
                 await FollowAsync(node, stream);
             }
-            catch (Exception e) when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
+            catch (Exception e)
+                when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
             {
                 await Task.WhenAny(Task.Delay(AfterError, _stop));
             }
@@ -120,7 +135,10 @@ internal sealed class WatchClient
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stop);
         if (_habit.LeavesAfter > 0)
+        {
             limit.CancelAfter(_random.Next(50, _habit.LeavesAfter));
+        }
+
         using var call = client.Watch.Watch(cancellationToken: limit.Token);
         var create = new WatchCreateRequest
         {
@@ -131,18 +149,31 @@ internal sealed class WatchClient
             Fragment = _habit.Fragment,
         };
         if (_habit.NoPut)
+        {
             create.Filters.Add(WatchCreateRequest.Types.FilterType.Noput);
+        }
+
         if (_habit.NoDelete)
+        {
             create.Filters.Add(WatchCreateRequest.Types.FilterType.Nodelete);
+        }
+
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, limit.Token);
         var asking = AskProgressAsync(call, limit.Token);
         try
         {
-            // If a node sends nothing, not even progress, it may be paused or cut off. Then the watcher moves to another one.
-            while (await call.ResponseStream.MoveNext(limit.Token).WaitAsync(_habit.AsksProgress ? Silence : Timeout.InfiniteTimeSpan, limit.Token))
+            // If a node sends nothing, not even progress, it may be paused or cut off. Then the watcher moves to
+            // another one.
+            while (
+                await call
+                    .ResponseStream.MoveNext(limit.Token)
+                    .WaitAsync(_habit.AsksProgress ? Silence : Timeout.InfiniteTimeSpan, limit.Token)
+            )
             {
                 if (!Take(call.ResponseStream.Current, stream))
+                {
                     return;
+                }
             }
         }
         catch (TimeoutException)
@@ -156,7 +187,10 @@ internal sealed class WatchClient
         }
     }
 
-    private async Task AskProgressAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call, CancellationToken stop)
+    private async Task AskProgressAsync(
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call,
+        CancellationToken stop
+    )
     {
         try
         {
@@ -164,11 +198,24 @@ internal sealed class WatchClient
             {
                 await Task.Delay(_random.Next(ProgressEvery), stop);
                 if (!_habit.AsksProgress && !_finishing)
+                {
                     continue;
-                await call.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, stop);
+                }
+
+                await call.RequestStream.WriteAsync(
+                    new WatchRequest { ProgressRequest = new WatchProgressRequest() },
+                    stop
+                );
             }
         }
-        catch (Exception e) when (e is RpcException or HttpRequestException or IOException or OperationCanceledException or InvalidOperationException)
+        catch (Exception e)
+            when (e
+                    is RpcException
+                        or HttpRequestException
+                        or IOException
+                        or OperationCanceledException
+                        or InvalidOperationException
+            )
         {
             // The stream has ended; its reader notices that too.
         }
@@ -187,7 +234,9 @@ internal sealed class WatchClient
             case WatchReplyKind.Events:
                 Interlocked.Add(ref _told, reply.Events.Count);
                 if (_habit.Scribe)
+                {
                     _book.Add(reply);
+                }
 
                 // After a fragment, the next stream asks for the whole revision again.
                 _next = Math.Max(_next, reply.Events[^1].Revision + (reply.IsFragment ? 0 : 1));
@@ -208,17 +257,28 @@ internal sealed class WatchClient
 
     private static WatchReply Translate(WatchResponse response)
     {
-        var events = response.Events.Select(e => new SeenEvent(
-            e.Kv.ModRevision,
-            e.Kv.Key.ToStringUtf8(),
-            e.Type == Mvccpb.Event.Types.EventType.Delete ? null : e.Kv.Value.ToStringUtf8(),
-            e.PrevKv?.Value.ToStringUtf8(),
-            e.Kv.CreateRevision,
-            e.Kv.Version)).ToArray();
-        var kind = response.Canceled ? WatchReplyKind.Canceled
+        var events = response
+            .Events.Select(e => new SeenEvent(
+                e.Kv.ModRevision,
+                e.Kv.Key.ToStringUtf8(),
+                e.Type == Mvccpb.Event.Types.EventType.Delete ? null : e.Kv.Value.ToStringUtf8(),
+                e.PrevKv?.Value.ToStringUtf8(),
+                e.Kv.CreateRevision,
+                e.Kv.Version
+            ))
+            .ToArray();
+        var kind =
+            response.Canceled ? WatchReplyKind.Canceled
             : response.Created ? WatchReplyKind.Created
             : events.Length > 0 ? WatchReplyKind.Events
             : WatchReplyKind.Progress;
-        return new WatchReply(HistoryRecorder.Now, kind, response.Header.Revision, events, response.Fragment, response.CompactRevision);
+        return new WatchReply(
+            HistoryRecorder.Now,
+            kind,
+            response.Header.Revision,
+            events,
+            response.Fragment,
+            response.CompactRevision
+        );
     }
 }

@@ -3,7 +3,9 @@ using PaxosStore.Cluster.Tests.Processes;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
-/// <summary>Eight clients that watch, each with other habits, and for each node a scribe that records the log.</summary>
+/// <summary>
+/// Eight clients that watch, each with other habits, and for each node a scribe that records the log.
+/// </summary>
 internal sealed class Watchers : IAsyncDisposable
 {
     private static readonly WatchHabit[] Habits =
@@ -12,10 +14,20 @@ internal sealed class Watchers : IAsyncDisposable
         new("") { Fragment = true },
         new("load/") { Previous = true },
         new("load/") { NoDelete = true, AsksProgress = true },
-        new("load/") { NoPut = true, Previous = true, LeavesAfter = 3_000 },
+        new("load/")
+        {
+            NoPut = true,
+            Previous = true,
+            LeavesAfter = 3_000,
+        },
         new("lease/") { Previous = true, AsksProgress = true },
         new("") { LeavesAfter = 800 },
-        new("") { Wanders = true, LeavesAfter = 1_500, AsksProgress = true },
+        new("")
+        {
+            Wanders = true,
+            LeavesAfter = 1_500,
+            AsksProgress = true,
+        },
     ];
 
     private readonly CancellationTokenSource _stop = new();
@@ -25,7 +37,12 @@ internal sealed class Watchers : IAsyncDisposable
     public Watchers(TestCluster cluster, LogBook book, int seed)
     {
         var scribes = cluster.Nodes.Select(_ => new WatchHabit("") { Scribe = true, AsksProgress = true });
-        _clients = [.. Habits.Concat(scribes).Select((h, i) => new WatchClient(cluster, book, h, i, unchecked(seed * 17 + i), _stop.Token))];
+        _clients =
+        [
+            .. Habits
+                .Concat(scribes)
+                .Select((h, i) => new WatchClient(cluster, book, h, i, unchecked(seed * 17 + i), _stop.Token)),
+        ];
     }
 
     /// <summary>Number of events that all watchers received.</summary>
@@ -35,17 +52,24 @@ internal sealed class Watchers : IAsyncDisposable
     public IReadOnlyList<Subscription> Subscriptions => [.. _clients.SelectMany(c => c.Subscriptions)];
 
     /// <summary>
-    /// Waits until all watchers that follow to the end have received everything up to a revision; returns false after <paramref name="limit"/>.
+    /// Waits until all watchers that follow to the end have received everything up to a revision; returns false after
+    /// <paramref name="limit"/>.
     /// </summary>
     public async Task<bool> KnowAsync(long revision, TimeSpan limit)
     {
         var end = HistoryRecorder.Now + (long)limit.TotalNanoseconds;
         foreach (var client in _clients)
+        {
             client.Finish();
+        }
+
         while (_clients.Any(c => c.FollowsToTheEnd && c.Covered < revision))
         {
             if (HistoryRecorder.Now > end)
+            {
                 return false;
+            }
+
             await Task.Delay(20);
         }
 

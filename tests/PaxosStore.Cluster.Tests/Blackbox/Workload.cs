@@ -5,8 +5,9 @@ using PaxosStore.Cluster.Tests.Processes;
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
 /// <summary>
-/// Clients that read (linearizable and serializable, single keys and ranges), write, compare-and-set, delete, and hold keys by leases, at any node. They share
-/// ten keys, and move on to new ones now and then, because the search for a linearization can't handle too many operations on one key.
+/// Clients that read (linearizable and serializable, single keys and ranges), write, compare-and-set, delete, and hold
+/// keys by leases, at any node. They share ten keys, and move on to new ones now and then, because the search for a
+/// linearization can't handle too many operations on one key.
 /// </summary>
 internal sealed class Workload : IAsyncDisposable
 {
@@ -27,7 +28,12 @@ internal sealed class Workload : IAsyncDisposable
     {
         _cluster = cluster;
         _recorder = recorder;
-        _clients = [.. Enumerable.Range(0, clients).Select(i => Task.Run(() => RunClientAsync(new Random(unchecked(seed * 31 + i)))))];
+        _clients =
+        [
+            .. Enumerable
+                .Range(0, clients)
+                .Select(i => Task.Run(() => RunClientAsync(new Random(unchecked(seed * 31 + i))))),
+        ];
     }
 
     /// <summary>Lets every client finish its last operation.</summary>
@@ -52,7 +58,10 @@ internal sealed class Workload : IAsyncDisposable
         {
             var set = Interlocked.Increment(ref _operations) / OperationsPerKeySet;
             var done = await client.StepAsync(connections.Any(random, except: avoided), $"load/{set:D4}/");
-            avoided = done.Outcome == Outcome.Info ? done.Node : random.Next(20) == 0 ? null : avoided;
+            avoided =
+                done.Outcome == Outcome.Info ? done.Node
+                : random.Next(20) == 0 ? null
+                : avoided;
             await Task.Delay(done.Outcome == Outcome.Ok ? Pace : AfterError);
         }
     }
@@ -67,27 +76,35 @@ internal sealed class Workload : IAsyncDisposable
         public async Task<Operation> StepAsync(NodeClient node, string prefix)
         {
             var key = prefix + random.Next(KeysAtOnce);
-            var done = await (random.Next(100) switch
-            {
-                < 25 => client.GetAsync(node, key, Limit),
-                < 35 => client.GetAsync(node, key, Limit, serializable: true),
-                < 40 => client.RangeAsync(node, prefix, Limit, serializable: random.Next(2) == 0),
-                < 60 => client.PutAsync(node, key, Limit),
-                < 80 => client.CompareAndSetAsync(node, key, _known.GetValueOrDefault(key), Limit),
-                < 88 => client.DeleteAsync(node, key, Limit),
-                _ => LeaseStepAsync(node),
-            });
+            var done = await (
+                random.Next(100) switch
+                {
+                    < 25 => client.GetAsync(node, key, Limit),
+                    < 35 => client.GetAsync(node, key, Limit, serializable: true),
+                    < 40 => client.RangeAsync(node, prefix, Limit, serializable: random.Next(2) == 0),
+                    < 60 => client.PutAsync(node, key, Limit),
+                    < 80 => client.CompareAndSetAsync(node, key, _known.GetValueOrDefault(key), Limit),
+                    < 88 => client.DeleteAsync(node, key, Limit),
+                    _ => LeaseStepAsync(node),
+                }
+            );
             if (done.Outcome == Outcome.Ok && done.Key == key)
+            {
                 _known[key] = done switch
                 {
                     { Kind: OperationKind.Get } or { Kind: OperationKind.CompareAndSet, Succeeded: false } => done.Seen,
                     { Kind: OperationKind.Delete } => null,
                     _ => done.Value,
                 };
+            }
+
             return done;
         }
 
-        /// <summary>Grants a lease, attaches keys to it and reads them, keeps the lease alive now and then, and revokes it or lets it expire.</summary>
+        /// <summary>
+        /// Grants a lease, attaches keys to it and reads them, keeps the lease alive now and then, and revokes it or
+        /// lets it expire.
+        /// </summary>
         private async Task<Operation> LeaseStepAsync(NodeClient node)
         {
             if (_lease == 0)
@@ -95,7 +112,11 @@ internal sealed class Workload : IAsyncDisposable
                 var lease = Interlocked.Increment(ref _leases);
                 var granted = await client.GrantAsync(node, lease, random.Next(1, 4), Limit);
                 if (granted.Outcome == Outcome.Ok)
-                    (_lease, _leaseKey) = (lease, $"lease/{lease}/");
+                {
+                    _lease = lease;
+                    _leaseKey = $"lease/{lease}/";
+                }
+
                 return granted;
             }
 
@@ -122,8 +143,14 @@ internal sealed class Workload : IAsyncDisposable
         /// <summary>Forgets a lease that has ended.</summary>
         private Operation Ended(Operation done)
         {
-            if (done.Outcome == Outcome.Fail || done is { Kind: OperationKind.LeaseKeepAlive, Outcome: Outcome.Ok, Succeeded: false })
+            if (
+                done.Outcome == Outcome.Fail
+                || done is { Kind: OperationKind.LeaseKeepAlive, Outcome: Outcome.Ok, Succeeded: false }
+            )
+            {
                 _lease = 0;
+            }
+
             return done;
         }
     }

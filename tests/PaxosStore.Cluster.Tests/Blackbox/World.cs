@@ -34,7 +34,8 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
 
     public void Violate(string what) => _violations.Enqueue(what);
 
-    public void Mark(string what, string nodes, long from) => _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
+    public void Mark(string what, string nodes, long from) =>
+        _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
 
     /// <summary>The nodes that a plan's target means now.</summary>
     public IReadOnlyList<NodeProcess> Find(string target)
@@ -42,7 +43,10 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
         var nodes = cluster.Nodes;
         var shuffled = nodes.ToArray();
         lock (_random)
+        {
             _random.Shuffle(shuffled);
+        }
+
         var leader = nodes.FirstOrDefault(n => n.Name == leaders.Current) ?? shuffled[0];
         return target switch
         {
@@ -67,7 +71,10 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
         foreach (var node in nodes)
         {
             if (!node.IsRunning && cluster.Nodes.Contains(node))
+            {
                 node.Start();
+            }
+
             _taken.TryRemove(node, out _);
         }
     }
@@ -77,11 +84,18 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
     {
         while (!stop.IsCancellationRequested)
         {
-            foreach (var node in cluster.Nodes.Where(n => n is { WasStarted: true, IsRunning: false } && _taken.TryAdd(n, true)))
+            foreach (
+                var node in cluster.Nodes.Where(n =>
+                    n is { WasStarted: true, IsRunning: false } && _taken.TryAdd(n, true)
+                )
+            )
             {
                 // A fault may have released the node, and started it again, a moment ago.
                 if (!node.IsRunning && cluster.Nodes.Contains(node))
+                {
                     Violate($"{node} ended by itself: exit code {node.ExitCode}\n{node.LogTail}");
+                }
+
                 Release([node]);
             }
 
@@ -90,10 +104,12 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
     }
 
     /// <summary>Waits for the duration of a fault, or until all faults are healed.</summary>
-    public static Task LastAsync(PlannedFault fault, CancellationToken heal) => LastAsync(TimeSpan.FromSeconds(fault.Seconds), heal);
+    public static Task LastAsync(PlannedFault fault, CancellationToken heal) =>
+        LastAsync(TimeSpan.FromSeconds(fault.Seconds), heal);
 
     /// <summary>Waits for a time, or until all faults are healed.</summary>
-    public static async Task LastAsync(TimeSpan time, CancellationToken heal) => await Task.WhenAny(Task.Delay(time, heal));
+    public static async Task LastAsync(TimeSpan time, CancellationToken heal) =>
+        await Task.WhenAny(Task.Delay(time, heal));
 }
 
 /// <summary>The credentials of the clients.</summary>

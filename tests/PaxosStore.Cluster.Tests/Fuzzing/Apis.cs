@@ -9,24 +9,25 @@ internal abstract class Api : IDisposable
     public virtual bool CountsGrants => false;
 
     /// <summary>Prepares the attack with a name.</summary>
-    public static async Task<Api> OpenAsync(string name, Prey prey) => name switch
-    {
-        "grpc" => new FrameApi(prey),
-        "protobuf" => new MessageApi(prey),
-        "json" => new JsonApi(prey),
-        "url" => new UrlApi(prey),
-        "tls" => await HandshakeApi.CreateAsync(prey),
-        "consul" => new ConsulApi(prey),
-        "zookeeper" => new ZooKeeperApi(prey),
-        "dns" => new DnsApi(prey),
-        _ => throw new ArgumentException($"there is no API {name}"),
-    };
+    public static async Task<Api> OpenAsync(string name, Prey prey) =>
+        name switch
+        {
+            "grpc" => new FrameApi(prey),
+            "protobuf" => new MessageApi(prey),
+            "json" => new JsonApi(prey),
+            "url" => new UrlApi(prey),
+            "tls" => await HandshakeApi.CreateAsync(prey),
+            "consul" => new ConsulApi(prey),
+            "zookeeper" => new ZooKeeperApi(prey),
+            "dns" => new DnsApi(prey),
+            _ => throw new ArgumentException($"there is no API {name}"),
+        };
 
-    public virtual void Dispose()
-    {
-    }
+    public virtual void Dispose() { }
 
-    /// <summary>Sends one request and waits for its end. Returns its name, or null if its answer may take long.</summary>
+    /// <summary>
+    /// Sends one request and waits for its end. Returns its name, or null if its answer may take long.
+    /// </summary>
     public abstract Task<string?> AttackAsync(Random random);
 
     /// <summary>Prepares the phase that the node has just entered.</summary>

@@ -14,8 +14,27 @@ internal sealed partial class ConsulApi(Prey prey) : Api
 
     private static readonly string[] Parameters =
     [
-        "index", "index=1&wait", "hash", "cas", "flags", "acquire", "release", "keys&separator", "filter", "tag", "near",
-        "node-meta", "dc", "stale", "token", "note", "reason", "name", "node", "service", "pretty",
+        "index",
+        "index=1&wait",
+        "hash",
+        "cas",
+        "flags",
+        "acquire",
+        "release",
+        "keys&separator",
+        "filter",
+        "tag",
+        "near",
+        "node-meta",
+        "dc",
+        "stale",
+        "token",
+        "note",
+        "reason",
+        "name",
+        "node",
+        "service",
+        "pretty",
     ];
 
     // What the generator leaves out, because two servers would answer differently.
@@ -31,10 +50,14 @@ internal sealed partial class ConsulApi(Prey prey) : Api
         new("DELETE", "/v1/acl/policy/{policy}"),
         new("PUT", "/v1/agent/check/register", """{"Name":"t","TCP":"x:1","Interval":"1s","Timeout":"1s"}"""),
         new("PUT", "/v1/agent/check/register", """{"Name":"a","AliasService":"probed","AliasNode":"n1"}"""),
-        new("PUT", "/v1/agent/service/register", """
+        new(
+            "PUT",
+            "/v1/agent/service/register",
+            """
             {"Name":"probed","Weights":{"Passing":1,"Warning":1},"Check":{"HTTP":"http://x","Interval":"1s",
             "Method":"GET","Header":{"a":["b"]},"FailuresBeforeCritical":1,"DeregisterCriticalServiceAfter":"1m"}}
-            """),
+            """
+        ),
         new("PUT", "/v1/snapshot", "{}"),
         new("GET", "/v1/agent/self"),
         new("GET", "/v1/agent/members"),
@@ -80,7 +103,8 @@ internal sealed partial class ConsulApi(Prey prey) : Api
                 body = Damage.Do(body, random, most: 3, JsonApi.Splinters);
                 break;
             case 7 when mayDamage:
-                var whole = $"{request.Method} {target} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                var whole =
+                    $"{request.Method} {target} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
                     + (prey.Access == Access.Root ? $"Authorization: {Prey.BasicAuthentication}\r\n" : "")
                     + $"Content-Length: {body.Length}\r\n\r\n{text}";
                 var bytes = Damage.Do(Encoding.UTF8.GetBytes(whole), random, most: 3, JsonApi.Splinters);
@@ -102,7 +126,9 @@ internal sealed partial class ConsulApi(Prey prey) : Api
         {
             using var response = await _http.SendAsync(message, limit.Token);
             if (response.StatusCode == HttpStatusCode.OK)
+            {
                 Learn(request, await response.Content.ReadAsStringAsync(limit.Token));
+            }
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {
@@ -115,26 +141,37 @@ internal sealed partial class ConsulApi(Prey prey) : Api
     private void Learn(ConsulRequest request, string reply)
     {
         if (request.Method == "PUT" && GuardedPath().IsMatch(request.Target))
+        {
             CountGrant();
+        }
+
         if (request.Keeps is { } name && IdInReply().Match(reply) is { Success: true } id)
+        {
             _ids[name] = id.Groups[1].Value;
+        }
     }
 
-    private string Fill(string text) => Placeholder()
-        .Replace(text, match => _ids.GetValueOrDefault(match.Groups[1].Value, "0"))
-        .Replace("\"http://x\"", "\"http://127.0.0.1:1\"", StringComparison.Ordinal)
-        .Replace("\"x:1\"", "\"127.0.0.1:1\"", StringComparison.Ordinal);
+    private string Fill(string text) =>
+        Placeholder()
+            .Replace(text, match => _ids.GetValueOrDefault(match.Groups[1].Value, "0"))
+            .Replace("\"http://x\"", "\"http://127.0.0.1:1\"", StringComparison.Ordinal)
+            .Replace("\"x:1\"", "\"127.0.0.1:1\"", StringComparison.Ordinal);
 
-    private static JsonNode? WithExtremes(JsonNode? node, Random random) => node switch
-    {
-        JsonValue when node.ToString().Contains("127.0.0.1", StringComparison.Ordinal) => node.DeepClone(),
-        _ when random.Next(30) == 0 => JsonNode.Parse(random.Pick("null", "[null]", "{\"\":null}", "true", "1e999")),
-        JsonObject fields => new JsonObject(fields.Select(f => KeyValuePair.Create(f.Key, WithExtremes(f.Value, random)))),
-        JsonArray items => new JsonArray([.. items.Select(item => WithExtremes(item, random))]),
-        _ when random.Next(4) > 0 => node?.DeepClone(),
-        JsonValue value when value.TryGetValue(out long _) || random.Next(6) == 0 => random.Pick(Extremes.Numbers),
-        _ => random.Pick(Extremes.Texts),
-    };
+    private static JsonNode? WithExtremes(JsonNode? node, Random random) =>
+        node switch
+        {
+            JsonValue when node.ToString().Contains("127.0.0.1", StringComparison.Ordinal) => node.DeepClone(),
+            _ when random.Next(30) == 0 => JsonNode.Parse(
+                random.Pick("null", "[null]", "{\"\":null}", "true", "1e999")
+            ),
+            JsonObject fields => new JsonObject(
+                fields.Select(f => KeyValuePair.Create(f.Key, WithExtremes(f.Value, random)))
+            ),
+            JsonArray items => new JsonArray([.. items.Select(item => WithExtremes(item, random))]),
+            _ when random.Next(4) > 0 => node?.DeepClone(),
+            JsonValue value when value.TryGetValue(out long _) || random.Next(6) == 0 => random.Pick(Extremes.Numbers),
+            _ => random.Pick(Extremes.Texts),
+        };
 
     [GeneratedRegex(@"\{(\w+)\}")]
     private static partial Regex Placeholder();

@@ -6,13 +6,17 @@ internal static class Damage
     private static readonly byte[] Extremes = [0, 1, 0x7F, 0x80, 0xFE, 0xFF];
 
     /// <summary>
-    /// Changes bytes in up to <paramref name="most"/> places, possibly none. <paramref name="splinters"/> are pieces with a meaning in the format, to insert.
+    /// Changes bytes in up to <paramref name="most"/> places, possibly none. <paramref name="splinters"/> are pieces
+    /// with a meaning in the format, to insert.
     /// </summary>
     public static byte[] Do(byte[] whole, Random random, int most, byte[][] splinters)
     {
         var bytes = whole.ToList();
         for (var n = random.Next(most + 1); n > 0; n--)
+        {
             Wound(bytes, random, splinters);
+        }
+
         return [.. bytes];
     }
 

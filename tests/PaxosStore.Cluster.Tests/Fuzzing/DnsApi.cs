@@ -10,13 +10,30 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 internal sealed class DnsApi(Prey prey) : Api
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
-    private static readonly byte[][] Splinters = [[0xC0, 12], [0xC0, 0], [0xFF, 0xFF], [63], [64], [0], [1, 46]];
+    private static readonly byte[][] Splinters =
+    [
+        [0xC0, 12],
+        [0xC0, 0],
+        [0xFF, 0xFF],
+        [63],
+        [64],
+        [0],
+        [1, 46],
+    ];
     private static readonly int[] Types = [0, 1, 1, 2, 5, 6, 12, 16, 28, 33, 33, 41, 252, 255, 65535];
 
     private static readonly string[] Names =
     [
-        "web.service.consul", "v1.web.service.dc1.consul", "_web._tcp.service.consul", "_web._v1.consul", "consul",
-        "n1.node.consul", "x.node.consul", "7f000001.addr.dc1.consul", "1.0.0.127.in-addr.arpa", "1.0.ip6.arpa",
+        "web.service.consul",
+        "v1.web.service.dc1.consul",
+        "_web._tcp.service.consul",
+        "_web._v1.consul",
+        "consul",
+        "n1.node.consul",
+        "x.node.consul",
+        "7f000001.addr.dc1.consul",
+        "1.0.0.127.in-addr.arpa",
+        "1.0.ip6.arpa",
         "web.query.consul",
     ];
 
@@ -35,18 +52,29 @@ internal sealed class DnsApi(Prey prey) : Api
     {
         _http.DefaultRequestHeaders.Authorization = prey.Access == Access.Open ? null : Prey.BasicAuthentication;
         if (prey.Access == Access.Open)
+        {
             await PutAsync("/v1/catalog/register", """{"Node":"known","Address":"127.0.0.1"}""");
+        }
+
         if (prey.Access != Access.Root)
+        {
             return;
+        }
+
         await PutAsync("/v1/acl/bootstrap", "");
         await PutAsync(
-            "/v1/acl/token/00000000-0000-0000-0000-000000000002", """{"Policies":[{"Name":"global-management"}]}""");
+            "/v1/acl/token/00000000-0000-0000-0000-000000000002",
+            """{"Policies":[{"Name":"global-management"}]}"""
+        );
     }
 
     public override async Task<string?> AttackAsync(Random random)
     {
         if (random.Next(30) == 0)
+        {
             await RegisterAsync(random);
+        }
+
         var labels = random.Pick(Names).Split('.').Select(l => random.Next(8) == 0 ? random.Pick(Extremes.Texts) : l);
         int? payloadSize = random.Next(2) == 0 ? random.Pick(0, 1, 512, 4096, 65535) : null;
         var query = Damage.Do(Query(labels, random.Pick(Types), payloadSize), random, most: 2, Splinters);
@@ -69,12 +97,14 @@ internal sealed class DnsApi(Prey prey) : Api
         do
         {
             reply = (await udp.ReceiveAsync(limit.Token)).Buffer;
-        }
-        while (!reply.AsSpan(12).StartsWith(valid.AsSpan(12)));
+        } while (!reply.AsSpan(12).StartsWith(valid.AsSpan(12)));
 
         var answers = BinaryPrimitives.ReadUInt16BigEndian(reply.AsSpan(6));
         if (answers > 0)
+        {
             CountGrant();
+        }
+
         return "a query over UDP";
     }
 

@@ -13,9 +13,17 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <param name="SlowestHonest">Longest wait of the honest client for an answer.</param>
 /// <param name="HonestCalls">Number of the honest client's calls.</param>
 /// <param name="PeakMegabytes">Largest resident memory of the node during the attack.</param>
-internal sealed record FuzzResult(long Requests, Wait SlowestAnswer, Wait SlowestHonest, long HonestCalls, double PeakMegabytes);
+internal sealed record FuzzResult(
+    long Requests,
+    Wait SlowestAnswer,
+    Wait SlowestHonest,
+    long HonestCalls,
+    double PeakMegabytes
+);
 
-/// <summary>A wait for an answer: its length, the request, and its end, which leads to the right lines of the node's log.</summary>
+/// <summary>
+/// A wait for an answer: its length, the request, and its end, which leads to the right lines of the node's log.
+/// </summary>
 internal readonly record struct Wait(TimeSpan Took, string What, DateTimeOffset At)
 {
     public override string ToString() => $"{Took.TotalMilliseconds:F0} ms ({What}, until {At:HH:mm:ss.fff})";
@@ -39,7 +47,10 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
         using var stop = new CancellationTokenSource();
         var honest = Task.Run(() => BeHonestAsync(stop.Token));
         var watching = Task.Run(() => WatchMemoryAsync(stop.Token));
-        var attackers = Enumerable.Range(0, Attackers).Select(i => Task.Run(() => AttackAsync(new Random(seed + i), duration))).ToArray();
+        var attackers = Enumerable
+            .Range(0, Attackers)
+            .Select(i => Task.Run(() => AttackAsync(new Random(seed + i), duration)))
+            .ToArray();
         try
         {
             await Task.WhenAll(attackers);
@@ -65,7 +76,9 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
             var what = await api.AttackAsync(random);
             Interlocked.Increment(ref _requests);
             if (what is not null)
+            {
                 Note(ref _slowestAnswer, what, start);
+            }
         }
     }
 
@@ -73,7 +86,9 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
     {
         var took = Stopwatch.GetElapsedTime(start);
         lock (_gate)
+        {
             slowest = took > slowest.Took ? new Wait(took, what, DateTimeOffset.UtcNow) : slowest;
+        }
     }
 
     // Writes and reads on the plain port, and now and then over a new TLS connection.
@@ -85,7 +100,13 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
         {
             if (calls % 10 == 9)
             {
-                using var secure = new NodeClient("honest", $"https://127.0.0.1:{prey.SecurePort}", trust, () => prey.RootToken, Limit);
+                using var secure = new NodeClient(
+                    "honest",
+                    $"https://127.0.0.1:{prey.SecurePort}",
+                    trust,
+                    () => prey.RootToken,
+                    Limit
+                );
                 await UseAsync(secure, "over a new connection with TLS");
             }
             else
@@ -105,16 +126,27 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
         var key = ByteString.CopyFromUtf8("honest");
         try
         {
-            await TimeAsync($"put {how}", () => client.Kv.PutAsync(new PutRequest { Key = key, Value = key }, deadline: NodeClient.Within(Limit)));
-            await TimeAsync($"get {how}", () => client.Kv.RangeAsync(new RangeRequest { Key = key }, deadline: NodeClient.Within(Limit)));
+            await TimeAsync($"put {how}", () =>
+                client.Kv.PutAsync(new PutRequest { Key = key, Value = key }, deadline: NodeClient.Within(Limit))
+            );
+            await TimeAsync($"get {how}", () =>
+                client.Kv.RangeAsync(new RangeRequest { Key = key }, deadline: NodeClient.Within(Limit))
+            );
         }
         catch (RpcException e) when (e.StatusCode is StatusCode.ResourceExhausted or StatusCode.DataLoss)
         {
             // An attacker has raised an alarm, as every client may while users are off.
-            var raised = await TimeAsync("alarms", () => client.Maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get }));
+            var raised = await TimeAsync("alarms", () =>
+                client.Maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get })
+            );
             foreach (var alarm in raised.Alarms)
             {
-                var off = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
+                var off = new AlarmRequest
+                {
+                    Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                    MemberID = alarm.MemberID,
+                    Alarm = alarm.Alarm,
+                };
                 await TimeAsync("alarm off", () => client.Maintenance.AlarmAsync(off));
             }
         }

@@ -6,7 +6,10 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>Under broken requests a node stays up, answers quickly, needs little memory and logs no error. <c>scripts/fuzz.sh</c> attacks for longer.</summary>
+/// <summary>
+/// Under broken requests a node stays up, answers quickly, needs little memory and logs no error.
+/// <c>scripts/fuzz.sh</c> attacks for longer.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public class FuzzTests(ITestOutputHelper output)
 {
@@ -44,7 +47,6 @@ public class FuzzTests(ITestOutputHelper output)
             $"--zookeeper-listen-urls=tcp://127.0.0.1:{zooKeeper}",
             "--zookeeper-enforce-quota",
             "--bcrypt-cost=4",
-
             // A compaction during the restart would change the hash.
             "--auto-compaction-retention=0",
         ];
@@ -70,18 +72,24 @@ public class FuzzTests(ITestOutputHelper output)
                 var result = await run.RunAsync(TimeSpan.FromSeconds(seconds) / phases.Length);
                 var after = await SettleAsync(node, before + KeptMegabytes);
                 var grants = attack.TakeGrants();
-                Figures.Tell(output,
-                    $"{title}, {access}: {result.Requests} requests{(attack.CountsGrants ? $", {grants} grants" : "")}, "
-                    + $"slowest answer {result.SlowestAnswer}; honest client: {result.HonestCalls} calls, "
-                    + $"slowest {result.SlowestHonest}; resident {before:F0} MB before, "
-                    + $"{result.PeakMegabytes:F0} MB at most, {after:F0} MB after");
+                Figures.Tell(
+                    output,
+                    $"{title}, {access}: {result.Requests} "
+                        + $"requests{(attack.CountsGrants ? $", {grants} grants" : "")}, slowest answer "
+                        + $"{result.SlowestAnswer}; honest client: {result.HonestCalls} calls, slowest "
+                        + $"{result.SlowestHonest}; resident {before:F0} MB before, {result.PeakMegabytes:F0} MB at "
+                        + $"most, {after:F0} MB after"
+                );
 
                 Assert.True(node.IsRunning, "the node died");
                 Assert.True(result.Requests > 0 && result.HonestCalls > 0, "nothing was tried");
                 Assert.True(result.SlowestHonest.Took < longest, $"an honest client waited {result.SlowestHonest}");
                 Assert.True(result.SlowestAnswer.Took < longest, $"an answer took {result.SlowestAnswer}");
                 Assert.True(result.PeakMegabytes < CapMegabytes, $"the node used {result.PeakMegabytes:F0} MB");
-                Assert.True(after < before + KeptMegabytes, $"the node had {before:F0} MB before and keeps {after:F0} MB");
+                Assert.True(
+                    after < before + KeptMegabytes,
+                    $"the node had {before:F0} MB before and keeps {after:F0} MB"
+                );
                 var expectsGrants = attack.CountsGrants && access != Access.Anonymous;
                 Assert.True(expectsGrants ? grants > 0 : grants == 0, $"{grants} grants in the phase {access}");
             }
@@ -97,11 +105,20 @@ public class FuzzTests(ITestOutputHelper output)
     // The runtime returns memory to the system with a delay.
     private static async Task<double> SettleAsync(NodeProcess node, double enough)
     {
-        for (var watch = Stopwatch.StartNew(); node.ResidentMegabytes > enough && watch.Elapsed < Return;)
+        for (var watch = Stopwatch.StartNew(); node.ResidentMegabytes > enough && watch.Elapsed < Return; )
+        {
             await Task.Delay(200);
+        }
+
         return node.ResidentMegabytes;
     }
 
-    private static IEnumerable<string> Faults(string log) => log.Split('\n').Where(line =>
-        line.Contains(" ERR ", StringComparison.Ordinal) || line.StartsWith("[ERROR]", StringComparison.Ordinal) || line.Contains(" CRT ", StringComparison.Ordinal) || line.Contains("Unhandled exception", StringComparison.Ordinal));
+    private static IEnumerable<string> Faults(string log) =>
+        log.Split('\n')
+            .Where(line =>
+                line.Contains(" ERR ", StringComparison.Ordinal)
+                || line.StartsWith("[ERROR]", StringComparison.Ordinal)
+                || line.Contains(" CRT ", StringComparison.Ordinal)
+                || line.Contains("Unhandled exception", StringComparison.Ordinal)
+            );
 }

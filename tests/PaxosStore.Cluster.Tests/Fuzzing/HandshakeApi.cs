@@ -5,11 +5,21 @@ using System.Security.Authentication;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>TLS handshakes that are cut, altered, repeated or not TLS at all, or that fail later, on the ports of clients and peers.</summary>
+/// <summary>
+/// TLS handshakes that are cut, altered, repeated or not TLS at all, or that fail later, on the ports of clients and
+/// peers.
+/// </summary>
 internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
-    private static readonly byte[][] Splinters = [[0x16, 3, 1], [0x15, 3, 3, 0, 2, 2, 40], [0x17, 3, 3], [0x80, 0x2E, 1, 0, 2], [0xFF, 0xFF]];
+    private static readonly byte[][] Splinters =
+    [
+        [0x16, 3, 1],
+        [0x15, 3, 3, 0, 2, 2, 40],
+        [0x17, 3, 3],
+        [0x80, 0x2E, 1, 0, 2],
+        [0xFF, 0xFF],
+    ];
 
     public static async Task<HandshakeApi> CreateAsync(Prey prey) => new(prey, await GreetingAsync());
 
@@ -19,14 +29,22 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
         switch (random.Next(4))
         {
             case 0:
-                await RawExchange.RunAsync(port, Damage.Noise(random, random.Next(1, 4000)), abort: random.Next(4) == 0);
+                await RawExchange.RunAsync(
+                    port,
+                    Damage.Noise(random, random.Next(1, 4000)),
+                    abort: random.Next(4) == 0
+                );
                 break;
             case 1:
                 // A damaged message may claim to be longer. Then either side may wait for the rest.
                 await ShakeAsync(port, random);
                 return null;
             default:
-                await RawExchange.RunAsync(port, Damage.Do(hello, random, most: 6, Splinters), abort: random.Next(4) == 0);
+                await RawExchange.RunAsync(
+                    port,
+                    Damage.Do(hello, random, most: 6, Splinters),
+                    abort: random.Next(4) == 0
+                );
                 break;
         }
 
@@ -52,11 +70,12 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
             await tls.WriteAsync(Damage.Noise(random, random.Next(1, 2000)), limit.Token);
             tcp.Client.Shutdown(SocketShutdown.Send);
             var buffer = new byte[4096];
-            while (await tls.ReadAsync(buffer, limit.Token) > 0)
-            {
-            }
+            while (await tls.ReadAsync(buffer, limit.Token) > 0) { }
         }
-        catch (Exception e) when (e is AuthenticationException or IOException or SocketException || (e is OperationCanceledException && limit.IsCancellationRequested))
+        catch (Exception e)
+            when (e is AuthenticationException or IOException or SocketException
+                || (e is OperationCanceledException && limit.IsCancellationRequested)
+            )
         {
             tcp.LingerState = new LingerOption(true, 0);
         }
@@ -91,7 +110,11 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
 
         public override long Length => throw new NotSupportedException();
 
-        public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
+        public override long Position
+        {
+            get => throw new NotSupportedException();
+            set => throw new NotSupportedException();
+        }
 
         public override void Flush() => inner.Flush();
 
@@ -99,16 +122,22 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
 
         public override int Read(byte[] buffer, int offset, int count) => inner.Read(buffer, offset, count);
 
-        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) => inner.ReadAsync(buffer, cancellationToken);
+        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
+            inner.ReadAsync(buffer, cancellationToken);
 
         public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
         public override void SetLength(long value) => throw new NotSupportedException();
 
-        public override void Write(byte[] buffer, int offset, int count) => inner.Write(Passed(buffer.AsMemory(offset, count)).Span);
+        public override void Write(byte[] buffer, int offset, int count) =>
+            inner.Write(Passed(buffer.AsMemory(offset, count)).Span);
 
-        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) => inner.WriteAsync(Passed(buffer), cancellationToken);
+        public override ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer,
+            CancellationToken cancellationToken = default
+        ) => inner.WriteAsync(Passed(buffer), cancellationToken);
 
-        private ReadOnlyMemory<byte> Passed(ReadOnlyMemory<byte> bytes) => _written++ == message ? Damage.Do(bytes.ToArray(), random, most: 4, Splinters) : bytes;
+        private ReadOnlyMemory<byte> Passed(ReadOnlyMemory<byte> bytes) =>
+            _written++ == message ? Damage.Do(bytes.ToArray(), random, most: 4, Splinters) : bytes;
     }
 }

@@ -15,16 +15,49 @@ internal sealed class JsonApi(Prey prey) : Api
     [
         .. new[]
         {
-            "{", "}", "[", "]", "\"", "\\", "\\u", "\\ud800", ",", ":", "null", "-", "1e999", "99999999999999999999", " ", "{\"request_txn\":{\"success\":[", "\"key\":", "\"ID\":\"1\"",
-            "[[[[[[[[", "0x1", "NaN", "true", "/*", "\"AAAA=\"", "1.5",
+            "{",
+            "}",
+            "[",
+            "]",
+            "\"",
+            "\\",
+            "\\u",
+            "\\ud800",
+            ",",
+            ":",
+            "null",
+            "-",
+            "1e999",
+            "99999999999999999999",
+            " ",
+            "{\"request_txn\":{\"success\":[",
+            "\"key\":",
+            "\"ID\":\"1\"",
+            "[[[[[[[[",
+            "0x1",
+            "NaN",
+            "true",
+            "/*",
+            "\"AAAA=\"",
+            "1.5",
         }.Select(Encoding.UTF8.GetBytes),
-        [0xFF], [0xC3], [0], [0xEF, 0xBB, 0xBF],
+        [0xFF],
+        [0xC3],
+        [0],
+        [0xEF, 0xBB, 0xBF],
     ];
 
     // The paths of the gateway with their methods.
-    private static readonly (string Path, MethodDescriptor Method)[] Routes = [.. RandomMessages.Methods.SelectMany(m => PathsOf(m).Select(p => (p, m)))];
+    private static readonly (string Path, MethodDescriptor Method)[] Routes =
+    [
+        .. RandomMessages.Methods.SelectMany(m => PathsOf(m).Select(p => (p, m))),
+    ];
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler()) { BaseAddress = new Uri(prey.Node.ClientUrl), Timeout = MaxWait };
+    private readonly HttpClient _http = new(new SocketsHttpHandler())
+    {
+        BaseAddress = new Uri(prey.Node.ClientUrl),
+        Timeout = MaxWait,
+    };
 
     public override void Dispose()
     {
@@ -38,17 +71,28 @@ internal sealed class JsonApi(Prey prey) : Api
         var waits = RandomMessages.Waits(method);
         var body = Encoding.UTF8.GetBytes(Formatter.Format(RandomMessages.Create(method.InputType, random)));
         if (random.Next(200) == 0)
-            body = Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("{\"success\":[{\"request_txn\":", random.Next(1, 20_000))));
+        {
+            body = Encoding.UTF8.GetBytes(
+                string.Concat(Enumerable.Repeat("{\"success\":[{\"request_txn\":", random.Next(1, 20_000)))
+            );
+        }
+
         using var limit = new CancellationTokenSource(waits ? Glimpse : MaxWait);
         try
         {
             using var request = new HttpRequestMessage(HttpMethod.Post, path);
             request.Content = new ByteArrayContent(Damage.Do(body, random, most: 3, Splinters));
             if (prey.AttackerToken(method) is { } token)
+            {
                 request.Headers.TryAddWithoutValidation("Authorization", token);
+            }
+
             using var response = await _http.SendAsync(request, limit.Token);
             await response.Content.ReadAsByteArrayAsync(limit.Token);
-            Assert.True(response.StatusCode is not HttpStatusCode.BadGateway and not HttpStatusCode.GatewayTimeout, $"{path}: {response.StatusCode}");
+            Assert.True(
+                response.StatusCode is not HttpStatusCode.BadGateway and not HttpStatusCode.GatewayTimeout,
+                $"{path}: {response.StatusCode}"
+            );
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {
@@ -72,7 +116,10 @@ internal sealed class JsonApi(Prey prey) : Api
             "Lease" => [$"/v3/lease/{name["lease".Length..]}", $"/v3/kv/lease/{name["lease".Length..]}"],
             "Cluster" => [$"/v3/cluster/member/{name["member".Length..]}"],
             "Maintenance" => [$"/v3/maintenance/{(name == "moveleader" ? "transfer-leadership" : name)}"],
-            "Auth" when name.StartsWith("auth", StringComparison.Ordinal) && name != "authenticate" => [$"/v3/auth/{name["auth".Length..]}"],
+            "Auth" when name.StartsWith("auth", StringComparison.Ordinal) && name != "authenticate" =>
+            [
+                $"/v3/auth/{name["auth".Length..]}",
+            ],
             "Auth" when name == "authenticate" => ["/v3/auth/authenticate"],
             "Auth" => [$"/v3/auth/{name[..4]}/{Verb(name[4..])}"],
             "Lock" or "Election" => [$"/v3/{method.Service.Name.ToLowerInvariant()}/{name}"],
@@ -80,11 +127,12 @@ internal sealed class JsonApi(Prey prey) : Api
         };
     }
 
-    private static string Verb(string name) => name switch
-    {
-        "changepassword" => "changepw",
-        "grantrole" or "grantpermission" => "grant",
-        "revokerole" or "revokepermission" => "revoke",
-        _ => name,
-    };
+    private static string Verb(string name) =>
+        name switch
+        {
+            "changepassword" => "changepw",
+            "grantrole" or "grantpermission" => "grant",
+            "revokerole" or "revokepermission" => "revoke",
+            _ => name,
+        };
 }

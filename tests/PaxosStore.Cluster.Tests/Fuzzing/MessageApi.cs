@@ -12,9 +12,19 @@ internal sealed class MessageApi(Prey prey) : Api
     private static readonly TimeSpan Glimpse = TimeSpan.FromMilliseconds(30);
     private static readonly Marshaller<byte[]> Raw = Marshallers.Create(bytes => bytes, bytes => bytes);
     private static readonly byte[][] Splinters =
-        [[0x0A, 0xFF, 0xFF, 0xFF, 0xFF, 0x07], [0x0B], [0x0C], [0xF8, 0x3F, 0x2A], [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1], [0x12, 0x80, 0x01]];
+    [
+        [0x0A, 0xFF, 0xFF, 0xFF, 0xFF, 0x07],
+        [0x0B],
+        [0x0C],
+        [0xF8, 0x3F, 0x2A],
+        [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1],
+        [0x12, 0x80, 0x01],
+    ];
 
-    private readonly GrpcChannel _channel = GrpcChannel.ForAddress(prey.Node.ClientUrl, new GrpcChannelOptions { MaxReceiveMessageSize = null });
+    private readonly GrpcChannel _channel = GrpcChannel.ForAddress(
+        prey.Node.ClientUrl,
+        new GrpcChannelOptions { MaxReceiveMessageSize = null }
+    );
 
     public override void Dispose()
     {
@@ -30,9 +40,20 @@ internal sealed class MessageApi(Prey prey) : Api
         try
         {
             if (method.IsClientStreaming || method.IsServerStreaming)
+            {
                 await StreamAsync(method, random, limit.Token);
+            }
             else
-                await _channel.CreateCallInvoker().AsyncUnaryCall(Call(method, MethodType.Unary), null, Options(method, limit.Token), Bytes(method, random));
+            {
+                await _channel
+                    .CreateCallInvoker()
+                    .AsyncUnaryCall(
+                        Call(method, MethodType.Unary),
+                        null,
+                        Options(method, limit.Token),
+                        Bytes(method, random)
+                    );
+            }
         }
         catch (RpcException)
         {
@@ -44,20 +65,30 @@ internal sealed class MessageApi(Prey prey) : Api
 
     private async Task StreamAsync(MethodDescriptor method, Random random, CancellationToken end)
     {
-        using var call = _channel.CreateCallInvoker().AsyncDuplexStreamingCall(Call(method, MethodType.DuplexStreaming), null, Options(method, end));
+        using var call = _channel
+            .CreateCallInvoker()
+            .AsyncDuplexStreamingCall(Call(method, MethodType.DuplexStreaming), null, Options(method, end));
         for (var n = random.Next(1, 6); n > 0; n--)
-            await call.RequestStream.WriteAsync(Bytes(method, random), end);
-        if (random.Next(2) == 0)
-            await call.RequestStream.CompleteAsync();
-        while (await call.ResponseStream.MoveNext(CancellationToken.None))
         {
+            await call.RequestStream.WriteAsync(Bytes(method, random), end);
         }
+
+        if (random.Next(2) == 0)
+        {
+            await call.RequestStream.CompleteAsync();
+        }
+
+        while (await call.ResponseStream.MoveNext(CancellationToken.None)) { }
     }
 
     private CallOptions Options(MethodDescriptor method, CancellationToken end) =>
-        new(prey.AttackerToken(method) is { } token ? new Metadata { { "token", token } } : null, cancellationToken: end);
+        new(
+            prey.AttackerToken(method) is { } token ? new Metadata { { "token", token } } : null,
+            cancellationToken: end
+        );
 
-    private static Method<byte[], byte[]> Call(MethodDescriptor method, MethodType type) => new(type, method.Service.FullName, method.Name, Raw, Raw);
+    private static Method<byte[], byte[]> Call(MethodDescriptor method, MethodType type) =>
+        new(type, method.Service.FullName, method.Name, Raw, Raw);
 
     private static byte[] Bytes(MethodDescriptor method, Random random) =>
         Damage.Do(RandomMessages.Create(method.InputType, random).ToByteArray(), random, most: 3, Splinters);

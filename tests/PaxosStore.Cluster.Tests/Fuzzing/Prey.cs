@@ -44,17 +44,21 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
 
     public NodeClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
 
-    public HttpClient ConnectToConsul() => new(new SocketsHttpHandler { AllowAutoRedirect = false })
-    {
-        BaseAddress = new Uri($"http://127.0.0.1:{ConsulPort}"),
-    };
+    public HttpClient ConnectToConsul() =>
+        new(new SocketsHttpHandler { AllowAutoRedirect = false })
+        {
+            BaseAddress = new Uri($"http://127.0.0.1:{ConsulPort}"),
+        };
 
     /// <summary>Begins the next phase.</summary>
     public async Task EnterAsync(Access access)
     {
         Access = access;
         if (access != Access.Anonymous)
+        {
             return;
+        }
+
         using var client = Connect();
         await DisarmAsync(client);
         await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = Password });
@@ -72,7 +76,11 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
         var slot = (await client.Maintenance.StatusAsync(new StatusRequest())).RaftAppliedIndex;
 
         // The branch that is not taken fills the log and leaves the state alone.
-        var put = new PutRequest { Key = ByteString.CopyFromUtf8("pad"), Value = ByteString.CopyFrom(new byte[1 << 20]) };
+        var put = new PutRequest
+        {
+            Key = ByteString.CopyFromUtf8("pad"),
+            Value = ByteString.CopyFrom(new byte[1 << 20]),
+        };
         var padding = new TxnRequest { Failure = { new RequestOp { RequestPut = put } } };
         var watch = Stopwatch.StartNew();
         while (SnapshotSlot("written") < slot)
@@ -110,19 +118,23 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
     {
         foreach (var alarm in (await client.Maintenance.AlarmAsync(new AlarmRequest())).Alarms)
         {
-            await client.Maintenance.AlarmAsync(new AlarmRequest
-            {
-                Action = AlarmRequest.Types.AlarmAction.Deactivate,
-                MemberID = alarm.MemberID,
-                Alarm = alarm.Alarm,
-            });
+            await client.Maintenance.AlarmAsync(
+                new AlarmRequest
+                {
+                    Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                    MemberID = alarm.MemberID,
+                    Alarm = alarm.Alarm,
+                }
+            );
         }
     }
 
-    private ulong SnapshotSlot(string verb) => SnapshotLine().Matches(Node.LogSinceStart)
-        .Where(line => line.Groups[1].Value == verb)
-        .Select(line => ulong.Parse(line.Groups[2].Value))
-        .LastOrDefault();
+    private ulong SnapshotSlot(string verb) =>
+        SnapshotLine()
+            .Matches(Node.LogSinceStart)
+            .Where(line => line.Groups[1].Value == verb)
+            .Select(line => ulong.Parse(line.Groups[2].Value))
+            .LastOrDefault();
 
     [GeneratedRegex(@"snapshot (written|loaded) slot=#?(\d+)")]
     private static partial Regex SnapshotLine();

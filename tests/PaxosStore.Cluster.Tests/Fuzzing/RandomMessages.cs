@@ -8,14 +8,47 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 internal static class RandomMessages
 {
     private const int MaxDepth = 5;
-    private static readonly long[] Numbers = [0, 1, 2, 3, -1, 60, 1000, int.MaxValue, int.MinValue, long.MaxValue, long.MinValue];
-    private static readonly string[] Texts = ["", "a", "b", "a/1", "\0", "k", "l", "name", "http://127.0.0.1:1", "\ud7ff\u0301", new string('x', 300)];
+    private static readonly long[] Numbers =
+    [
+        0,
+        1,
+        2,
+        3,
+        -1,
+        60,
+        1000,
+        int.MaxValue,
+        int.MinValue,
+        long.MaxValue,
+        long.MinValue,
+    ];
+    private static readonly string[] Texts =
+    [
+        "",
+        "a",
+        "b",
+        "a/1",
+        "\0",
+        "k",
+        "l",
+        "name",
+        "http://127.0.0.1:1",
+        "\ud7ff\u0301",
+        new string('x', 300),
+    ];
 
     /// <summary>The methods of all services on the port.</summary>
     public static IReadOnlyList<MethodDescriptor> Methods { get; } =
     [
-        .. new[] { RpcReflection.Descriptor, V3Lockpb.LockReflection.Descriptor, V3Electionpb.ElectionReflection.Descriptor, Grpc.Health.V1.HealthReflection.Descriptor }
-            .SelectMany(file => file.Services).SelectMany(service => service.Methods),
+        .. new[]
+        {
+            RpcReflection.Descriptor,
+            V3Lockpb.LockReflection.Descriptor,
+            V3Electionpb.ElectionReflection.Descriptor,
+            Grpc.Health.V1.HealthReflection.Descriptor,
+        }
+            .SelectMany(file => file.Services)
+            .SelectMany(service => service.Methods),
     ];
 
     /// <summary>Whether an answer may take long.</summary>
@@ -28,12 +61,17 @@ internal static class RandomMessages
         foreach (var field in type.Fields.InDeclarationOrder())
         {
             if (random.Next(2) == 0 || (field.FieldType == FieldType.Message && depth >= MaxDepth))
+            {
                 continue;
+            }
+
             if (field.IsRepeated)
             {
                 var list = (System.Collections.IList)field.Accessor.GetValue(message);
                 for (var n = random.Next(4); n > 0; n--)
+                {
                     list.Add(Value(field, random, depth));
+                }
             }
             else
             {
@@ -50,15 +88,22 @@ internal static class RandomMessages
         return field.FieldType switch
         {
             FieldType.Message => Create(field.MessageType, random, depth + 1),
-            FieldType.Enum => Enum.ToObject(field.EnumType.ClrType, random.Next(8) == 0 ? (int)number : random.Next(field.EnumType.Values.Count)),
+            FieldType.Enum => Enum.ToObject(
+                field.EnumType.ClrType,
+                random.Next(8) == 0 ? (int)number : random.Next(field.EnumType.Values.Count)
+            ),
             FieldType.Bool => random.Next(2) == 0,
-            FieldType.Bytes => random.Next(4) == 0 ? ByteString.CopyFrom(Damage.Noise(random, random.Next(200))) : ByteString.CopyFromUtf8(Text(random)),
+            FieldType.Bytes => random.Next(4) == 0
+                ? ByteString.CopyFrom(Damage.Noise(random, random.Next(200)))
+                : ByteString.CopyFromUtf8(Text(random)),
             FieldType.String => Text(random),
             FieldType.Int64 => number,
             FieldType.UInt64 => (ulong)number,
             FieldType.Int32 => (int)number,
             FieldType.UInt32 => (uint)number,
-            var other => throw new InvalidOperationException($"{field.FullName} has a type that this class can't generate yet: {other}"),
+            var other => throw new InvalidOperationException(
+                $"{field.FullName} has a type that this class can't generate yet: {other}"
+            ),
         };
     }
 

@@ -8,7 +8,10 @@ internal static class RawExchange
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
-    /// <summary>An answer, a close and a reset are all correct ends. A server that lets the client wait shows in the time of the call.</summary>
+    /// <summary>
+    /// An answer, a close and a reset are all correct ends. A server that lets the client wait shows in the time of the
+    /// call.
+    /// </summary>
     public static async Task RunAsync(int port, byte[] bytes, bool abort)
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -25,11 +28,10 @@ internal static class RawExchange
 
             socket.Shutdown(SocketShutdown.Send);
             var buffer = new byte[16 * 1024];
-            while (await socket.ReceiveAsync(buffer, limit.Token) > 0)
-            {
-            }
+            while (await socket.ReceiveAsync(buffer, limit.Token) > 0) { }
         }
-        catch (Exception e) when (e is SocketException || (e is OperationCanceledException && limit.IsCancellationRequested))
+        catch (Exception e)
+            when (e is SocketException || (e is OperationCanceledException && limit.IsCancellationRequested))
         {
             socket.LingerState = new LingerOption(true, 0);
         }

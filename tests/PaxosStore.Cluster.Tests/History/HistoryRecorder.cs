@@ -19,18 +19,28 @@ public sealed class HistoryRecorder
     public void Add(Operation operation)
     {
         if (operation.Reads && operation.Outcome != Outcome.Ok)
+        {
             return;
+        }
+
         lock (_gate)
+        {
             _operations.Add(operation with { Id = _operations.Count });
+        }
+
         if (operation.Outcome == Outcome.Ok)
+        {
             Interlocked.Increment(ref _acknowledged);
+        }
     }
 
     /// <summary>All operations so far.</summary>
     public IReadOnlyList<Operation> Snapshot()
     {
         lock (_gate)
+        {
             return [.. _operations];
+        }
     }
 
     /// <summary>Writes one JSON object per line.</summary>

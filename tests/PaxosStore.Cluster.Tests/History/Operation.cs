@@ -9,11 +9,14 @@ public enum OperationKind
     /// <summary>Unconditional write of a unique value.</summary>
     Put,
 
-    /// <summary>Transaction: if the key still holds <see cref="Operation.Expected"/>, write a unique value, else read the key.</summary>
+    /// <summary>
+    /// Transaction: if the key still holds <see cref="Operation.Expected"/>, write a unique value, else read the key.
+    /// </summary>
     CompareAndSet,
 
     /// <summary>
-    /// Transaction: delete the key and write a unique value to its <see cref="Operation.MarkerKey"/>, so that the log shows which operation deleted the key.
+    /// Transaction: delete the key and write a unique value to its <see cref="Operation.MarkerKey"/>, so that the log
+    /// shows which operation deleted the key.
     /// </summary>
     Delete,
 
@@ -85,7 +88,9 @@ public sealed record Operation
     /// <summary>Compare-and-set: whether the comparison held. Delete: whether a key was deleted.</summary>
     public bool Succeeded { get; init; }
 
-    /// <summary>The key's value in the reply to a get, a failed compare-and-set or a delete; null means absent.</summary>
+    /// <summary>
+    /// The key's value in the reply to a get, a failed compare-and-set or a delete; null means absent.
+    /// </summary>
     public string? Seen { get; init; }
 
     /// <summary>Get, range: whether the read is serializable, so that the node answers from its own state.</summary>
@@ -107,12 +112,13 @@ public sealed record Operation
     public string MarkerKey => Key + "#deleted";
 
     /// <summary>Whether the operation changed the state, or may have if its outcome is unknown.</summary>
-    public bool Mutates => Kind switch
-    {
-        OperationKind.Put or OperationKind.Delete => true,
-        OperationKind.CompareAndSet => Outcome == Outcome.Info || Succeeded,
-        _ => false,
-    };
+    public bool Mutates =>
+        Kind switch
+        {
+            OperationKind.Put or OperationKind.Delete => true,
+            OperationKind.CompareAndSet => Outcome == Outcome.Info || Succeeded,
+            _ => false,
+        };
 
     /// <summary>Whether the operation only reads.</summary>
     public bool Reads => Kind is OperationKind.Get or OperationKind.Range;

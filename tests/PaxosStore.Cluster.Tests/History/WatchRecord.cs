@@ -7,7 +7,14 @@ namespace PaxosStore.Cluster.Tests.History;
 /// <param name="Previous">The previous value, if the watcher asked for it and got it.</param>
 /// <param name="CreateRevision">The revision that created the key; 0 for a delete.</param>
 /// <param name="Version">The key's version; 0 for a delete.</param>
-public readonly record struct SeenEvent(long Revision, string Key, string? Value, string? Previous, long CreateRevision, long Version)
+public readonly record struct SeenEvent(
+    long Revision,
+    string Key,
+    string? Value,
+    string? Previous,
+    long CreateRevision,
+    long Version
+)
 {
     /// <summary>The change as it is in the log.</summary>
     public KeyChange Change => new(Revision, Key, Value);
@@ -36,7 +43,14 @@ public enum WatchReplyKind
 /// <param name="Events">Its events, in order.</param>
 /// <param name="IsFragment">Whether the next reply continues this one.</param>
 /// <param name="CompactRevision">The compacted revision, if that is why the watch was canceled; else 0.</param>
-public sealed record WatchReply(long Time, WatchReplyKind Kind, long Revision, IReadOnlyList<SeenEvent> Events, bool IsFragment = false, long CompactRevision = 0);
+public sealed record WatchReply(
+    long Time,
+    WatchReplyKind Kind,
+    long Revision,
+    IReadOnlyList<SeenEvent> Events,
+    bool IsFragment = false,
+    long CompactRevision = 0
+);
 
 /// <summary>One stream of a watch, with all replies until it broke.</summary>
 public sealed class WatchStream(string node, long start, long call)
@@ -57,7 +71,14 @@ public sealed class WatchStream(string node, long start, long call)
 /// <summary>
 /// A client's subscription over all its streams. Each stream continues after the last revision of the one before it.
 /// </summary>
-public sealed class Subscription(int watcher, string prefix, bool previous = false, bool noPut = false, bool noDelete = false, bool fragment = false)
+public sealed class Subscription(
+    int watcher,
+    string prefix,
+    bool previous = false,
+    bool noPut = false,
+    bool noDelete = false,
+    bool fragment = false
+)
 {
     /// <summary>Number of the client.</summary>
     public int Watcher { get; } = watcher;

@@ -2,7 +2,9 @@ using PaxosStore.Cluster.Tests.History;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>The judges accept a thousand histories of a correct store, and reject them once an event is falsified.</summary>
+/// <summary>
+/// The judges accept a thousand histories of a correct store, and reject them once an event is falsified.
+/// </summary>
 public class GoodHistoryTests
 {
     private const int Histories = 1_000;
@@ -26,9 +28,14 @@ public class GoodHistoryTests
         for (var seed = 0; seed < Histories / 10; seed++)
         {
             var store = Store(seed);
-            var read = store.Operations.FindIndex(o => o is { Kind: OperationKind.Get, Seen: not null, Serializable: false });
+            var read = store.Operations.FindIndex(o =>
+                o is { Kind: OperationKind.Get, Seen: not null, Serializable: false }
+            );
             if (read < 0)
+            {
                 continue;
+            }
+
             store.Operations[read] = store.Operations[read] with { Seen = "v-from-nowhere" };
             Assert.False(RevisionWitness.Check(store.Operations, store.Log).IsClean, $"seed {seed}");
             Assert.False(Linearizability.Check(store.Operations).IsClean, $"seed {seed}");
@@ -44,7 +51,10 @@ public class GoodHistoryTests
             var watch = store.Watch(new Subscription(1, "", previous: true));
             var reply = watch.Streams.SelectMany(s => s.Replies).Last(r => r.Events.Count > 0);
             foreach (var stream in watch.Streams)
+            {
                 stream.Replies.Remove(reply);
+            }
+
             Assert.False(WatchWitness.Check([watch], store.Log).IsClean, $"seed {seed}");
         }
     }
@@ -57,12 +67,13 @@ public class GoodHistoryTests
     }
 
     private static IEnumerable<Subscription> Subscriptions(TrueStore store) =>
-    [
-        store.Watch(new Subscription(1, "", previous: true)),
-        store.Watch(new Subscription(2, "", fragment: true)),
-        store.Watch(new Subscription(3, "load/a", noDelete: true)),
-        store.Watch(new Subscription(4, "load/b", previous: true, noPut: true)),
-    ];
+        [
+            store.Watch(new Subscription(1, "", previous: true)),
+            store.Watch(new Subscription(2, "", fragment: true)),
+            store.Watch(new Subscription(3, "load/a", noDelete: true)),
+            store.Watch(new Subscription(4, "load/b", previous: true, noPut: true)),
+        ];
 
-    private static void AssertClean(int seed, Verdict verdict) => Assert.True(verdict.IsClean, $"seed {seed}: {verdict}");
+    private static void AssertClean(int seed, Verdict verdict) =>
+        Assert.True(verdict.IsClean, $"seed {seed}: {verdict}");
 }

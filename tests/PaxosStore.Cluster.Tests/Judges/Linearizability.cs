@@ -4,8 +4,8 @@ using PaxosStore.Cluster.Tests.History;
 namespace PaxosStore.Cluster.Tests.Judges;
 
 /// <summary>
-/// Searches for a linearization of each key (Wing and Gong's search with Lowe's cache). It uses only call and return times and values, and does not trust the
-/// store's revisions. A search that exceeds its budget counts as a violation.
+/// Searches for a linearization of each key (Wing and Gong's search with Lowe's cache). It uses only call and return
+/// times and values, and does not trust the store's revisions. A search that exceeds its budget counts as a violation.
 /// </summary>
 public static class Linearizability
 {
@@ -18,18 +18,21 @@ public static class Linearizability
             var calls = RegisterCalls.From(group);
             var result = new Search(calls, stepsPerKey).Run();
             if (result != Result.Linearizable)
+            {
                 violations.Add($"key {group.Key}, {calls.Count} operations: {Describe(result)}");
+            }
         }
 
         return new Verdict(violations);
     }
 
-    private static string Describe(Result result) => result switch
-    {
-        Result.NotLinearizable => "not linearizable",
-        Result.Unknown => "undecided within the budget, counted as a failure",
-        _ => throw new UnreachableException(),
-    };
+    private static string Describe(Result result) =>
+        result switch
+        {
+            Result.NotLinearizable => "not linearizable",
+            Result.Unknown => "undecided within the budget, counted as a failure",
+            _ => throw new UnreachableException(),
+        };
 
     internal enum Result
     {
@@ -38,7 +41,10 @@ public static class Linearizability
         Unknown,
     }
 
-    /// <summary>The search over one key. A list holds calls and returns in the order of time; placing a call removes it and its return from the list.</summary>
+    /// <summary>
+    /// The search over one key. A list holds calls and returns in the order of time; placing a call removes it and its
+    /// return from the list.
+    /// </summary>
     private sealed class Search(IReadOnlyList<RegisterCall> calls, int budget)
     {
         private readonly ulong[] _done = new ulong[(calls.Count + 63) / 64];
@@ -57,22 +63,35 @@ public static class Linearizability
             while (open > 0)
             {
                 if (budget-- == 0)
+                {
                     return Result.Unknown;
+                }
+
                 if (entry is null || entry.IsReturn)
                 {
-                    // The entry is a return whose call is not placed yet, or the end of the list. So the last choice was wrong.
+                    // The entry is a return whose call is not placed yet, or the end of the list. So the last choice
+                    // was wrong.
                     if (!_chosen.TryPop(out var last))
+                    {
                         return Result.NotLinearizable;
-                    (_state, _idle) = (last.StateBefore, last.IdleBefore);
+                    }
+
+                    _state = last.StateBefore;
+                    _idle = last.IdleBefore;
                     Flip(last.Call.Index);
                     last.Call.PutBack();
                     open += calls[last.Call.Index].Optional ? 0 : 1;
                     entry = last.Call.Next;
                 }
-                else if (MayFollow(calls[entry.Index]) && calls[entry.Index].TryApply(_state, out var next) && Remember(entry.Index, next))
+                else if (
+                    MayFollow(calls[entry.Index])
+                    && calls[entry.Index].TryApply(_state, out var next)
+                    && Remember(entry.Index, next)
+                )
                 {
                     _chosen.Push((entry, _state, _idle));
-                    (_state, _idle) = (next, calls[entry.Index].Optional);
+                    _state = next;
+                    _idle = calls[entry.Index].Optional;
                     entry.Lift();
                     open -= calls[entry.Index].Optional ? 0 : 1;
                     entry = head.Next;
@@ -87,8 +106,8 @@ public static class Linearizability
         }
 
         /// <summary>
-        /// Whether a call may follow. After an optional call only one that depends on the state may, because before any other call the history fits without the
-        /// optional one too.
+        /// Whether a call may follow. After an optional call only one that depends on the state may, because before any
+        /// other call the history fits without the optional one too.
         /// </summary>
         private bool MayFollow(RegisterCall call) => !_idle || call.DependsOnState;
 
@@ -96,7 +115,10 @@ public static class Linearizability
         {
             Flip(index);
             if (_visited.Add(new Visited((ulong[])_done.Clone(), next, calls[index].Optional)))
+            {
                 return true;
+            }
+
             Flip(index);
             return false;
         }
@@ -104,7 +126,8 @@ public static class Linearizability
         private void Flip(int index) => _done[index / 64] ^= 1UL << (index % 64);
 
         /// <summary>
-        /// Builds the list. At equal times calls come before returns, so that they count as concurrent. A call that never returns has no return entry.
+        /// Builds the list. At equal times calls come before returns, so that they count as concurrent. A call that
+        /// never returns has no return entry.
         /// </summary>
         private Entry BuildEntries()
         {
@@ -114,7 +137,10 @@ public static class Linearizability
                 var call = new Entry(i, isReturn: false);
                 events.Add((calls[i].Call, false, call));
                 if (calls[i].Return == Operation.Never)
+                {
                     continue;
+                }
+
                 call.Match = new Entry(i, isReturn: true);
                 events.Add((calls[i].Return, true, call.Match));
             }
@@ -148,13 +174,18 @@ public static class Linearizability
         {
             Unlink(this);
             if (Match is not null)
+            {
                 Unlink(Match);
+            }
         }
 
         public void PutBack()
         {
             if (Match is not null)
+            {
                 Link(Match);
+            }
+
             Link(this);
         }
 
@@ -162,14 +193,18 @@ public static class Linearizability
         {
             entry.Previous!.Next = entry.Next;
             if (entry.Next is not null)
+            {
                 entry.Next.Previous = entry.Previous;
+            }
         }
 
         private static void Link(Entry entry)
         {
             entry.Previous!.Next = entry;
             if (entry.Next is not null)
+            {
                 entry.Next.Previous = entry;
+            }
         }
     }
 
@@ -180,7 +215,8 @@ public static class Linearizability
         private readonly int _state = state;
         private readonly bool _idle = idle;
 
-        public bool Equals(Visited other) => _state == other._state && _idle == other._idle && _done.AsSpan().SequenceEqual(other._done);
+        public bool Equals(Visited other) =>
+            _state == other._state && _idle == other._idle && _done.AsSpan().SequenceEqual(other._done);
 
         public override bool Equals(object? obj) => obj is Visited other && Equals(other);
 
@@ -188,7 +224,10 @@ public static class Linearizability
         {
             var hash = (ulong)_state * 0x9E3779B97F4A7C15UL;
             foreach (var word in _done)
+            {
                 hash = (hash ^ word) * 0xD6E8FEB86659FD93UL ^ (hash >> 29);
+            }
+
             return (int)(hash ^ (hash >> 32));
         }
     }

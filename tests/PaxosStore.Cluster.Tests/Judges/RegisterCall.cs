@@ -2,7 +2,10 @@ using PaxosStore.Cluster.Tests.History;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>One operation on a register: the states that it demands or refuses, and the state that it leaves. States are numbers; 0 means absent.</summary>
+/// <summary>
+/// One operation on a register: the states that it demands or refuses, and the state that it leaves. States are
+/// numbers; 0 means absent.
+/// </summary>
 internal sealed record RegisterCall(long Call, long Return, int? Demands, int? Refuses, int? Leaves)
 {
     /// <summary>Whether the operation need not have happened, because its outcome is unknown.</summary>
@@ -25,25 +28,32 @@ internal sealed class RegisterCalls
     private readonly Dictionary<string, int> _numbers = [];
 
     /// <summary>
-    /// Leaves out a write of unknown outcome whose value no client ever saw. Only blind writes could follow it, and they fit without it too. So the search stays
-    /// small, and the verdict is the same.
+    /// Leaves out a write of unknown outcome whose value no client ever saw. Only blind writes could follow it, and
+    /// they fit without it too. So the search stays small, and the verdict is the same.
     /// </summary>
     public static IReadOnlyList<RegisterCall> From(IEnumerable<Operation> operations)
     {
         var all = operations.ToArray();
         var seen = all.SelectMany(Witnessed).ToHashSet();
         var builder = new RegisterCalls();
-        return [.. all
-            .Where(o => o.Outcome == Outcome.Ok || o.Kind == OperationKind.Delete || seen.Contains(o.Value!))
-            .Select(builder.Translate)];
+        return
+        [
+            .. all.Where(o => o.Outcome == Outcome.Ok || o.Kind == OperationKind.Delete || seen.Contains(o.Value!))
+                .Select(builder.Translate),
+        ];
     }
 
     private static IEnumerable<string> Witnessed(Operation operation)
     {
         if (operation.Seen is not null)
+        {
             yield return operation.Seen;
+        }
+
         if (operation is { Kind: OperationKind.CompareAndSet, Expected: not null })
+        {
             yield return operation.Expected;
+        }
     }
 
     private RegisterCall Translate(Operation o)
@@ -55,7 +65,13 @@ internal sealed class RegisterCalls
             { Kind: OperationKind.Put } => new(o.Call, returned, null, null, Number(o.Value)),
             { Kind: OperationKind.Delete, Outcome: Outcome.Info } => new(o.Call, returned, null, null, 0),
             { Kind: OperationKind.Delete } => new(o.Call, returned, Number(o.Seen), null, 0),
-            { Succeeded: true } or { Outcome: Outcome.Info } => new(o.Call, returned, Number(o.Expected), null, Number(o.Value)),
+            { Succeeded: true } or { Outcome: Outcome.Info } => new(
+                o.Call,
+                returned,
+                Number(o.Expected),
+                null,
+                Number(o.Value)
+            ),
             _ => new(o.Call, returned, Number(o.Seen), Number(o.Expected), null),
         };
     }
@@ -63,9 +79,15 @@ internal sealed class RegisterCalls
     private int Number(string? value)
     {
         if (value is null)
+        {
             return 0;
+        }
+
         if (!_numbers.TryGetValue(value, out var number))
+        {
             _numbers[value] = number = _numbers.Count + 1;
+        }
+
         return number;
     }
 }

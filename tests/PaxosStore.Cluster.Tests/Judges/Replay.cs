@@ -14,7 +14,10 @@ public sealed class Replay
         var live = new Dictionary<string, SeenEvent>();
         _events = new SeenEvent[log.Changes.Count];
         for (var i = 0; i < _events.Length; i++)
+        {
             _events[i] = Next(live, log.Changes[i]);
+        }
+
         State = live;
     }
 
@@ -32,11 +35,23 @@ public sealed class Replay
         var exists = live.TryGetValue(change.Key, out var before);
         var now = change.IsDelete
             ? new SeenEvent(change.Revision, change.Key, null, before.Value, 0, 0)
-            : new SeenEvent(change.Revision, change.Key, change.Value, before.Value, exists ? before.CreateRevision : change.Revision, before.Version + 1);
+            : new SeenEvent(
+                change.Revision,
+                change.Key,
+                change.Value,
+                before.Value,
+                exists ? before.CreateRevision : change.Revision,
+                before.Version + 1
+            );
         if (change.IsDelete)
+        {
             live.Remove(change.Key);
+        }
         else
+        {
             live[change.Key] = now;
+        }
+
         return now;
     }
 }

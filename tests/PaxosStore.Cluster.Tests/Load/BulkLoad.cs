@@ -8,8 +8,8 @@ using PaxosStore.Cluster.Tests.Processes;
 namespace PaxosStore.Cluster.Tests.Load;
 
 /// <summary>
-/// Writes as fast as the store accepts, without recording a history. Each key has one writer, which numbers its values. So afterwards each key must hold the last
-/// acknowledged number, or that of a later write of unknown outcome.
+/// Writes as fast as the store accepts, without recording a history. Each key has one writer, which numbers its values.
+/// So afterwards each key must hold the last acknowledged number, or that of a later write of unknown outcome.
 /// </summary>
 internal sealed class BulkLoad : IDisposable
 {
@@ -32,7 +32,9 @@ internal sealed class BulkLoad : IDisposable
         _acknowledged = new int[keys];
         _attempted = new int[keys];
         for (var i = 0; i < ConnectionsPerNode; i++)
+        {
             _connections.Add(new Connections(cluster));
+        }
     }
 
     /// <summary>Size of all keys and values, in bytes.</summary>
@@ -45,40 +47,60 @@ internal sealed class BulkLoad : IDisposable
     public Task FillAsync(int clients = 32)
     {
         var next = -1;
-        return Task.WhenAll(Enumerable.Range(0, clients).Select(client => Task.Run(async () =>
-        {
-            for (var first = Claim(); first < _acknowledged.Length; first = Claim())
-            {
-                var keys = Enumerable.Range(first, Math.Min(KeysPerTransaction, _acknowledged.Length - first)).ToArray();
-                var request = new TxnRequest();
-                request.Success.AddRange(keys.Select(k => new RequestOp { RequestPut = Put(k) }));
-                await Connect(client).Kv.TxnAsync(request, deadline: NodeClient.Within(Limit));
-                Array.ForEach(keys, k => _acknowledged[k] = _attempted[k]);
-            }
-        })));
+        return Task.WhenAll(
+            Enumerable
+                .Range(0, clients)
+                .Select(client =>
+                    Task.Run(async () =>
+                    {
+                        for (var first = Claim(); first < _acknowledged.Length; first = Claim())
+                        {
+                            var keys = Enumerable
+                                .Range(first, Math.Min(KeysPerTransaction, _acknowledged.Length - first))
+                                .ToArray();
+                            var request = new TxnRequest();
+                            request.Success.AddRange(keys.Select(k => new RequestOp { RequestPut = Put(k) }));
+                            await Connect(client).Kv.TxnAsync(request, deadline: NodeClient.Within(Limit));
+                            Array.ForEach(keys, k => _acknowledged[k] = _attempted[k]);
+                        }
+                    })
+                )
+        );
 
         int Claim() => Interlocked.Increment(ref next) * KeysPerTransaction;
     }
 
     /// <summary>
-    /// Writes keys in turn, each client its own keys, until <paramref name="puts"/> writes are answered or <paramref name="stop"/> is cancelled. Returns the time
-    /// of each write, in the order in which they began.
+    /// Writes keys in turn, each client its own keys, until <paramref name="puts"/> writes are answered or
+    /// <paramref name="stop"/> is cancelled. Returns the time of each write, in the order in which they began.
     /// </summary>
     public async Task<IReadOnlyList<PutTime>> PutAsync(long puts, int clients, CancellationToken stop = default)
     {
         var left = puts;
-        var results = await Task.WhenAll(Enumerable.Range(0, clients).Select(client => Task.Run(async () =>
-        {
-            var times = new List<PutTime>();
-            for (var key = client; Interlocked.Decrement(ref left) >= 0 && !stop.IsCancellationRequested; key = key + clients < _acknowledged.Length ? key + clients : client)
-            {
-                var began = Stopwatch.GetTimestamp();
-                if (await TryPutAsync(Connect(client), key))
-                    times.Add(new PutTime(began, (float)Stopwatch.GetElapsedTime(began).TotalMilliseconds));
-            }
+        var results = await Task.WhenAll(
+            Enumerable
+                .Range(0, clients)
+                .Select(client =>
+                    Task.Run(async () =>
+                    {
+                        var times = new List<PutTime>();
+                        for (
+                            var key = client;
+                            Interlocked.Decrement(ref left) >= 0 && !stop.IsCancellationRequested;
+                            key = key + clients < _acknowledged.Length ? key + clients : client
+                        )
+                        {
+                            var began = Stopwatch.GetTimestamp();
+                            if (await TryPutAsync(Connect(client), key))
+                            {
+                                times.Add(new PutTime(began, (float)Stopwatch.GetElapsedTime(began).TotalMilliseconds));
+                            }
+                        }
 
-            return times;
-        })));
+                        return times;
+                    })
+                )
+        );
         return [.. results.SelectMany(r => r).OrderBy(t => t.Began)];
     }
 
@@ -91,17 +113,31 @@ internal sealed class BulkLoad : IDisposable
             for (var first = 0; first < _acknowledged.Length; first += KeysPerPage)
             {
                 var end = Math.Min(first + KeysPerPage, _acknowledged.Length);
-                var page = await client.Kv.RangeAsync(new RangeRequest { Key = Key(first), RangeEnd = Key(end) }, deadline: NodeClient.Within(Limit));
-                var found = page.Kvs.ToDictionary(kv => kv.Key, kv => BinaryPrimitives.ReadInt32LittleEndian(kv.Value.Span));
+                var page = await client.Kv.RangeAsync(
+                    new RangeRequest { Key = Key(first), RangeEnd = Key(end) },
+                    deadline: NodeClient.Within(Limit)
+                );
+                var found = page.Kvs.ToDictionary(
+                    kv => kv.Key,
+                    kv => BinaryPrimitives.ReadInt32LittleEndian(kv.Value.Span)
+                );
                 for (var key = first; key < end; key++)
                 {
                     var number = found.GetValueOrDefault(Key(key));
                     if (number < _acknowledged[key] || number > _attempted[key])
-                        wrong.Add($"key {key} holds write {number}; acknowledged {_acknowledged[key]}, tried {_attempted[key]}");
+                    {
+                        wrong.Add(
+                            $"key {key} holds write {number}; acknowledged {_acknowledged[key]}, tried "
+                                + $"{_attempted[key]}"
+                        );
+                    }
                 }
             }
 
-            Assert.True(wrong.Count == 0, $"{client.Name}: {wrong.Count} keys are wrong: {string.Join("; ", wrong.Take(5))}");
+            Assert.True(
+                wrong.Count == 0,
+                $"{client.Name}: {wrong.Count} keys are wrong: {string.Join("; ", wrong.Take(5))}"
+            );
         }
     }
 
@@ -114,7 +150,9 @@ internal sealed class BulkLoad : IDisposable
         var nodes = _cluster.Nodes;
         var connections = _connections[client / nodes.Length % _connections.Count];
         lock (connections)
+        {
             return connections.To(nodes[client % nodes.Length]);
+        }
     }
 
     private async Task<bool> TryPutAsync(NodeClient client, int key)

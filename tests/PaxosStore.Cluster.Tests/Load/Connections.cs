@@ -19,13 +19,18 @@ internal sealed class Connections(TestCluster cluster) : IDisposable
     public NodeClient To(NodeProcess node)
     {
         if (!_clients.TryGetValue(node, out var client))
+        {
             _clients[node] = client = cluster.Connect(node);
+        }
+
         return client;
     }
 
     public void Dispose()
     {
         foreach (var client in _clients.Values)
+        {
             client.Dispose();
+        }
     }
 }

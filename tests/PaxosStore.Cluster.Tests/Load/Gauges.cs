@@ -62,7 +62,9 @@ internal sealed class Gauges : IAsyncDisposable
         {
             Look();
             lock (_memory)
+            {
                 _marks.Add(_memory.Count);
+            }
         }
 
         public Gauge Result()
@@ -77,9 +79,19 @@ internal sealed class Gauges : IAsyncDisposable
     }
 }
 
-/// <summary>The measurements of a node: largest and last size of its directory; largest memory in the first part, and typical memory in the last.</summary>
-internal sealed record Gauge(string Name, long MaxDataBytes, long LastDataBytes, double FirstMegabytes, double LastMegabytes)
+/// <summary>
+/// The measurements of a node: largest and last size of its directory; largest memory in the first part, and typical
+/// memory in the last.
+/// </summary>
+internal sealed record Gauge(
+    string Name,
+    long MaxDataBytes,
+    long LastDataBytes,
+    double FirstMegabytes,
+    double LastMegabytes
+)
 {
     public override string ToString() =>
-        $"{Name}: data at most {MaxDataBytes >> 20} MB, in the end {LastDataBytes >> 20} MB; resident {FirstMegabytes:F0} MB in the first part, {LastMegabytes:F0} MB in the last";
+        $"{Name}: data at most {MaxDataBytes >> 20} MB, in the end {LastDataBytes >> 20} MB; resident "
+        + $"{FirstMegabytes:F0} MB in the first part, {LastMegabytes:F0} MB in the last";
 }

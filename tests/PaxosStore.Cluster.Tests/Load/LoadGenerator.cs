@@ -4,8 +4,8 @@ using PaxosStore.Cluster.Tests.Processes;
 namespace PaxosStore.Cluster.Tests.Load;
 
 /// <summary>
-/// Concurrent clients that read, write, compare-and-set and delete ten keys, at all current members. They move on to new keys now and then, because the search
-/// for a linearization can't handle too many operations on one key.
+/// Concurrent clients that read, write, compare-and-set and delete ten keys, at all current members. They move on to
+/// new keys now and then, because the search for a linearization can't handle too many operations on one key.
 /// </summary>
 internal sealed class LoadGenerator : IAsyncDisposable
 {
@@ -23,8 +23,18 @@ internal sealed class LoadGenerator : IAsyncDisposable
     private long _operations;
     private long _shift;
 
-    /// <summary>Starts the load at once. With <paramref name="retryOnce"/> a client repeats a failed request once, at another node.</summary>
-    public LoadGenerator(TestCluster cluster, HistoryRecorder recorder, int seed, int clients = 8, TimeSpan? limit = null, bool retryOnce = false)
+    /// <summary>
+    /// Starts the load at once. With <paramref name="retryOnce"/> a client repeats a failed request once, at another
+    /// node.
+    /// </summary>
+    public LoadGenerator(
+        TestCluster cluster,
+        HistoryRecorder recorder,
+        int seed,
+        int clients = 8,
+        TimeSpan? limit = null,
+        bool retryOnce = false
+    )
     {
         _cluster = cluster;
         _recorder = recorder;
@@ -33,7 +43,9 @@ internal sealed class LoadGenerator : IAsyncDisposable
         _clients = [.. Enumerable.Range(0, clients).Select(i => Task.Run(() => RunClientAsync(new Random(seed + i))))];
     }
 
-    /// <summary>The failed requests with the errors of their attempts. Read them only after the load has stopped.</summary>
+    /// <summary>
+    /// The failed requests with the errors of their attempts. Read them only after the load has stopped.
+    /// </summary>
     public IReadOnlyList<string> Failed => _failed;
 
     /// <summary>Moves on to new keys.</summary>
@@ -47,7 +59,10 @@ internal sealed class LoadGenerator : IAsyncDisposable
         while (_recorder.Acknowledged < goal)
         {
             if (HistoryRecorder.Now > end)
+            {
                 throw new TimeoutException($"the load got fewer than {count} answers in {limit.TotalSeconds} s");
+            }
+
             await Task.Delay(20);
         }
     }
@@ -77,38 +92,60 @@ internal sealed class LoadGenerator : IAsyncDisposable
             var die = random.Next(100);
             var done = await StepAsync(client, connections.Any(random), key, known.GetValueOrDefault(key), die);
             if (_retryOnce && done.Outcome != Outcome.Ok)
-                done = await RetryAsync(client, connections.Any(random, except: done.Node), done, known.GetValueOrDefault(key), die);
+            {
+                done = await RetryAsync(
+                    client,
+                    connections.Any(random, except: done.Node),
+                    done,
+                    known.GetValueOrDefault(key),
+                    die
+                );
+            }
+
             if (done.Outcome == Outcome.Ok)
+            {
                 known[key] = Holds(done);
+            }
+
             await Task.Delay(done.Outcome == Outcome.Ok ? Pace : AfterError);
         }
     }
 
-    private async Task<Operation> RetryAsync(RecordingClient client, NodeClient node, Operation first, string? known, int die)
+    private async Task<Operation> RetryAsync(
+        RecordingClient client,
+        NodeClient node,
+        Operation first,
+        string? known,
+        int die
+    )
     {
         var second = await StepAsync(client, node, first.Key, known, die);
         if (second.Outcome != Outcome.Ok)
         {
             lock (_failed)
+            {
                 _failed.Add($"{first.Kind} {first.Key}: {first.Node} {first.Error}; {second.Node} {second.Error}");
+            }
         }
 
         return second;
     }
 
-    private Task<Operation> StepAsync(RecordingClient client, NodeClient node, string key, string? known, int die) => die switch
-    {
-        < 40 => client.GetAsync(node, key, _limit),
-        < 65 => client.PutAsync(node, key, _limit),
-        < 90 => client.CompareAndSetAsync(node, key, known, _limit),
-        _ => client.DeleteAsync(node, key, _limit),
-    };
+    private Task<Operation> StepAsync(RecordingClient client, NodeClient node, string key, string? known, int die) =>
+        die switch
+        {
+            < 40 => client.GetAsync(node, key, _limit),
+            < 65 => client.PutAsync(node, key, _limit),
+            < 90 => client.CompareAndSetAsync(node, key, known, _limit),
+            _ => client.DeleteAsync(node, key, _limit),
+        };
 
     /// <summary>The key's value after the operation, as its client knows.</summary>
-    private static string? Holds(Operation done) => done switch
-    {
-        { Kind: OperationKind.Get } or { Kind: OperationKind.CompareAndSet, Succeeded: false } => done.Seen,
-        { Kind: OperationKind.Delete } => null,
-        _ => done.Value,
-    };
+    private static string? Holds(Operation done) =>
+        done switch
+        {
+            { Kind: OperationKind.Get } or { Kind: OperationKind.CompareAndSet, Succeeded: false } => done.Seen,
+            { Kind: OperationKind.Delete } => null,
+            _ => done.Value,
+        };
 }

@@ -5,7 +5,9 @@ using PaxosStore.Cluster.Tests.Processes;
 
 namespace PaxosStore.Cluster.Tests.Load;
 
-/// <summary>Opens thousands of watchers on one node, over a hundred streams and ten connections, and counts their events.</summary>
+/// <summary>
+/// Opens thousands of watchers on one node, over a hundred streams and ten connections, and counts their events.
+/// </summary>
 internal sealed class ManyWatchers : IDisposable
 {
     private const int Connections = 10;
@@ -17,7 +19,8 @@ internal sealed class ManyWatchers : IDisposable
     private long _created;
     private long _events;
 
-    private ManyWatchers(NodeProcess node) => _clients = [.. Enumerable.Range(0, Connections).Select(i => new NodeClient($"watchers{i}", node.ClientUrl))];
+    private ManyWatchers(NodeProcess node) =>
+        _clients = [.. Enumerable.Range(0, Connections).Select(i => new NodeClient($"watchers{i}", node.ClientUrl))];
 
     /// <summary>Number of events that have arrived.</summary>
     public long Events => Interlocked.Read(ref _events);
@@ -31,7 +34,9 @@ internal sealed class ManyWatchers : IDisposable
         return watchers;
     }
 
-    /// <summary>Waits until <paramref name="count"/> events have arrived. Fails if a stream ends or that takes minutes.</summary>
+    /// <summary>
+    /// Waits until <paramref name="count"/> events have arrived. Fails if a stream ends or that takes minutes.
+    /// </summary>
     public Task WaitEventsAsync(long count) => WaitAsync(() => Events, count);
 
     public void Dispose()
@@ -50,7 +55,11 @@ internal sealed class ManyWatchers : IDisposable
         }
 
         for (var i = stream; i < count; i += Streams)
-            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key(i) } });
+        {
+            await call.RequestStream.WriteAsync(
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key(i) } }
+            );
+        }
     }
 
     private async Task ReadAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call)
@@ -59,7 +68,10 @@ internal sealed class ManyWatchers : IDisposable
         {
             var response = call.ResponseStream.Current;
             if (response.Canceled)
+            {
                 throw new InvalidOperationException($"a watcher was canceled: {response}");
+            }
+
             Interlocked.Add(ref _created, response.Created ? 1 : 0);
             Interlocked.Add(ref _events, response.Events.Count);
         }

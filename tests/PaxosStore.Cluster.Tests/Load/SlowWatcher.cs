@@ -20,16 +20,25 @@ internal sealed class SlowWatcher : IDisposable
     public static async Task<SlowWatcher> OpenAsync(NodeProcess node, ByteString key)
     {
         var watcher = new SlowWatcher(new NodeClient("slow", node.ClientUrl));
-        await watcher._call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } });
-        Assert.True(await watcher._call.ResponseStream.MoveNext(CancellationToken.None) && watcher._call.ResponseStream.Current.Created);
+        await watcher._call.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } }
+        );
+        Assert.True(
+            await watcher._call.ResponseStream.MoveNext(CancellationToken.None)
+                && watcher._call.ResponseStream.Current.Created
+        );
         return watcher;
     }
 
-    /// <summary>Reads up to revision <paramref name="last"/>, or until the node reports a compaction. Fails if a change is missing or out of order.</summary>
+    /// <summary>
+    /// Reads up to revision <paramref name="last"/>, or until the node reports a compaction. Fails if a change is
+    /// missing or out of order.
+    /// </summary>
     public async Task<(int Events, bool Compacted)> ReadAsync(long last, TimeSpan limit)
     {
         using var end = new CancellationTokenSource(limit);
-        var (events, previous) = (0, 0L);
+        var events = 0;
+        var previous = 0L;
         while (previous < last)
         {
             Assert.True(await _call.ResponseStream.MoveNext(end.Token), "the stream ended");
@@ -42,7 +51,10 @@ internal sealed class SlowWatcher : IDisposable
 
             foreach (var change in response.Events)
             {
-                Assert.True(previous == 0 || change.Kv.ModRevision == previous + 1, $"revision {change.Kv.ModRevision} came after {previous}");
+                Assert.True(
+                    previous == 0 || change.Kv.ModRevision == previous + 1,
+                    $"revision {change.Kv.ModRevision} came after {previous}"
+                );
                 previous = change.Kv.ModRevision;
                 events++;
             }

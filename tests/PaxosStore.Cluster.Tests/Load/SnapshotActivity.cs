@@ -3,7 +3,9 @@ using PaxosStore.Cluster.Tests.Processes;
 
 namespace PaxosStore.Cluster.Tests.Load;
 
-/// <summary>Observes from outside when nodes write snapshots: a file in a node's snapshot folder is new or has changed.</summary>
+/// <summary>
+/// Observes from outside when nodes write snapshots: a file in a node's snapshot folder is new or has changed.
+/// </summary>
 internal sealed class SnapshotActivity : IAsyncDisposable
 {
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(20);
@@ -36,17 +38,25 @@ internal sealed class SnapshotActivity : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>Whether a node was writing a snapshot at a timestamp of <see cref="Stopwatch"/>. Call it only after <see cref="StopAsync"/>.</summary>
+    /// <summary>
+    /// Whether a node was writing a snapshot at a timestamp of <see cref="Stopwatch"/>. Call it only after
+    /// <see cref="StopAsync"/>.
+    /// </summary>
     public bool Covers(long timestamp)
     {
-        int low = 0, high = _windows.Count;
+        int low = 0,
+            high = _windows.Count;
         while (low < high)
         {
             var middle = (low + high) / 2;
             if (_windows[middle].To < timestamp)
+            {
                 low = middle + 1;
+            }
             else
+            {
                 high = middle;
+            }
         }
 
         return low < _windows.Count && _windows[low].From <= timestamp;
@@ -58,7 +68,7 @@ internal sealed class SnapshotActivity : IAsyncDisposable
     private async Task WatchAsync()
     {
         var before = _folders.Select(LastWrite).ToArray();
-        for (var last = Stopwatch.GetTimestamp(); !_stop.IsCancellationRequested;)
+        for (var last = Stopwatch.GetTimestamp(); !_stop.IsCancellationRequested; )
         {
             await Task.WhenAny(Task.Delay(Pace, _stop.Token));
             var now = Stopwatch.GetTimestamp();
@@ -69,7 +79,8 @@ internal sealed class SnapshotActivity : IAsyncDisposable
                 Interlocked.Add(ref _ticks, Stopwatch.GetElapsedTime(last, now).Ticks);
             }
 
-            (before, last) = (times, now);
+            before = times;
+            last = now;
         }
     }
 }

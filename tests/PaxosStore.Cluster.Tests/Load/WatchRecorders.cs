@@ -8,8 +8,8 @@ using PaxosStore.Cluster.Tests.Processes;
 namespace PaxosStore.Cluster.Tests.Load;
 
 /// <summary>
-/// Watches all keys at each node. When a stream breaks, its watcher resumes after the last revision it saw, at another node if its own has been removed. At the
-/// end each watcher must have seen every change exactly once and in order.
+/// Watches all keys at each node. When a stream breaks, its watcher resumes after the last revision it saw, at another
+/// node if its own has been removed. At the end each watcher must have seen every change exactly once and in order.
 /// </summary>
 internal sealed class WatchRecorders : IAsyncDisposable
 {
@@ -21,12 +21,17 @@ internal sealed class WatchRecorders : IAsyncDisposable
     public WatchRecorders(TestCluster cluster) =>
         _recordings = [.. cluster.Nodes.Select(n => new Recording(cluster, n, _stop.Token))];
 
-    /// <summary>Waits until every watcher has seen the log's last revision, and compares their changes with the log.</summary>
+    /// <summary>
+    /// Waits until every watcher has seen the log's last revision, and compares their changes with the log.
+    /// </summary>
     public async Task AssertCompleteAsync(LogDump log, TimeSpan limit)
     {
         var end = HistoryRecorder.Now + (long)limit.TotalNanoseconds;
         while (_recordings.Any(r => r.LastRevision < log.LastRevision) && HistoryRecorder.Now < end)
+        {
             await Task.Delay(20);
+        }
+
         await _stop.CancelAsync();
         await Task.WhenAll(_recordings.Select(r => r.Running));
         foreach (var recording in _recordings)
@@ -76,11 +81,14 @@ internal sealed class WatchRecorders : IAsyncDisposable
                 {
                     await FollowAsync(connections.To(Node));
                 }
-                catch (Exception e) when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
+                catch (Exception e)
+                    when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
                 {
                     await Task.WhenAny(Task.Delay(50, _stop));
                     if (!_cluster.Nodes.Contains(Node))
+                    {
                         Node = _cluster.Nodes[0];
+                    }
                 }
             }
         }
@@ -88,7 +96,12 @@ internal sealed class WatchRecorders : IAsyncDisposable
         private async Task FollowAsync(NodeClient client)
         {
             using var call = client.Watch.Watch(cancellationToken: _stop);
-            var create = new WatchCreateRequest { Key = FromFirstKey, RangeEnd = FromFirstKey, StartRevision = _last + 1 };
+            var create = new WatchCreateRequest
+            {
+                Key = FromFirstKey,
+                RangeEnd = FromFirstKey,
+                StartRevision = _last + 1,
+            };
             await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, _stop);
             while (await call.ResponseStream.MoveNext(_stop))
             {

@@ -4,8 +4,9 @@ using PaxosStore.Cluster.Tests.Processes;
 namespace PaxosStore.Cluster.Tests.Load;
 
 /// <summary>
-/// Sends a write every 20 ms to one member after the other, without waiting for answers. So the longest time between two acknowledgements is the time during
-/// which the cluster accepted no writes, not the time that a client waited for a dead node.
+/// Sends a write every 20 ms to one member after the other, without waiting for answers. So the longest time between
+/// two acknowledgements is the time during which the cluster accepted no writes, not the time that a client waited for
+/// a dead node.
 /// </summary>
 internal sealed class WriteProbe : IAsyncDisposable
 {
@@ -26,12 +27,18 @@ internal sealed class WriteProbe : IAsyncDisposable
         _running = Task.Run(RunAsync);
     }
 
-    /// <summary>Stops, waits for the last answers, and returns the longest time without an acknowledged write.</summary>
+    /// <summary>
+    /// Stops, waits for the last answers, and returns the longest time without an acknowledged write.
+    /// </summary>
     public async Task<Silence> StopAsync()
     {
         await _stop.CancelAsync();
         await _running;
-        var done = (await Task.WhenAll(_writes)).Where(w => w.Outcome == Outcome.Ok).Select(w => w.Return).Order().ToArray();
+        var done = (await Task.WhenAll(_writes))
+            .Where(w => w.Outcome == Outcome.Ok)
+            .Select(w => w.Return)
+            .Order()
+            .ToArray();
         Assert.True(done.Length > 1, "the probe got no answers");
         var (longest, at) = done.Zip(done.Skip(1)).Select(p => (p.Second - p.First, p.First - done[0])).Max();
         return new Silence(longest / 1e6, at / 1e9);
@@ -53,7 +60,9 @@ internal sealed class WriteProbe : IAsyncDisposable
         {
             var nodes = _cluster.Nodes;
             var client = connections.To(nodes[_writes.Count % nodes.Length]);
-            _writes.Add(new RecordingClient(_recorder).PutAsync(client, $"probe/{_writes.Count / WritesPerKey}", Limit));
+            _writes.Add(
+                new RecordingClient(_recorder).PutAsync(client, $"probe/{_writes.Count / WritesPerKey}", Limit)
+            );
             await timer.WaitForNextTickAsync();
         }
 
@@ -65,5 +74,6 @@ internal sealed class WriteProbe : IAsyncDisposable
 /// <summary>The longest time without an acknowledged write.</summary>
 internal readonly record struct Silence(double Milliseconds, double AtSecond)
 {
-    public override string ToString() => $"longest time without an acknowledged write {Milliseconds:F0} ms (at second {AtSecond:F1})";
+    public override string ToString() =>
+        $"longest time without an acknowledged write {Milliseconds:F0} ms (at second {AtSecond:F1})";
 }

@@ -18,8 +18,13 @@ internal sealed class PatroniCluster : IAsyncDisposable
     private readonly PatroniMember[] _members;
     private bool _keep;
 
-    /// <param name="section">Name of Patroni's section for the store: <c>etcd3</c>, <c>consul</c> or <c>zookeeper</c>.</param>
-    /// <param name="store">Takes a folder for files that Patroni may read and the number of the member, from 0; returns the lines of the section, without indentation.</param>
+    /// <param name="section">
+    /// Name of Patroni's section for the store: <c>etcd3</c>, <c>consul</c> or <c>zookeeper</c>.
+    /// </param>
+    /// <param name="store">
+    /// Takes a folder for files that Patroni may read and the number of the member, from 0; returns the lines of the
+    /// section, without indentation.
+    /// </param>
     public PatroniCluster(string section, Func<string, int, IReadOnlyList<string>> store) =>
         _members = [.. Enumerable.Range(0, Size).Select(i => NewMember($"p{i + 1}", section, store(_folder, i)))];
 
@@ -31,14 +36,25 @@ internal sealed class PatroniCluster : IAsyncDisposable
     {
         Programs.Require("patroni");
         Programs.Require("patronictl");
-        Skip.IfNot(Programs.Found(File.Exists(Path.Combine(PatroniMember.Programs, "initdb")), "PostgreSQL 15"), "PostgreSQL 15 is not installed (scripts/install-test-tools.sh)");
+        Skip.IfNot(
+            Programs.Found(File.Exists(Path.Combine(PatroniMember.Programs, "initdb")), "PostgreSQL 15"),
+            "PostgreSQL 15 is not installed (scripts/install-test-tools.sh)"
+        );
     }
 
     /// <summary>Starts all members and waits until one leads and the others follow.</summary>
     public async Task StartAsync()
     {
-        if (Environment.IsPrivilegedProcess) Assert.Equal(0, (await Programs.RunAsync("chown", ["-R", "postgres:postgres", _folder])).ExitCode);
-        foreach (var member in _members) member.Start();
+        if (Environment.IsPrivilegedProcess)
+        {
+            Assert.Equal(0, (await Programs.RunAsync("chown", ["-R", "postgres:postgres", _folder])).ExitCode);
+        }
+
+        foreach (var member in _members)
+        {
+            member.Start();
+        }
+
         await WaitHealthyAsync(TimeSpan.FromSeconds(120));
     }
 
@@ -49,10 +65,20 @@ internal sealed class PatroniCluster : IAsyncDisposable
         PatroniMember? leader = null;
         await UntilAsync("one leader and two replicas", limit, async () =>
         {
-            if (await LeaderAsync() is not { } found || found.Name == except || await found.ClusterAsync() is not { Count: Size } states) return false;
+            if (
+                await LeaderAsync() is not { } found
+                || found.Name == except
+                || await found.ClusterAsync() is not { Count: Size } states
+            )
+            {
+                return false;
+            }
+
             leader = found;
             return states.Count(s => s.Role == "replica" && s.State is "running" or "streaming") == Size - 1
-                && await found.SqlAsync("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") is { ExitCode: 0 } result && result.Output.Trim() == "2";
+                && await found.SqlAsync("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")
+                    is { ExitCode: 0 } result
+                && result.Output.Trim() == "2";
         });
         return leader!;
     }
@@ -61,7 +87,9 @@ internal sealed class PatroniCluster : IAsyncDisposable
     public async Task<PatroniMember> WaitFailoverAsync(PatroniMember former, TimeSpan limit)
     {
         PatroniMember? leader = null;
-        await UntilAsync($"another leader than {former.Name}", limit, async () => (leader = await LeaderAsync()) is not null && leader != former);
+        await UntilAsync($"another leader than {former.Name}", limit, async () =>
+            (leader = await LeaderAsync()) is not null && leader != former
+        );
         return leader!;
     }
 
@@ -71,7 +99,10 @@ internal sealed class PatroniCluster : IAsyncDisposable
         var primaries = new List<PatroniMember>();
         foreach (var member in _members)
         {
-            if (await member.IsPrimaryAsync() == true) primaries.Add(member);
+            if (await member.IsPrimaryAsync() == true)
+            {
+                primaries.Add(member);
+            }
         }
 
         Assert.True(primaries.Count <= 1, $"two take writes: {string.Join(' ', primaries.Select(p => p.Name))}");
@@ -84,18 +115,28 @@ internal sealed class PatroniCluster : IAsyncDisposable
         for (var watch = Stopwatch.StartNew(); watch.Elapsed < time; await Task.Delay(Poll))
         {
             var result = await leader.SqlAsync("INSERT INTO t DEFAULT VALUES");
-            Assert.True(result.ExitCode == 0, $"{leader.Name} lost its role after {watch.Elapsed.TotalSeconds:F1} s: {result}");
+            Assert.True(
+                result.ExitCode == 0,
+                $"{leader.Name} lost its role after {watch.Elapsed.TotalSeconds:F1} s: {result}"
+            );
         }
     }
 
     public Task<ProgramResult> ControlAsync(params string[] arguments) =>
-        Programs.RunAsync("patronictl", ["-c", _members[0].ConfigurationFile, .. arguments], timeout: TimeSpan.FromSeconds(90));
+        Programs.RunAsync(
+            "patronictl",
+            ["-c", _members[0].ConfigurationFile, .. arguments],
+            timeout: TimeSpan.FromSeconds(90)
+        );
 
     public static async Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds)
     {
         for (var watch = Stopwatch.StartNew(); !await holds(); await Task.Delay(Poll))
         {
-            if (watch.Elapsed > limit) throw new TimeoutException($"did not happen within {limit.TotalSeconds} s: {what}");
+            if (watch.Elapsed > limit)
+            {
+                throw new TimeoutException($"did not happen within {limit.TotalSeconds} s: {what}");
+            }
         }
     }
 
@@ -115,14 +156,23 @@ internal sealed class PatroniCluster : IAsyncDisposable
 
     public ValueTask DisposeAsync()
     {
-        foreach (var member in _members) member.Dispose();
-        if (!_keep) Directory.Delete(_folder, recursive: true);
+        foreach (var member in _members)
+        {
+            member.Dispose();
+        }
+
+        if (!_keep)
+        {
+            Directory.Delete(_folder, recursive: true);
+        }
+
         return ValueTask.CompletedTask;
     }
 
     private PatroniMember NewMember(string name, string section, IReadOnlyList<string> store)
     {
-        var (rest, sql) = (FreePorts.One(), FreePorts.One());
+        var rest = FreePorts.One();
+        var sql = FreePorts.One();
         var text = $"""
             scope: {PatroniMember.Scope}
             name: {name}

@@ -21,7 +21,12 @@ public sealed class PatroniTests(ITestOutputHelper output)
     {
         PatroniCluster.RequirePrograms();
         using var certificates = new TestCertificates();
-        var plan = new ClusterPlan("patroni", 3, [.. certificates.ClientFlags, .. certificates.PeerFlags]) { ClientScheme = "https", PeerScheme = "https", Tls = certificates.Client };
+        var plan = new ClusterPlan("patroni", 3, [.. certificates.ClientFlags, .. certificates.PeerFlags])
+        {
+            ClientScheme = "https",
+            PeerScheme = "https",
+            Tls = certificates.Client,
+        };
         await using var store = await TestCluster.StartAsync(plan);
         await store.RunAsync(async () =>
         {
@@ -45,9 +50,15 @@ public sealed class PatroniTests(ITestOutputHelper output)
     public async Task PostgreSQL_fails_over_by_Consuls_API_too()
     {
         PatroniCluster.RequirePrograms();
-        Skip.IfNot(Programs.Found(Directory.Exists("/usr/lib/python3/dist-packages/consul"), "python3-consul"), "python3-consul is not installed (scripts/install-test-tools.sh)");
+        Skip.IfNot(
+            Programs.Found(Directory.Exists("/usr/lib/python3/dist-packages/consul"), "python3-consul"),
+            "python3-consul is not installed (scripts/install-test-tools.sh)"
+        );
         var ports = FreePorts.Take(3);
-        var plan = new ClusterPlan("patroni-consul", 3, []) { FlagsOf = i => ["--consul-listen-urls", $"http://127.0.0.1:{ports[i]}", "--consul-dns-port", "0"] };
+        var plan = new ClusterPlan("patroni-consul", 3, [])
+        {
+            FlagsOf = i => ["--consul-listen-urls", $"http://127.0.0.1:{ports[i]}", "--consul-dns-port", "0"],
+        };
         await using var store = await TestCluster.StartAsync(plan);
         await store.RunAsync(async () =>
         {
@@ -73,15 +84,26 @@ public sealed class PatroniTests(ITestOutputHelper output)
         Kazoo.Require();
         using var certificates = new TestCertificates();
         var hosts = FreePorts.Take(3).Select(port => $"127.0.0.1:{port}").ToArray();
-        await using var store = await TestCluster.StartAsync(new ClusterPlan("patroni-zookeeper", 3, certificates.ClientFlags)
-        {
-            ClientScheme = "https", Tls = certificates.Client, FlagsOf = i => ["--zookeeper-listen-urls", $"tls://{hosts[i]}"],
-        });
+        await using var store = await TestCluster.StartAsync(
+            new ClusterPlan("patroni-zookeeper", 3, certificates.ClientFlags)
+            {
+                ClientScheme = "https",
+                Tls = certificates.Client,
+                FlagsOf = i => ["--zookeeper-listen-urls", $"tls://{hosts[i]}"],
+            }
+        );
         await store.RunAsync(async () =>
         {
             await CheckCallersAsync(store);
             await using var patroni = new PatroniCluster("zookeeper", (folder, _) =>
-                [$"hosts: {string.Join(',', hosts)}", "use_ssl: true", .. Files(certificates, folder), "set_acls:", "  CN=client: [ALL]"]);
+                [
+                    $"hosts: {string.Join(',', hosts)}",
+                    "use_ssl: true",
+                    .. Files(certificates, folder),
+                    "set_acls:",
+                    "  CN=client: [ALL]",
+                ]
+            );
             await patroni.RunAsync(async () =>
             {
                 await patroni.StartAsync();
@@ -94,24 +116,40 @@ public sealed class PatroniTests(ITestOutputHelper output)
     }
 
     private static IReadOnlyList<string> Store(TestCluster store, TestCertificates certificates, string folder) =>
-    [
-        $"hosts: {string.Join(',', store.Nodes.Select(n => $"127.0.0.1:{n.Ports.Client}"))}", "protocol: https", .. Files(certificates, folder),
-        "username: patroni", "password: secret",
-    ];
+        [
+            $"hosts: {string.Join(',', store.Nodes.Select(n => $"127.0.0.1:{n.Ports.Client}"))}",
+            "protocol: https",
+            .. Files(certificates, folder),
+            "username: patroni",
+            "password: secret",
+        ];
 
-    /// <summary>Copies the certificates to where Patroni may read them, and returns the settings that name them.</summary>
+    /// <summary>
+    /// Copies the certificates to where Patroni may read them, and returns the settings that name them.
+    /// </summary>
     private static string[] Files(TestCertificates certificates, string folder)
     {
         foreach (var file in (string[])["ca.crt", "client.crt", "client.key"])
+        {
             File.Copy(certificates.At(file), Path.Combine(folder, file), overwrite: true);
+        }
+
         return [$"cacert: {folder}/ca.crt", $"cert: {folder}/client.crt", $"key: {folder}/client.key"];
     }
 
-    /// <summary>Switches users on, and gives Patroni one with access to its keys only. The tests' own clients authenticate by certificate.</summary>
+    /// <summary>
+    /// Switches users on, and gives Patroni one with access to its keys only. The tests' own clients authenticate by
+    /// certificate.
+    /// </summary>
     private static async Task CheckCallersAsync(TestCluster store)
     {
         var auth = store.Clients[0].Auth;
-        var service = new Permission { PermType = Permission.Types.Type.Readwrite, Key = ByteString.CopyFromUtf8("/service/"), RangeEnd = ByteString.CopyFromUtf8("/service0") };
+        var service = new Permission
+        {
+            PermType = Permission.Types.Type.Readwrite,
+            Key = ByteString.CopyFromUtf8("/service/"),
+            RangeEnd = ByteString.CopyFromUtf8("/service0"),
+        };
         await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "patroni" });
         await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "patroni", Perm = service });
         foreach (var (user, role) in new[] { ("root", "root"), ("client", "root"), ("patroni", "patroni") })
@@ -126,12 +164,16 @@ public sealed class PatroniTests(ITestOutputHelper output)
     private static async Task ReplicatesAsync(PatroniCluster patroni)
     {
         var leader = await patroni.WaitHealthyAsync(Recovery);
-        Assert.Equal(0, (await leader.SqlAsync("CREATE TABLE t (id bigserial, at timestamptz DEFAULT now())")).ExitCode);
+        Assert.Equal(
+            0,
+            (await leader.SqlAsync("CREATE TABLE t (id bigserial, at timestamptz DEFAULT now())")).ExitCode
+        );
         Assert.Equal(0, (await leader.SqlAsync("INSERT INTO t SELECT FROM generate_series(1, 100)")).ExitCode);
         foreach (var replica in patroni.Members.Where(m => m != leader))
         {
-            await PatroniCluster.UntilAsync(
-                $"{replica.Name} has the rows", Recovery, async () => (await replica.SqlAsync("SELECT count(*) FROM t")).Output.Trim() == "100");
+            await PatroniCluster.UntilAsync($"{replica.Name} has the rows", Recovery, async () =>
+                (await replica.SqlAsync("SELECT count(*) FROM t")).Output.Trim() == "100"
+            );
         }
     }
 
@@ -140,8 +182,17 @@ public sealed class PatroniTests(ITestOutputHelper output)
         var leader = await patroni.WaitHealthyAsync(Recovery);
         var candidate = patroni.Members.First(m => m != leader);
         var watch = Stopwatch.StartNew();
-        var result = await patroni.ControlAsync("switchover", PatroniMember.Scope, "--candidate", candidate.Name, "--force");
-        Assert.True(result.ExitCode == 0 && result.Output.Contains("Successfully switched over", StringComparison.Ordinal), result.ToString());
+        var result = await patroni.ControlAsync(
+            "switchover",
+            PatroniMember.Scope,
+            "--candidate",
+            candidate.Name,
+            "--force"
+        );
+        Assert.True(
+            result.ExitCode == 0 && result.Output.Contains("Successfully switched over", StringComparison.Ordinal),
+            result.ToString()
+        );
         Assert.Equal(candidate, await patroni.WaitHealthyAsync(Recovery));
         Figures.Tell(output, $"patroni: switched over after {watch.Elapsed.TotalSeconds:F1} s");
     }
@@ -153,7 +204,11 @@ public sealed class PatroniTests(ITestOutputHelper output)
         var watch = Stopwatch.StartNew();
         leader.Kill();
         var successor = await patroni.WaitFailoverAsync(leader, Recovery);
-        Figures.Tell(output, $"patroni: failed over {watch.Elapsed.TotalSeconds:F1} s after kill -9 of the leader (TTL {PatroniCluster.Ttl.TotalSeconds} s)");
+        Figures.Tell(
+            output,
+            $"patroni: failed over {watch.Elapsed.TotalSeconds:F1} s after kill -9 of the leader (TTL "
+                + $"{PatroniCluster.Ttl.TotalSeconds} s)"
+        );
         Assert.Equal(rows, (await successor.SqlAsync("SELECT count(*) FROM t")).Output);
         leader.Start();
         await patroni.WaitHealthyAsync(Recovery, except: leader.Name);
@@ -180,23 +235,38 @@ public sealed class PatroniTests(ITestOutputHelper output)
     /// <summary>Makes another node of the store lead than the one at <paramref name="place"/>.</summary>
     private static async Task LeadAwayFromAsync(TestCluster store, int place)
     {
-        if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != place) return;
+        if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != place)
+        {
+            return;
+        }
+
         var next = await store.Clients[(place + 1) % store.Clients.Length].Maintenance.StatusAsync(new StatusRequest());
-        await store.Clients[place].Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = next.Header.MemberId });
+        await store
+            .Clients[place]
+            .Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = next.Header.MemberId });
     }
 
     private async Task DemotesWithoutTheStoreAsync(TestCluster store, PatroniCluster patroni)
     {
         var leader = await patroni.WaitHealthyAsync(Recovery);
-        foreach (var node in store.Nodes.Take(2)) node.Kill();
+        foreach (var node in store.Nodes.Take(2))
+        {
+            node.Kill();
+        }
+
         var watch = Stopwatch.StartNew();
-        await PatroniCluster.UntilAsync("the leader demotes itself", Recovery, async () => await leader.IsPrimaryAsync() == false);
+        await PatroniCluster.UntilAsync("the leader demotes itself", Recovery, async () =>
+            await leader.IsPrimaryAsync() == false
+        );
         Figures.Tell(output, $"patroni: demoted {watch.Elapsed.TotalSeconds:F1} s after the store lost its quorum");
         Assert.Null(await patroni.LeaderAsync());
         watch.Restart();
         await store.StartAllAsync();
         await patroni.WaitHealthyAsync(Recovery);
-        Figures.Tell(output, $"patroni: healthy again {watch.Elapsed.TotalSeconds:F1} s after the store's nodes were started");
+        Figures.Tell(
+            output,
+            $"patroni: healthy again {watch.Elapsed.TotalSeconds:F1} s after the store's nodes were started"
+        );
     }
 
     private static async Task RunsOnWithoutTheStoreInFailsafeModeAsync(TestCluster store, PatroniCluster patroni)
@@ -206,10 +276,14 @@ public sealed class PatroniTests(ITestOutputHelper output)
 
         // The leader writes this key, with the list of members, once it uses the mode.
         var key = ByteString.CopyFromUtf8($"/service/{PatroniMember.Scope}/failsafe");
-        await PatroniCluster.UntilAsync(
-            "the leader has taken the failsafe mode up", Recovery,
-            async () => (await store.Clients[0].Kv.RangeAsync(new RangeRequest { Key = key })).Count == 1);
-        foreach (var node in store.Nodes.Take(2)) node.Kill();
+        await PatroniCluster.UntilAsync("the leader has taken the failsafe mode up", Recovery, async () =>
+            (await store.Clients[0].Kv.RangeAsync(new RangeRequest { Key = key })).Count == 1
+        );
+        foreach (var node in store.Nodes.Take(2))
+        {
+            node.Kill();
+        }
+
         await PatroniCluster.StaysLeaderAsync(leader, PatroniCluster.Ttl + TimeSpan.FromSeconds(10));
         await store.StartAllAsync();
         Assert.Equal(leader, await patroni.WaitHealthyAsync(Recovery));

@@ -17,7 +17,12 @@ internal sealed class AllApisNode : IAsyncDisposable
             $"--zookeeper-listen-urls=tcp://127.0.0.1:{ZooKeeperPort}",
         ];
         Cluster = TestCluster.Prepare(
-            new ClusterPlan("all-apis", size) { Target = Target.PaxosStore, FlagsOf = i => i == 0 ? [.. apis, .. flags] : [] });
+            new ClusterPlan("all-apis", size)
+            {
+                Target = Target.PaxosStore,
+                FlagsOf = i => i == 0 ? [.. apis, .. flags] : [],
+            }
+        );
         Etcd = new HttpClient { BaseAddress = new Uri(Process.ClientUrl) };
     }
 

@@ -2,7 +2,10 @@ using System.Net.Security;
 
 namespace PaxosStore.Cluster.Tests.Processes;
 
-/// <summary>A cluster to start: its purpose (for the names of its directory and token), the number of its nodes, and further flags for all of them.</summary>
+/// <summary>
+/// A cluster to start: its purpose (for the names of its directory and token), the number of its nodes, and further
+/// flags for all of them.
+/// </summary>
 internal sealed record ClusterPlan(string Purpose, int Size, params string[] Flags)
 {
     public Target Target { get; init; } = Target.UnderTest;

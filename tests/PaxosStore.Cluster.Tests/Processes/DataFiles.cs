@@ -3,7 +3,9 @@ namespace PaxosStore.Cluster.Tests.Processes;
 /// <summary>Inspects and damages the files of a data directory from outside.</summary>
 internal static class DataFiles
 {
-    /// <summary>Total size of all files below a directory, in bytes. Ignores files that disappear in the meantime.</summary>
+    /// <summary>
+    /// Total size of all files below a directory, in bytes. Ignores files that disappear in the meantime.
+    /// </summary>
     public static long Size(string directory)
     {
         var total = 0L;
@@ -21,7 +23,8 @@ internal static class DataFiles
         new DirectoryInfo(Path.Combine(dataDirectory, folder)).GetFiles("*.*").MaxBy(f => f.LastWriteTimeUtc)!.FullName;
 
     /// <summary>
-    /// Flips one bit in each of <paramref name="count"/> places, spread evenly over the written part of the file between two fractions of its length.
+    /// Flips one bit in each of <paramref name="count"/> places, spread evenly over the written part of the file
+    /// between two fractions of its length.
     /// </summary>
     public static void FlipBits(string path, int count, double from = 0.1, double to = 0.9)
     {

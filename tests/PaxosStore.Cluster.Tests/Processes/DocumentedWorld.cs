@@ -4,8 +4,8 @@ using PaxosStore.Testing;
 namespace PaxosStore.Cluster.Tests.Processes;
 
 /// <summary>
-/// Executes the procedures of a documentation page as they stand there. Ports and directories of this machine replace the addresses and paths of the page, and
-/// <c>systemctl</c> and <c>paxosctl</c> are shell functions.
+/// Executes the procedures of a documentation page as they stand there. Ports and directories of this machine replace
+/// the addresses and paths of the page, and <c>systemctl</c> and <c>paxosctl</c> are shell functions.
 /// </summary>
 internal sealed partial class DocumentedWorld : IAsyncDisposable
 {
@@ -20,7 +20,10 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
     {
         _root = Directory.CreateTempSubdirectory($"{Target.UnderTest.Name}-operations-").FullName;
         foreach (var directory in (string[])["etc", "lib", "backups"])
+        {
             Directory.CreateDirectory(Path.Combine(_root, directory));
+        }
+
         _blocks = Block().Matches(document).ToDictionary(m => m.Groups[1].Value, m => m.Groups[2].Value);
     }
 
@@ -28,19 +31,30 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
     public static DocumentedWorld Open(string page)
     {
         if (Target.UnderTest.IsEtcd)
+        {
             Programs.Require("etcdctl");
+        }
+
         Target.UnderTest.RequirePresent();
         return new DocumentedWorld(File.ReadAllText(Path.Combine(Repository.Root, "docs", page)));
     }
 
     /// <summary>The names of all procedures.</summary>
-    public IEnumerable<string> Procedures => _blocks.Keys.Where(k => k.StartsWith("procedure: ", StringComparison.Ordinal)).Select(k => k["procedure: ".Length..]);
+    public IEnumerable<string> Procedures =>
+        _blocks
+            .Keys.Where(k => k.StartsWith("procedure: ", StringComparison.Ordinal))
+            .Select(k => k["procedure: ".Length..]);
 
     /// <summary>Writes the configurations of members n1 to n3, modelled on that of n1 on the page.</summary>
     public void Configure()
     {
         for (var i = 1; i <= 3; i++)
-            File.WriteAllText(Path.Combine(_root, "etc", $"n{i}.conf"), Translate(As(_blocks["file: /etc/paxosstore/n1.conf"], "n1", $"n{i}", "10.0.0.1:", $"10.0.0.{i}:")));
+        {
+            File.WriteAllText(
+                Path.Combine(_root, "etc", $"n{i}.conf"),
+                Translate(As(_blocks["file: /etc/paxosstore/n1.conf"], "n1", $"n{i}", "10.0.0.1:", $"10.0.0.{i}:"))
+            );
+        }
     }
 
     /// <summary>Executes a procedure; every command in it must succeed.</summary>
@@ -62,7 +76,12 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
             ["SERVER"] = string.Join(' ', [Target.UnderTest.Executable, .. Target.UnderTest.FirstArguments]),
             ["PAXOSCTL"] = $"dotnet {Target.ControlAssembly()}",
         };
-        var result = await Programs.RunAsync("bash", ["-c", Translate(script)], environment: environment, timeout: Limit);
+        var result = await Programs.RunAsync(
+            "bash",
+            ["-c", Translate(script)],
+            environment: environment,
+            timeout: Limit
+        );
         Assert.True(result.ExitCode == 0, $"{commands}\n{result}");
     }
 
@@ -71,7 +90,10 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
     {
         var address = Translate($"{machine}:2379");
         if (!_clients.TryGetValue(address, out var client))
+        {
             _clients[address] = client = new NodeClient(machine, "http://" + address);
+        }
+
         return client;
     }
 
@@ -79,7 +101,10 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
     public void Lose(string name)
     {
         if (Running(name) is { } pid)
+        {
             Signals.Send(pid, Signals.Kill);
+        }
+
         Directory.Delete(Path.Combine(_root, "lib", name), recursive: true);
     }
 
@@ -93,23 +118,36 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
         catch (Exception e)
         {
             _keep = true;
-            var tails = Directory.GetFiles(_root, "*.log").Select(f => $"--- {f}\n{string.Join('\n', File.ReadLines(f).TakeLast(20))}");
-            throw new ScenarioFailedException($"{e.Message}\nlogs and data are kept in {_root}\n{string.Join('\n', tails)}", e);
+            var tails = Directory
+                .GetFiles(_root, "*.log")
+                .Select(f => $"--- {f}\n{string.Join('\n', File.ReadLines(f).TakeLast(20))}");
+            throw new ScenarioFailedException(
+                $"{e.Message}\nlogs and data are kept in {_root}\n{string.Join('\n', tails)}",
+                e
+            );
         }
     }
 
     public ValueTask DisposeAsync()
     {
         foreach (var client in _clients.Values)
+        {
             client.Dispose();
+        }
+
         foreach (var file in Directory.GetFiles(_root, "*.pid"))
         {
             if (Running(Path.GetFileNameWithoutExtension(file)) is { } pid)
+            {
                 Signals.Send(pid, Signals.Kill);
+            }
         }
 
         if (!_keep)
+        {
             Directory.Delete(_root, recursive: true);
+        }
+
         return ValueTask.CompletedTask;
     }
 
@@ -117,25 +155,45 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
     private int? Running(string name)
     {
         var file = Path.Combine(_root, name + ".pid");
-        if (!File.Exists(file) || !int.TryParse(File.ReadAllText(file), out var pid) || !File.Exists($"/proc/{pid}/cmdline"))
+        if (
+            !File.Exists(file)
+            || !int.TryParse(File.ReadAllText(file), out var pid)
+            || !File.Exists($"/proc/{pid}/cmdline")
+        )
+        {
             return null;
+        }
+
         return File.ReadAllText($"/proc/{pid}/cmdline").Contains(_root, StringComparison.Ordinal) ? pid : null;
     }
 
     /// <summary>Replaces name and address, except in the list of all members.</summary>
-    private static string As(string text, string name, string asName, string machine, string asMachine) => string.Join(
-        '\n', text.Split('\n').Select(l => l.Contains("initial-cluster =", StringComparison.Ordinal) ? l : l.Replace(name, asName).Replace(machine, asMachine)));
+    private static string As(string text, string name, string asName, string machine, string asMachine) =>
+        string.Join(
+            '\n',
+            text.Split('\n')
+                .Select(l =>
+                    l.Contains("initial-cluster =", StringComparison.Ordinal)
+                        ? l
+                        : l.Replace(name, asName).Replace(machine, asMachine)
+                )
+        );
 
     private string Translate(string text)
     {
-        text = text.Replace("/etc/paxosstore", Path.Combine(_root, "etc")).Replace("/var/lib/paxosstore", Path.Combine(_root, "lib"))
+        text = text.Replace("/etc/paxosstore", Path.Combine(_root, "etc"))
+            .Replace("/var/lib/paxosstore", Path.Combine(_root, "lib"))
             .Replace("/var/backups/paxosstore", Path.Combine(_root, "backups"));
-        return Address().Replace(text, m =>
-        {
-            if (!_ports.TryGetValue(m.Value, out var port))
-                _ports[m.Value] = port = FreePorts.One();
-            return $"127.0.0.1:{port}";
-        });
+        return Address()
+            .Replace(text, m =>
+            {
+                if (!_ports.TryGetValue(m.Value, out var port))
+                {
+                    _ports[m.Value] = port = FreePorts.One();
+                }
+
+                return $"127.0.0.1:{port}";
+            });
     }
 
     [GeneratedRegex(@"<!-- ((?:procedure|file): \S+) -->\n```\w+\n(.*?)\n```", RegexOptions.Singleline)]

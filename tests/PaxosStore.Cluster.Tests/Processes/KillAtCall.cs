@@ -13,7 +13,10 @@ internal sealed class KillAtCall : IDisposable
         Programs.Require("gcc");
         var source = Path.Combine(AppContext.BaseDirectory, "Processes", "kill-at-call.c");
         var library = Path.Combine(Directory.CreateTempSubdirectory("kill-at-call-").FullName, "kill-at-call.so");
-        var result = await Programs.RunAsync("gcc", ["-shared", "-fPIC", "-nostdlib", "-O1", "-Wall", "-Werror", "-o", library, source]);
+        var result = await Programs.RunAsync(
+            "gcc",
+            ["-shared", "-fPIC", "-nostdlib", "-O1", "-Wall", "-Werror", "-o", library, source]
+        );
         Assert.True(result.ExitCode == 0, result.ToString());
         return new KillAtCall(library);
     }

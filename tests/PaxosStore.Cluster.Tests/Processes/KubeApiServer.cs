@@ -18,8 +18,14 @@ internal sealed class KubeApiServer : IDisposable
 
     private KubeApiServer(Process process, int port, string logFile, TestCertificates certificates)
     {
-        (_process, LogFile, _certificates) = (process, logFile, certificates);
-        _client = new HttpClient(new SocketsHttpHandler { SslOptions = certificates.Client }) { BaseAddress = new Uri($"https://127.0.0.1:{port}"), Timeout = TimeSpan.FromSeconds(60) };
+        _process = process;
+        LogFile = logFile;
+        _certificates = certificates;
+        _client = new HttpClient(new SocketsHttpHandler { SslOptions = certificates.Client })
+        {
+            BaseAddress = new Uri($"https://127.0.0.1:{port}"),
+            Timeout = TimeSpan.FromSeconds(60),
+        };
         _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Token);
     }
 
@@ -43,13 +49,41 @@ internal sealed class KubeApiServer : IDisposable
         var start = new ProcessStartInfo("/bin/sh");
         string[] flags =
         [
-            "--etcd-servers", string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)), "--bind-address", "127.0.0.1", "--secure-port", $"{port}",
-            "--tls-cert-file", certificates.At("server.crt"), "--tls-private-key-file", certificates.At("server.key"),
-            "--token-auth-file", At("tokens.csv"), "--service-account-issuer", "https://kubernetes.default.svc", "--service-account-signing-key-file", At("accounts.key"),
-            "--service-account-key-file", At("accounts.key"), "--service-cluster-ip-range", "10.0.0.0/24", "--endpoint-reconciler-type", "none",
-            "--disable-admission-plugins", "ServiceAccount", "--max-requests-inflight", "0", "--max-mutating-requests-inflight", "0", "--enable-priority-and-fairness=false",
+            "--etcd-servers",
+            string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)),
+            "--bind-address",
+            "127.0.0.1",
+            "--secure-port",
+            $"{port}",
+            "--tls-cert-file",
+            certificates.At("server.crt"),
+            "--tls-private-key-file",
+            certificates.At("server.key"),
+            "--token-auth-file",
+            At("tokens.csv"),
+            "--service-account-issuer",
+            "https://kubernetes.default.svc",
+            "--service-account-signing-key-file",
+            At("accounts.key"),
+            "--service-account-key-file",
+            At("accounts.key"),
+            "--service-cluster-ip-range",
+            "10.0.0.0/24",
+            "--endpoint-reconciler-type",
+            "none",
+            "--disable-admission-plugins",
+            "ServiceAccount",
+            "--max-requests-inflight",
+            "0",
+            "--max-mutating-requests-inflight",
+            "0",
+            "--enable-priority-and-fairness=false",
         ];
-        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program!, .. flags]) start.ArgumentList.Add(argument);
+        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program!, .. flags])
+        {
+            start.ArgumentList.Add(argument);
+        }
+
         var server = new KubeApiServer(Process.Start(start)!, port, At("log"), certificates);
         var watch = Stopwatch.StartNew();
         while (await server.TryAsync(HttpMethod.Get, "/readyz") is not { Status: HttpStatusCode.OK })
@@ -57,7 +91,10 @@ internal sealed class KubeApiServer : IDisposable
             if (watch.Elapsed > limit || server._process.HasExited)
             {
                 server.Dispose();
-                throw new TimeoutException($"kube-apiserver was not ready within {limit.TotalSeconds} s\n{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}");
+                throw new TimeoutException(
+                    $"kube-apiserver was not ready within {limit.TotalSeconds} s\n"
+                        + $"{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}"
+                );
             }
 
             await Task.Delay(100);
@@ -67,10 +104,19 @@ internal sealed class KubeApiServer : IDisposable
     }
 
     /// <summary>Sends a request. The status of the reply is 0 if no answer came.</summary>
-    public async Task<KubeReply> TryAsync(HttpMethod method, string path, string? body = null, string type = "application/json")
+    public async Task<KubeReply> TryAsync(
+        HttpMethod method,
+        string path,
+        string? body = null,
+        string type = "application/json"
+    )
     {
         using var request = new HttpRequestMessage(method, path);
-        if (body is not null) request.Content = new StringContent(body, Encoding.UTF8, type);
+        if (body is not null)
+        {
+            request.Content = new StringContent(body, Encoding.UTF8, type);
+        }
+
         try
         {
             using var reply = await _client.SendAsync(request);
@@ -83,16 +129,26 @@ internal sealed class KubeApiServer : IDisposable
     }
 
     /// <summary>Returns the lines of a watch until the server ends it.</summary>
-    public async IAsyncEnumerable<JsonElement> WatchAsync(string path, [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<JsonElement> WatchAsync(
+        string path,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation
+    )
     {
         using var reply = await _client.GetAsync(path, HttpCompletionOption.ResponseHeadersRead, cancellation);
         using var lines = new StreamReader(await reply.Content.ReadAsStreamAsync(cancellation));
-        while (await lines.ReadLineAsync(cancellation) is { } line) yield return JsonDocument.Parse(line).RootElement;
+        while (await lines.ReadLineAsync(cancellation) is { } line)
+        {
+            yield return JsonDocument.Parse(line).RootElement;
+        }
     }
 
     public void Dispose()
     {
-        if (!_process.HasExited) _process.Kill();
+        if (!_process.HasExited)
+        {
+            _process.Kill();
+        }
+
         _process.WaitForExit();
         _process.Dispose();
         _client.Dispose();
@@ -106,5 +162,6 @@ internal sealed record KubeReply(HttpStatusCode Status, string Body)
     /// <summary>The version of the object in the answer.</summary>
     public long Version => VersionOf(JsonDocument.Parse(Body).RootElement);
 
-    public static long VersionOf(JsonElement element) => long.Parse(element.GetProperty("metadata").GetProperty("resourceVersion").GetString()!);
+    public static long VersionOf(JsonElement element) =>
+        long.Parse(element.GetProperty("metadata").GetProperty("resourceVersion").GetString()!);
 }

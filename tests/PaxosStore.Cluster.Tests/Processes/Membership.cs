@@ -11,8 +11,9 @@ internal sealed class Membership(TestCluster cluster)
     private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Adds a member, starts it, and waits until it has its vote and serves. Unless it is added as a learner, it gets its vote from PaxosStore by itself. etcd
-    /// would count its vote even before it has started, so there it is always a learner first.
+    /// Adds a member, starts it, and waits until it has its vote and serves. Unless it is added as a learner, it gets
+    /// its vote from PaxosStore by itself. etcd would count its vote even before it has started, so there it is always
+    /// a learner first.
     /// </summary>
     public async Task<NodeProcess> AddAsync(bool learner = false)
     {
@@ -23,14 +24,19 @@ internal sealed class Membership(TestCluster cluster)
         node.Start();
         await node.WaitReadyAsync(Limit);
         if (learner)
+        {
             await PromoteAsync(node);
+        }
+
         await WaitVoterAsync(node);
         await cluster.WaitServingAsync(node, Limit);
         cluster.Enlist(node);
         return node;
     }
 
-    /// <summary>Removes a member, waits until its process has ended by itself, if it ran, and returns the exit code.</summary>
+    /// <summary>
+    /// Removes a member, waits until its process has ended by itself, if it ran, and returns the exit code.
+    /// </summary>
     public async Task<int> RemoveAsync(NodeProcess node)
     {
         var id = (await MemberAsync(node)).ID;
@@ -38,7 +44,10 @@ internal sealed class Membership(TestCluster cluster)
         {
             try
             {
-                await client.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, deadline: NodeClient.Within(CallLimit));
+                await client.Cluster.MemberRemoveAsync(
+                    new MemberRemoveRequest { ID = id },
+                    deadline: NodeClient.Within(CallLimit)
+                );
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.NotFound)
             {
@@ -52,20 +61,32 @@ internal sealed class Membership(TestCluster cluster)
     }
 
     /// <summary>The node's entry in the list of members.</summary>
-    public async Task<Member> MemberAsync(NodeProcess node) => (await ListAsync(node)).Single(m => m.PeerURLs.Contains(node.PeerUrl));
+    public async Task<Member> MemberAsync(NodeProcess node) =>
+        (await ListAsync(node)).Single(m => m.PeerURLs.Contains(node.PeerUrl));
 
     private async Task<IReadOnlyList<Member>> ListAsync(NodeProcess? avoid)
     {
         IReadOnlyList<Member> members = [];
         await UntilAsync("list the members", avoid, async client =>
         {
-            members = [.. (await client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true }, deadline: NodeClient.Within(CallLimit))).Members];
+            members =
+            [
+                .. (
+                    await client.Cluster.MemberListAsync(
+                        new MemberListRequest { Linearizable = true },
+                        deadline: NodeClient.Within(CallLimit)
+                    )
+                ).Members,
+            ];
             return true;
         });
         return members;
     }
 
-    /// <summary>Adds a member and returns the flags that it starts with. The list of members shows whether an attempt of unknown outcome has succeeded.</summary>
+    /// <summary>
+    /// Adds a member and returns the flags that it starts with. The list of members shows whether an attempt of unknown
+    /// outcome has succeeded.
+    /// </summary>
     private async Task<string[]> AddMemberAsync(string peerUrl, bool learner)
     {
         IReadOnlyList<Member> members = [];
@@ -73,40 +94,65 @@ internal sealed class Membership(TestCluster cluster)
         {
             members = await ListAsync(null);
             if (members.Any(m => m.PeerURLs.Contains(peerUrl)))
+            {
                 return true;
+            }
+
             var request = new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = learner };
-            members = [.. (await client.Cluster.MemberAddAsync(request, deadline: NodeClient.Within(CallLimit))).Members];
+            members =
+            [
+                .. (await client.Cluster.MemberAddAsync(request, deadline: NodeClient.Within(CallLimit))).Members,
+            ];
             return true;
         });
         var known = members.Where(m => m.Name.Length > 0).Select(m => $"{m.Name}={m.PeerURLs[0]}");
-        return ["--initial-cluster-state", "existing", "--initial-cluster", string.Join(',', [.. known, $"{cluster.NextName}={peerUrl}"])];
+        return
+        [
+            "--initial-cluster-state",
+            "existing",
+            "--initial-cluster",
+            string.Join(',', [.. known, $"{cluster.NextName}={peerUrl}"]),
+        ];
     }
 
     private Task PromoteAsync(NodeProcess node) => UntilAsync($"promote {node}", node, async client =>
-    {
-        var member = await MemberAsync(node);
-        if (member.IsLearner)
-            await client.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = member.ID }, deadline: NodeClient.Within(CallLimit));
-        return true;
-    });
+        {
+            var member = await MemberAsync(node);
+            if (member.IsLearner)
+            {
+                await client.Cluster.MemberPromoteAsync(
+                    new MemberPromoteRequest { ID = member.ID },
+                    deadline: NodeClient.Within(CallLimit)
+                );
+            }
 
-    private Task WaitVoterAsync(NodeProcess node) => UntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
+            return true;
+        });
+
+    private Task WaitVoterAsync(NodeProcess node) =>
+        UntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
 
     /// <summary>
-    /// Repeats an attempt at one member after the other until it succeeds. Members refuse a change that must wait, for another change or for a learner to catch
-    /// up.
+    /// Repeats an attempt at one member after the other until it succeeds. Members refuse a change that must wait, for
+    /// another change or for a learner to catch up.
     /// </summary>
     private async Task UntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
     {
         var watch = Stopwatch.StartNew();
         for (var i = 0; ; i++)
         {
-            var candidates = cluster.Nodes.Zip(cluster.Clients).Where(p => p.First != avoid && p.First.IsRunning).Select(p => p.Second).ToArray();
+            var candidates = cluster
+                .Nodes.Zip(cluster.Clients)
+                .Where(p => p.First != avoid && p.First.IsRunning)
+                .Select(p => p.Second)
+                .ToArray();
             var reason = candidates.Length > 0 ? "not yet" : "no member is running";
             try
             {
                 if (candidates.Length > 0 && await attempt(candidates[i % candidates.Length]))
+                {
                     return;
+                }
             }
             catch (RpcException e)
             {
@@ -114,7 +160,10 @@ internal sealed class Membership(TestCluster cluster)
             }
 
             if (watch.Elapsed > Limit)
+            {
                 throw new TimeoutException($"could not {what} within {Limit.TotalSeconds} s: {reason}");
+            }
+
             await Task.Delay(20);
         }
     }

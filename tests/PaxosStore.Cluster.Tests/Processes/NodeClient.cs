@@ -20,23 +20,36 @@ internal sealed class NodeClient : IDisposable
         string url,
         SslClientAuthenticationOptions? tls = null,
         Func<string?>? token = null,
-        TimeSpan? connectTimeout = null)
+        TimeSpan? connectTimeout = null
+    )
     {
         Name = name;
-        var handler = new SocketsHttpHandler { EnableMultipleHttp2Connections = false, ConnectTimeout = connectTimeout ?? TimeSpan.FromSeconds(2) };
-        if (tls is not null)
-            handler.SslOptions = tls;
-        _channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions
+        var handler = new SocketsHttpHandler
         {
-            MaxReceiveMessageSize = null,
-            HttpHandler = handler,
-            DisposeHttpClient = true,
+            EnableMultipleHttp2Connections = false,
+            ConnectTimeout = connectTimeout ?? TimeSpan.FromSeconds(2),
+        };
+        if (tls is not null)
+        {
+            handler.SslOptions = tls;
+        }
 
-            // Reconnect soon after a node's restart. The default of one second would count as the node's delay.
-            InitialReconnectBackoff = TimeSpan.FromMilliseconds(20),
-            MaxReconnectBackoff = TimeSpan.FromMilliseconds(100),
-        });
-        var calls = token is null ? _channel.CreateCallInvoker() : _channel.Intercept(metadata => WithToken(metadata, token()));
+        _channel = GrpcChannel.ForAddress(
+            url,
+            new GrpcChannelOptions
+            {
+                MaxReceiveMessageSize = null,
+                HttpHandler = handler,
+                DisposeHttpClient = true,
+
+                // Reconnect soon after a node's restart. The default of one second would count as the node's delay.
+                InitialReconnectBackoff = TimeSpan.FromMilliseconds(20),
+                MaxReconnectBackoff = TimeSpan.FromMilliseconds(100),
+            }
+        );
+        var calls = token is null
+            ? _channel.CreateCallInvoker()
+            : _channel.Intercept(metadata => WithToken(metadata, token()));
         Kv = new KV.KVClient(calls);
         Watch = new Watch.WatchClient(calls);
         Lease = new Lease.LeaseClient(calls);
@@ -65,7 +78,10 @@ internal sealed class NodeClient : IDisposable
     /// <summary>Makes a linearizable read and returns the store's revision.</summary>
     public async Task<long> ReadRevisionAsync(TimeSpan limit)
     {
-        var reply = await Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("health") }, deadline: Within(limit));
+        var reply = await Kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8("health") },
+            deadline: Within(limit)
+        );
         return reply.Header.Revision;
     }
 
@@ -75,21 +91,34 @@ internal sealed class NodeClient : IDisposable
         var last = await ReadRevisionAsync(limit);
         var changes = new List<KeyChange>();
         if (last < 2)
-            return new LogDump(changes, 2, last);
-        using var call = Watch.Watch(deadline: Within(limit));
-        await call.RequestStream.WriteAsync(new WatchRequest
         {
-            CreateRequest = new WatchCreateRequest
+            return new LogDump(changes, 2, last);
+        }
+
+        using var call = Watch.Watch(deadline: Within(limit));
+        await call.RequestStream.WriteAsync(
+            new WatchRequest
             {
-                Key = ByteString.CopyFrom(FromFirstKey),
-                RangeEnd = ByteString.CopyFrom(FromFirstKey),
-                StartRevision = 1,
-            },
-        });
+                CreateRequest = new WatchCreateRequest
+                {
+                    Key = ByteString.CopyFrom(FromFirstKey),
+                    RangeEnd = ByteString.CopyFrom(FromFirstKey),
+                    StartRevision = 1,
+                },
+            }
+        );
         while (changes.Count == 0 || changes[^1].Revision < last)
         {
-            if (!await call.ResponseStream.MoveNext(CancellationToken.None) || call.ResponseStream.Current is { Canceled: true })
-                throw new InvalidOperationException($"{Name} ended the watch from revision 1: {call.ResponseStream.Current}");
+            if (
+                !await call.ResponseStream.MoveNext(CancellationToken.None)
+                || call.ResponseStream.Current is { Canceled: true }
+            )
+            {
+                throw new InvalidOperationException(
+                    $"{Name} ended the watch from revision 1: {call.ResponseStream.Current}"
+                );
+            }
+
             foreach (var change in call.ResponseStream.Current.Events)
             {
                 var value = change.Type == Mvccpb.Event.Types.EventType.Delete ? null : change.Kv.Value.ToStringUtf8();
@@ -103,7 +132,10 @@ internal sealed class NodeClient : IDisposable
     private static Metadata WithToken(Metadata metadata, string? token)
     {
         if (token is not null)
+        {
             metadata.Add("token", token);
+        }
+
         return metadata;
     }
 

@@ -3,7 +3,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Processes;
 
-/// <summary>One node as a real process. Tests can kill, pause, resume and restart it on the same data and ports.</summary>
+/// <summary>
+/// One node as a real process. Tests can kill, pause, resume and restart it on the same data and ports.
+/// </summary>
 internal sealed class NodeProcess : IDisposable
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(20);
@@ -19,7 +21,9 @@ internal sealed class NodeProcess : IDisposable
     public NodeProcess(ClusterPlan plan, string name, string directory, NodePorts ports, IEnumerable<string> extraFlags)
     {
         _target = plan.Target;
-        (_clientScheme, _peerScheme, _securePort) = (plan.ClientScheme, plan.PeerScheme, plan.SecurePort);
+        _clientScheme = plan.ClientScheme;
+        _peerScheme = plan.PeerScheme;
+        _securePort = plan.SecurePort;
         Name = name;
         Ports = ports;
         DataDirectory = Path.Combine(directory, name + ".data");
@@ -36,7 +40,9 @@ internal sealed class NodeProcess : IDisposable
 
     public string LogFile { get; }
 
-    /// <summary>A command through which the node starts, such as env. It must become the node's process by exec.</summary>
+    /// <summary>
+    /// A command through which the node starts, such as env. It must become the node's process by exec.
+    /// </summary>
     public IReadOnlyList<string> Wrapper { get; set; } = [];
 
     public string ClientUrl => $"{_clientScheme}://127.0.0.1:{Ports.Client}";
@@ -59,7 +65,10 @@ internal sealed class NodeProcess : IDisposable
         get
         {
             if (!File.Exists(LogFile))
+            {
                 return "";
+            }
+
             using var stream = new FileStream(LogFile, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
             stream.Seek(Math.Min(_logStart, stream.Length), SeekOrigin.Begin);
             return new StreamReader(stream).ReadToEnd();
@@ -74,17 +83,38 @@ internal sealed class NodeProcess : IDisposable
 
     /// <summary>Resident memory in megabytes.</summary>
     public double ResidentMegabytes =>
-        long.Parse(File.ReadLines($"/proc/{Pid}/status").First(l => l.StartsWith("VmRSS:", StringComparison.Ordinal)).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]) / 1024.0;
+        long.Parse(
+            File.ReadLines($"/proc/{Pid}/status")
+                .First(l => l.StartsWith("VmRSS:", StringComparison.Ordinal))
+                .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]
+        ) / 1024.0;
 
     /// <summary>Starts the process. It writes directly to its log file, so a busy harness never blocks it.</summary>
     public void Start()
     {
         if (IsRunning)
+        {
             throw new InvalidOperationException($"{Name} is running already");
+        }
+
         _logStart = File.Exists(LogFile) ? new FileInfo(LogFile).Length : 0;
         var start = new ProcessStartInfo("/bin/sh");
-        foreach (var argument in (string[])["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", LogFile, .. Wrapper, _target.Executable, .. _target.FirstArguments, .. _flags])
+        foreach (
+            var argument in (string[])
+                [
+                    "-c",
+                    "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
+                    LogFile,
+                    .. Wrapper,
+                    _target.Executable,
+                    .. _target.FirstArguments,
+                    .. _flags,
+                ]
+        )
+        {
             start.ArgumentList.Add(argument);
+        }
+
         start.Environment["DOTNET_gcServer"] = "0";
 
         // Another thread may be using the former process object, so only Dispose releases it.
@@ -98,9 +128,17 @@ internal sealed class NodeProcess : IDisposable
         while (!LogSinceStart.Contains("ready to serve client requests", StringComparison.Ordinal))
         {
             if (!IsRunning)
-                throw new InvalidOperationException($"{Name} ended with exit code {_process?.ExitCode} before it was ready\n{LogTail}");
+            {
+                throw new InvalidOperationException(
+                    $"{Name} ended with exit code {_process?.ExitCode} before it was ready\n{LogTail}"
+                );
+            }
+
             if (watch.Elapsed > limit)
+            {
                 throw new TimeoutException($"{Name} was not ready within {limit.TotalSeconds} s\n{LogTail}");
+            }
+
             await Task.Delay(Poll);
         }
     }
@@ -118,7 +156,9 @@ internal sealed class NodeProcess : IDisposable
     /// <summary>Resumes the process (SIGCONT).</summary>
     public void Resume() => Signals.Send(Pid, Signals.Continue);
 
-    /// <summary>Stops the process (SIGTERM) and returns its exit code. Throws if it still runs after <paramref name="limit"/>.</summary>
+    /// <summary>
+    /// Stops the process (SIGTERM) and returns its exit code. Throws if it still runs after <paramref name="limit"/>.
+    /// </summary>
     public async Task<int> StopAsync(TimeSpan limit)
     {
         Signals.Send(Pid, Signals.Terminate);
@@ -145,35 +185,48 @@ internal sealed class NodeProcess : IDisposable
     {
         AppDomain.CurrentDomain.ProcessExit -= OnHarnessExit;
         if (IsRunning)
+        {
             Kill();
+        }
+
         _processes.ForEach(p => p.Dispose());
     }
 
     private void OnHarnessExit(object? sender, EventArgs e)
     {
         if (IsRunning)
+        {
             Signals.Send(Pid, Signals.Kill);
+        }
     }
 
     public override string ToString() => Name;
 
     private string[] OwnFlags() =>
-    [
-        "--name", Name, "--data-dir", DataDirectory,
-        "--listen-client-urls", _securePort == 0 ? ClientUrl : $"{ClientUrl},https://127.0.0.1:{_securePort}", "--advertise-client-urls", ClientUrl,
-        "--listen-peer-urls", $"{_peerScheme}://127.0.0.1:{Ports.Peer}", "--initial-advertise-peer-urls", PeerUrl,
-    ];
+        [
+            "--name",
+            Name,
+            "--data-dir",
+            DataDirectory,
+            "--listen-client-urls",
+            _securePort == 0 ? ClientUrl : $"{ClientUrl},https://127.0.0.1:{_securePort}",
+            "--advertise-client-urls",
+            ClientUrl,
+            "--listen-peer-urls",
+            $"{_peerScheme}://127.0.0.1:{Ports.Peer}",
+            "--initial-advertise-peer-urls",
+            PeerUrl,
+        ];
 }
 
 /// <summary>
-/// The ports of one node. The advertised peer port may differ from the one it listens on, so that a proxy between them can disturb the connections.
+/// The ports of one node. The advertised peer port may differ from the one it listens on, so that a proxy between them
+/// can disturb the connections.
 /// </summary>
 internal readonly record struct NodePorts(int Client, int Peer, int Advertised)
 {
     public NodePorts(int client, int peer)
-        : this(client, peer, peer)
-    {
-    }
+        : this(client, peer, peer) { }
 
     public static NodePorts Free() => new(FreePorts.One(), FreePorts.One());
 }

@@ -11,7 +11,11 @@ internal sealed class Prometheus : IDisposable
     private readonly Process _process;
     private readonly string _url;
 
-    private Prometheus(Process process, string url) => (_process, _url) = (process, url);
+    private Prometheus(Process process, string url)
+    {
+        _process = process;
+        _url = url;
+    }
 
     /// <summary>Starts one.</summary>
     /// <param name="directory">Directory for its data and log.</param>
@@ -20,10 +24,23 @@ internal sealed class Prometheus : IDisposable
     {
         // Its configuration is YAML, and JSON is YAML.
         var configuration = Path.Combine(directory, "prometheus.yml");
-        await File.WriteAllTextAsync(configuration, JsonSerializer.Serialize(new { global = new { scrape_interval = "1s", scrape_timeout = "1s" }, scrape_configs = jobs }));
+        await File.WriteAllTextAsync(
+            configuration,
+            JsonSerializer.Serialize(
+                new { global = new { scrape_interval = "1s", scrape_timeout = "1s" }, scrape_configs = jobs }
+            )
+        );
         var address = $"127.0.0.1:{FreePorts.One()}";
-        string[] arguments = [$"--config.file={configuration}", $"--storage.tsdb.path={Path.Combine(directory, "prometheus")}", $"--web.listen-address={address}"];
-        var process = Process.Start("/bin/sh", ["-c", "exec prometheus \"$@\" >\"$0\" 2>&1", Path.Combine(directory, "prometheus.log"), .. arguments]);
+        string[] arguments =
+        [
+            $"--config.file={configuration}",
+            $"--storage.tsdb.path={Path.Combine(directory, "prometheus")}",
+            $"--web.listen-address={address}",
+        ];
+        var process = Process.Start(
+            "/bin/sh",
+            ["-c", "exec prometheus \"$@\" >\"$0\" 2>&1", Path.Combine(directory, "prometheus.log"), .. arguments]
+        );
         return new Prometheus(process, $"http://{address}");
     }
 
@@ -35,9 +52,15 @@ internal sealed class Prometheus : IDisposable
         {
             var answer = await AskAsync(query);
             if (answer.Contains($",\"{value}\"]", StringComparison.Ordinal))
+            {
                 return;
+            }
+
             if (watch.Elapsed > limit)
+            {
                 throw new TimeoutException($"{query} is not {value}: {answer}\n{await AskAsync("up")}");
+            }
+
             await Task.Delay(100);
         }
     }

@@ -15,7 +15,12 @@ internal static partial class Signals
     public static void Send(int pid, int signal)
     {
         if (KillProcess(pid, signal) != 0)
-            throw new Win32Exception(Marshal.GetLastPInvokeError(), $"kill -{signal} {pid}: {Marshal.GetLastPInvokeErrorMessage()}");
+        {
+            throw new Win32Exception(
+                Marshal.GetLastPInvokeError(),
+                $"kill -{signal} {pid}: {Marshal.GetLastPInvokeErrorMessage()}"
+            );
+        }
     }
 
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]

@@ -3,7 +3,8 @@ using System.Diagnostics;
 namespace PaxosStore.Cluster.Tests.Processes;
 
 /// <summary>
-/// Gives each node its own disk of 64 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests reach it through /proc.
+/// Gives each node its own disk of 64 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests
+/// reach it through /proc.
 /// </summary>
 internal static class SmallDisk
 {
@@ -20,29 +21,48 @@ internal static class SmallDisk
         foreach (var command in (string[][])[AsRoot, AsAnybody])
         {
             _unshare = command;
-            var result = await Programs.RunAsync(command[0], [.. command[1..], "mount", "-t", "tmpfs", "tmpfs", "/mnt"]);
+            var result = await Programs.RunAsync(
+                command[0],
+                [.. command[1..], "mount", "-t", "tmpfs", "tmpfs", "/mnt"]
+            );
             if (result.ExitCode == 0)
+            {
                 return;
+            }
         }
 
         Skip.IfNot(Programs.Found(false, "the right to make a mount namespace"), "no mount namespaces here");
     }
 
     /// <summary>The command through which a node starts.</summary>
-    public static IReadOnlyList<string> Wrapper(NodeProcess node) => [.. _unshare, "sh", "-c", Mount, node.DataDirectory];
+    public static IReadOnlyList<string> Wrapper(NodeProcess node) =>
+        [.. _unshare, "sh", "-c", Mount, node.DataDirectory];
 
-    /// <summary>Fills the disk, the last megabytes a little later than the rest, so that the node can notice in time.</summary>
+    /// <summary>
+    /// Fills the disk, the last megabytes a little later than the rest, so that the node can notice in time.
+    /// </summary>
     public static async Task FillAsync(NodeProcess node)
     {
-        await using var file = new FileStream(Ballast(node), FileMode.Create, FileAccess.Write, FileShare.None, bufferSize: 0);
+        await using var file = new FileStream(
+            Ballast(node),
+            FileMode.Create,
+            FileAccess.Write,
+            FileShare.None,
+            bufferSize: 0
+        );
         var room = new DriveInfo(Path.GetDirectoryName(Ballast(node))!).AvailableFreeSpace - LastBytes;
-        for (var block = new byte[1 << 16]; file.Length < room;)
+        for (var block = new byte[1 << 16]; file.Length < room; )
+        {
             await file.WriteAsync(block);
+        }
+
         await Task.Delay(Notice);
         try
         {
-            for (var block = new byte[1 << 12]; ;)
+            for (var block = new byte[1 << 12]; ; )
+            {
                 await file.WriteAsync(block);
+            }
         }
         catch (IOException)
         {

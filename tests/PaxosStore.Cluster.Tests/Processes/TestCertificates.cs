@@ -4,7 +4,10 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Processes;
 
-/// <summary>The certificates of one cluster, as files: <c>ca.crt</c>, and <c>.crt</c> and <c>.key</c> of <c>server</c>, <c>peer</c> and <c>client</c>.</summary>
+/// <summary>
+/// The certificates of one cluster, as files: <c>ca.crt</c>, and <c>.crt</c> and <c>.key</c> of <c>server</c>,
+/// <c>peer</c> and <c>client</c>.
+/// </summary>
 internal sealed class TestCertificates : IDisposable
 {
     private readonly TestAuthority _authority = new("authority");
@@ -16,7 +19,10 @@ internal sealed class TestCertificates : IDisposable
         Directory = System.IO.Directory.CreateTempSubdirectory("paxosstore-certificates-").FullName;
         File.WriteAllText(At("ca.crt"), _authority.Pem);
         foreach (var name in (string[])["server", "peer", "client"])
+        {
             Renew(name);
+        }
+
         _other.Issue("stranger").Write(Directory, "stranger");
         using var client = X509Certificate2.CreateFromPemFile(At("client.crt"), At("client.key"));
         _client = X509CertificateLoader.LoadPkcs12(client.Export(X509ContentType.Pkcs12), null);
@@ -27,21 +33,35 @@ internal sealed class TestCertificates : IDisposable
 
     /// <summary>Flags with which a node serves only clients with a certificate.</summary>
     public string[] ClientFlags =>
-        ["--cert-file", At("server.crt"), "--key-file", At("server.key"), "--client-cert-auth", "--trusted-ca-file", At("ca.crt")];
+        [
+            "--cert-file",
+            At("server.crt"),
+            "--key-file",
+            At("server.key"),
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            At("ca.crt"),
+        ];
 
     /// <summary>Flags with which a node accepts only peers with a certificate.</summary>
     public string[] PeerFlags =>
-        ["--peer-cert-file", At("peer.crt"), "--peer-key-file", At("peer.key"), "--peer-client-cert-auth", "--peer-trusted-ca-file", At("ca.crt")];
+        [
+            "--peer-cert-file",
+            At("peer.crt"),
+            "--peer-key-file",
+            At("peer.key"),
+            "--peer-client-cert-auth",
+            "--peer-trusted-ca-file",
+            At("ca.crt"),
+        ];
 
     /// <summary>TLS options of an honest client.</summary>
-    public SslClientAuthenticationOptions Client => new()
-    {
-        CertificateChainPolicy = Trusting(_authority),
-        ClientCertificates = [_client],
-    };
+    public SslClientAuthenticationOptions Client =>
+        new() { CertificateChainPolicy = Trusting(_authority), ClientCertificates = [_client] };
 
     /// <summary>TLS flags for etcdctl and paxosctl.</summary>
-    public string[] ClientArguments => ["--cacert", At("ca.crt"), "--cert", At("client.crt"), "--key", At("client.key")];
+    public string[] ClientArguments =>
+        ["--cacert", At("ca.crt"), "--cert", At("client.crt"), "--key", At("client.key")];
 
     public string At(string name) => Path.Combine(Directory, name);
 
@@ -69,7 +89,11 @@ internal sealed class TestCertificates : IDisposable
 
     private static X509ChainPolicy Trusting(TestAuthority authority)
     {
-        var policy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
         policy.CustomTrustStore.Add(authority.Certificate);
         return policy;
     }

@@ -6,7 +6,9 @@ using PaxosStore.Cluster.Tests.History;
 
 namespace PaxosStore.Cluster.Tests.Processes;
 
-/// <summary>A cluster of real processes on free ports, with a temporary directory that stays if the test fails.</summary>
+/// <summary>
+/// A cluster of real processes on free ports, with a temporary directory that stays if the test fails.
+/// </summary>
 internal sealed class TestCluster : IAsyncDisposable
 {
     private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(60);
@@ -21,9 +23,14 @@ internal sealed class TestCluster : IAsyncDisposable
         _plan = plan;
         Directory = System.IO.Directory.CreateTempSubdirectory($"{plan.Target.Name}-{plan.Purpose}-").FullName;
         var ports = Enumerable.Range(0, plan.Size).Select(_ => plan.Ports()).ToArray();
-        var members = string.Join(',', ports.Select((p, i) => $"n{i + 1}={plan.PeerScheme}://127.0.0.1:{p.Advertised}"));
+        var members = string.Join(
+            ',',
+            ports.Select((p, i) => $"n{i + 1}={plan.PeerScheme}://127.0.0.1:{p.Advertised}")
+        );
         foreach (var own in ports)
+        {
             Enlist(NewNode(own, ["--initial-cluster", members]));
+        }
     }
 
     public Target Target => _plan.Target;
@@ -40,14 +47,20 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Keeps data and logs when the cluster is disposed.</summary>
     public void Keep() => _keep = true;
 
-    /// <summary>The current members, running or not. The array is replaced as a whole, so other threads may read it while members change.</summary>
+    /// <summary>
+    /// The current members, running or not. The array is replaced as a whole, so other threads may read it while
+    /// members change.
+    /// </summary>
     public ImmutableArray<NodeProcess> Nodes => Volatile.Read(ref _roster).Nodes;
 
     /// <summary>A connection to each of <see cref="Nodes"/>, in the same order.</summary>
     public ImmutableArray<NodeClient> Clients => Volatile.Read(ref _roster).Clients;
 
-    /// <summary>Starts <paramref name="size"/> nodes of the target under test and waits until each serves linearizable reads.</summary>
-    public static Task<TestCluster> StartAsync(string purpose, int size = 3, params string[] extraFlags) => StartAsync(new ClusterPlan(purpose, size, extraFlags));
+    /// <summary>
+    /// Starts <paramref name="size"/> nodes of the target under test and waits until each serves linearizable reads.
+    /// </summary>
+    public static Task<TestCluster> StartAsync(string purpose, int size = 3, params string[] extraFlags) =>
+        StartAsync(new ClusterPlan(purpose, size, extraFlags));
 
     /// <summary>Creates the nodes of a plan without starting them.</summary>
     public static TestCluster Prepare(ClusterPlan plan)
@@ -85,7 +98,13 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Creates a node that is not yet in <see cref="Nodes"/>. Its process ends with the cluster.</summary>
     public NodeProcess NewNode(NodePorts ports, IEnumerable<string> flags)
     {
-        var node = new NodeProcess(_plan, NextName, Directory, ports, [.. flags, "--initial-cluster-token", _plan.Purpose, .. _plan.Flags, .. _plan.FlagsOf(_created.Length)]);
+        var node = new NodeProcess(
+            _plan,
+            NextName,
+            Directory,
+            ports,
+            [.. flags, "--initial-cluster-token", _plan.Purpose, .. _plan.Flags, .. _plan.FlagsOf(_created.Length)]
+        );
         node.Wrapper = _plan.Wrapper(node);
         _created = _created.Add(node);
         return node;
@@ -110,7 +129,10 @@ internal sealed class TestCluster : IAsyncDisposable
     public async Task StartAllAsync()
     {
         foreach (var node in Nodes.Where(n => !n.IsRunning))
+        {
             node.Start();
+        }
+
         await Task.WhenAll(Nodes.Select(n => n.WaitReadyAsync(StartLimit)));
         await Task.WhenAll(Nodes.Select(n => WaitServingAsync(n, StartLimit)));
     }
@@ -137,23 +159,35 @@ internal sealed class TestCluster : IAsyncDisposable
             }
             catch (RpcException e)
             {
-                throw new TimeoutException($"{node} does not serve after {watch.Elapsed.TotalSeconds:F1} s: {e.Status}\n{LogTails()}");
+                throw new TimeoutException(
+                    $"{node} does not serve after {watch.Elapsed.TotalSeconds:F1} s: {e.Status}\n{LogTails()}"
+                );
             }
         }
     }
 
-    /// <summary>Index of the node whose status names itself as the leader. If two nodes do, the higher ballot wins.</summary>
+    /// <summary>
+    /// Index of the node whose status names itself as the leader. If two nodes do, the higher ballot wins.
+    /// </summary>
     public async Task<int> LeaderAsync(TimeSpan limit, int except = -1)
     {
         var watch = Stopwatch.StartNew();
         while (true)
         {
-            var answers = await Task.WhenAll(Enumerable.Range(0, Nodes.Length).Where(i => i != except && Nodes[i].IsRunning).Select(StatusAsync));
+            var answers = await Task.WhenAll(
+                Enumerable.Range(0, Nodes.Length).Where(i => i != except && Nodes[i].IsRunning).Select(StatusAsync)
+            );
             var leaders = answers.Where(a => a.Status is { Leader: > 0 } s && s.Leader == s.Header.MemberId).ToArray();
             if (leaders.Length > 0)
+            {
                 return leaders.MaxBy(a => a.Status!.RaftTerm).Index;
+            }
+
             if (watch.Elapsed > limit)
+            {
                 throw new TimeoutException($"no leader within {limit.TotalSeconds} s\n{LogTails()}");
+            }
+
             await Task.Delay(20);
         }
     }
@@ -166,7 +200,10 @@ internal sealed class TestCluster : IAsyncDisposable
         foreach (var (dump, client) in dumps.Zip(clients).Skip(1))
         {
             var difference = dump.Changes.Zip(dumps[0].Changes).FirstOrDefault(pair => pair.First != pair.Second);
-            Assert.True(difference == default && dump.Changes.Count == dumps[0].Changes.Count, $"{client.Name} and {clients[0].Name} show different logs: {difference}");
+            Assert.True(
+                difference == default && dump.Changes.Count == dumps[0].Changes.Count,
+                $"{client.Name} and {clients[0].Name} show different logs: {difference}"
+            );
         }
 
         return dumps[0];
@@ -192,11 +229,20 @@ internal sealed class TestCluster : IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         foreach (var client in _connections)
+        {
             client.Dispose();
+        }
+
         foreach (var node in _created)
+        {
             node.Dispose();
+        }
+
         if (!_keep)
+        {
             System.IO.Directory.Delete(Directory, recursive: true);
+        }
+
         return ValueTask.CompletedTask;
     }
 
@@ -204,7 +250,11 @@ internal sealed class TestCluster : IAsyncDisposable
     {
         try
         {
-            return (index, await Clients[index].Maintenance.StatusAsync(new StatusRequest(), deadline: NodeClient.Within(TimeSpan.FromSeconds(1))));
+            return (
+                index,
+                await Clients[index]
+                    .Maintenance.StatusAsync(new StatusRequest(), deadline: NodeClient.Within(TimeSpan.FromSeconds(1)))
+            );
         }
         catch (RpcException)
         {
@@ -218,17 +268,11 @@ internal sealed class TestCluster : IAsyncDisposable
 /// <summary>A scenario failed. The message contains the last lines of the logs.</summary>
 public sealed class ScenarioFailedException : Exception
 {
-    public ScenarioFailedException()
-    {
-    }
+    public ScenarioFailedException() { }
 
     public ScenarioFailedException(string message)
-        : base(message)
-    {
-    }
+        : base(message) { }
 
     public ScenarioFailedException(string message, Exception inner)
-        : base(message, inner)
-    {
-    }
+        : base(message, inner) { }
 }

@@ -8,7 +8,9 @@ internal static class WireText
     /// <summary>Numbers from here on are ids; the tests use only smaller ones.</summary>
     private const ulong SmallestId = 1UL << 40;
 
-    /// <summary>The text, or null if the bytes are no message. Nested messages appear as text too, and ids as <c>&lt;id&gt;</c>.</summary>
+    /// <summary>
+    /// The text, or null if the bytes are no message. Nested messages appear as text too, and ids as <c>&lt;id&gt;</c>.
+    /// </summary>
     public static string? Of(byte[] message)
     {
         var input = new CodedInputStream(message);
@@ -23,7 +25,11 @@ internal static class WireText
                     WireFormat.WireType.LengthDelimited => Bytes(input.ReadBytes()),
                     _ => null,
                 };
-                if (value is null) return null;
+                if (value is null)
+                {
+                    return null;
+                }
+
                 fields.Add($"{WireFormat.GetTagFieldNumber(tag)}:{value}");
             }
         }
@@ -35,7 +41,9 @@ internal static class WireText
         return string.Join(' ', fields);
     }
 
-    private static string Number(ulong number) => number < SmallestId || (long)number < 0 && (long)number > -(long)SmallestId ? $"{(long)number}" : "<id>";
+    private static string Number(ulong number) =>
+        number < SmallestId || (long)number < 0 && (long)number > -(long)SmallestId ? $"{(long)number}" : "<id>";
 
-    private static string Bytes(ByteString bytes) => Of(bytes.ToByteArray()) is { } message ? $"{{{message}}}" : $"\"{bytes.ToStringUtf8()}\"";
+    private static string Bytes(ByteString bytes) =>
+        Of(bytes.ToByteArray()) is { } message ? $"{{{message}}}" : $"\"{bytes.ToStringUtf8()}\"";
 }

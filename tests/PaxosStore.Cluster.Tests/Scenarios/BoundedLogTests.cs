@@ -15,12 +15,22 @@ public class BoundedLogTests(ITestOutputHelper output)
     private const long AllowedMegabytesBeside = 64;
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
 
-    /// <summary>PAXOSSTORE_BOUNDED_PUTS sets the number of writes, PAXOSSTORE_READY_MS the time within which a killed node must serve again.</summary>
+    /// <summary>
+    /// PAXOSSTORE_BOUNDED_PUTS sets the number of writes, PAXOSSTORE_READY_MS the time within which a killed node must
+    /// serve again.
+    /// </summary>
     [SkippableFact]
     public async Task Data_directories_and_memory_stay_bounded_by_the_live_data()
     {
         var puts = Amount.From("PAXOSSTORE_BOUNDED_PUTS", usual: 60_000);
-        await using var cluster = await TestCluster.StartAsync("bounded", 3, "--auto-compaction-mode", "revision", "--auto-compaction-retention", "1000");
+        await using var cluster = await TestCluster.StartAsync(
+            "bounded",
+            3,
+            "--auto-compaction-mode",
+            "revision",
+            "--auto-compaction-retention",
+            "1000"
+        );
         await cluster.RunAsync(async () =>
         {
             using var load = new BulkLoad(cluster, Keys, ValueBytes);
@@ -33,12 +43,18 @@ public class BoundedLogTests(ITestOutputHelper output)
                 gauges.Mark();
             }
 
-            Figures.Tell(output, $"{puts} puts over {Keys} keys: {puts / watch.Elapsed.TotalSeconds:F0}/s, {load.Errors} errors");
+            Figures.Tell(
+                output,
+                $"{puts} puts over {Keys} keys: {puts / watch.Elapsed.TotalSeconds:F0}/s, {load.Errors} errors"
+            );
             var bound = 4 * load.LiveBytes + (AllowedMegabytesBeside << 20);
             foreach (var gauge in await gauges.StopAsync())
             {
                 Figures.Tell(output, $"{gauge}; live {load.LiveBytes >> 20} MB, allowed {bound >> 20} MB");
-                Assert.True(cluster.Target.IsEtcd || gauge.MaxDataBytes <= bound, $"{gauge}: more than {bound >> 20} MB");
+                Assert.True(
+                    cluster.Target.IsEtcd || gauge.MaxDataBytes <= bound,
+                    $"{gauge}: more than {bound >> 20} MB"
+                );
                 AssertFlat(gauge, puts);
             }
 
@@ -52,12 +68,18 @@ public class BoundedLogTests(ITestOutputHelper output)
     private static async Task CompactAsync(TestCluster cluster)
     {
         if (!cluster.Target.IsEtcd)
+        {
             return;
+        }
+
         var revision = await cluster.Clients[0].ReadRevisionAsync(Limit);
         await cluster.Clients[0].Kv.CompactAsync(new CompactionRequest { Revision = revision - 1_000 });
     }
 
-    /// <summary>Checks that memory does not grow. A short run ends before the heap has reached its size, so it has more tolerance.</summary>
+    /// <summary>
+    /// Checks that memory does not grow. A short run ends before the heap has reached its size, so it has more
+    /// tolerance.
+    /// </summary>
     private static void AssertFlat(Gauge gauge, int puts)
     {
         var allowed = puts >= 1_000_000 ? 1.2 : 2;

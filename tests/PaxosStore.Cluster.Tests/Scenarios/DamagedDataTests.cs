@@ -7,8 +7,8 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Scenarios;
 
 /// <summary>
-/// Data is damaged or lost on a minority. The node repairs itself from its peers, or refuses to start and says what to do. It never serves wrong data, and never
-/// votes without its old promises.
+/// Data is damaged or lost on a minority. The node repairs itself from its peers, or refuses to start and says what to
+/// do. It never serves wrong data, and never votes without its old promises.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 public class DamagedDataTests(ITestOutputHelper output)
@@ -32,7 +32,9 @@ public class DamagedDataTests(ITestOutputHelper output)
                 if (!cluster.Target.IsEtcd)
                 {
                     foreach (var file in (string[])[Journal, Snapshots])
+                    {
                         await DamageAsync(cluster, membership, file, load);
+                    }
                 }
 
                 await DeleteAsync(cluster, membership, load);
@@ -51,7 +53,8 @@ public class DamagedDataTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var leader = await cluster.LeaderAsync(Limit);
-            NodeProcess other = cluster.Nodes[(leader + 1) % 3], absent = cluster.Nodes[(leader + 2) % 3];
+            NodeProcess other = cluster.Nodes[(leader + 1) % 3],
+                absent = cluster.Nodes[(leader + 2) % 3];
             await WriteAsync(cluster, recorder, leader, "before");
             await absent.StopAsync(Limit);
             await WriteAsync(cluster, recorder, leader, "without-the-third");
@@ -68,7 +71,10 @@ public class DamagedDataTests(ITestOutputHelper output)
             cluster.Nodes[leader].Start();
             await cluster.WaitServingAsync(leader, Limit);
             if (!other.IsRunning)
+            {
                 cluster.Retire(other);
+            }
+
             await cluster.StartAllAsync();
             Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 40);
         });
@@ -77,7 +83,9 @@ public class DamagedDataTests(ITestOutputHelper output)
     private static async Task WriteAsync(TestCluster cluster, HistoryRecorder recorder, int node, string key)
     {
         for (var i = 0; i < 20; i++)
+        {
             await new RecordingClient(recorder).PutAsync(cluster.Clients[node], $"{key}/{i}", WriteLimit);
+        }
     }
 
     /// <summary>Reads from the survivors. The judges check that answered reads show the acknowledged writes.</summary>
@@ -85,8 +93,16 @@ public class DamagedDataTests(ITestOutputHelper output)
     {
         for (var i = 0; i < 8; i++)
         {
-            var reads = Enumerable.Range(0, 3).Where(n => n != leader)
-                .Select(n => new RecordingClient(recorder).GetAsync(cluster.Clients[n], $"without-the-third/{i}", TimeSpan.FromSeconds(1)));
+            var reads = Enumerable
+                .Range(0, 3)
+                .Where(n => n != leader)
+                .Select(n =>
+                    new RecordingClient(recorder).GetAsync(
+                        cluster.Clients[n],
+                        $"without-the-third/{i}",
+                        TimeSpan.FromSeconds(1)
+                    )
+                );
             await Task.WhenAll([.. reads, Task.Delay(500)]);
         }
     }
@@ -117,7 +133,10 @@ public class DamagedDataTests(ITestOutputHelper output)
         await victim.StopAsync(Limit);
         Directory.Delete(victim.DataDirectory, recursive: true);
         victim.Start();
-        Assert.False(await ComesUpAsync(cluster, victim), $"a node without its data took part as if nothing had happened\n{victim.LogTail}");
+        Assert.False(
+            await ComesUpAsync(cluster, victim),
+            $"a node without its data took part as if nothing had happened\n{victim.LogTail}"
+        );
         Figures.Tell(output, $"deleted data directory: refused: {LastError(victim)}");
         await ReplaceAsync(membership, victim);
         await load.WaitAcknowledgedAsync(100, Limit);
@@ -142,12 +161,19 @@ public class DamagedDataTests(ITestOutputHelper output)
     {
         var code = await membership.RemoveAsync(victim);
         if (!Target.UnderTest.IsEtcd)
+        {
             Assert.NotEqual(0, code);
+        }
+
         var way = Target.UnderTest.IsEtcd ? "has already been bootstrapped" : "member remove";
         Assert.Contains(way, victim.LogSinceStart, StringComparison.Ordinal);
         await membership.AddAsync();
     }
 
     private static string LastError(NodeProcess node) =>
-        node.LogSinceStart.Split('\n').LastOrDefault(l => l.Contains(" CRT ", StringComparison.Ordinal) || l.Contains(" ERR ", StringComparison.Ordinal)) ?? "(no error line)";
+        node.LogSinceStart.Split('\n')
+            .LastOrDefault(l =>
+                l.Contains(" CRT ", StringComparison.Ordinal) || l.Contains(" ERR ", StringComparison.Ordinal)
+            )
+        ?? "(no error line)";
 }

@@ -17,13 +17,23 @@ public class DataDirectoryTests
         {
             var owner = cluster.Nodes[0];
             var directory = Path.GetDirectoryName(owner.DataDirectory)!;
-            using var intruder = new NodeProcess(new ClusterPlan("intruder", 1) { Target = cluster.Target }, "n1", directory, NodePorts.Free(), []);
+            using var intruder = new NodeProcess(
+                new ClusterPlan("intruder", 1) { Target = cluster.Target },
+                "n1",
+                directory,
+                NodePorts.Free(),
+                []
+            );
             var log = owner.LogSinceStart.Length;
             intruder.Start();
             Assert.NotEqual(0, await intruder.WaitExitAsync(TimeSpan.FromSeconds(20)));
             Assert.Contains(owner.DataDirectory, owner.LogSinceStart[log..], StringComparison.Ordinal);
             Assert.DoesNotContain("Unhandled exception", owner.LogSinceStart[log..], StringComparison.Ordinal);
-            await cluster.Clients[0].Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8("v") });
+            await cluster
+                .Clients[0]
+                .Kv.PutAsync(
+                    new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8("v") }
+                );
         });
     }
 
@@ -35,7 +45,16 @@ public class DataDirectoryTests
         {
             var client = cluster.Clients[0];
             for (var i = 0; i < 200; i++)
-                await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i % 50}"), Value = ByteString.CopyFromUtf8($"v{i}") });
+            {
+                await client.Kv.PutAsync(
+                    new PutRequest
+                    {
+                        Key = ByteString.CopyFromUtf8($"k{i % 50}"),
+                        Value = ByteString.CopyFromUtf8($"v{i}"),
+                    }
+                );
+            }
+
             var lease = await client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
             await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID });
             var before = await AllAsync(client);
@@ -49,7 +68,9 @@ public class DataDirectoryTests
             Assert.Equal(before.Header.Revision, after.Header.Revision);
             Assert.Equal(before.Header.MemberId, after.Header.MemberId);
             Assert.Equal(before.Header.ClusterId, after.Header.ClusterId);
-            var left = await client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true });
+            var left = await client.Lease.LeaseTimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true }
+            );
             Assert.InRange(left.TTL, 500, 600);
             Assert.Equal("leased", Assert.Single(left.Keys).ToStringUtf8());
         });
@@ -62,7 +83,9 @@ public class DataDirectoryTests
         await cluster.RunAsync(async () =>
         {
             using var watch = cluster.Clients[0].Watch.Watch();
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } });
+            await watch.RequestStream.WriteAsync(
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } }
+            );
             Assert.True(await watch.ResponseStream.MoveNext(CancellationToken.None));
             var code = await cluster.Nodes[0].StopAsync(TimeSpan.FromSeconds(5));
             Assert.Equal(cluster.Target.IsEtcd ? 128 + Signals.Terminate : 0, code);
@@ -70,5 +93,7 @@ public class DataDirectoryTests
     }
 
     private static async Task<RangeResponse> AllAsync(NodeClient client) =>
-        await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
+        await client.Kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }
+        );
 }

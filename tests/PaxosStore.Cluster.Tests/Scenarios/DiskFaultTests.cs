@@ -5,7 +5,9 @@ using PaxosStore.Cluster.Tests.Processes;
 
 namespace PaxosStore.Cluster.Tests.Scenarios;
 
-/// <summary>A node stops at the first failed write or flush, and has everything that it acknowledged when it starts again.</summary>
+/// <summary>
+/// A node stops at the first failed write or flush, and has everything that it acknowledged when it starts again.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public class DiskFaultTests
 {

@@ -17,8 +17,12 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     {
         var etcd = EtcdctlCommands.Versions[version];
         Programs.Require(etcd.Tool("etcdctl"));
-        await using var subject = await TestCluster.StartAsync(new ClusterPlan("etcdctl", 3) { Target = Target.UnderTest.IsEtcd ? etcd : Target.UnderTest });
-        await using var reference = await TestCluster.StartAsync(new ClusterPlan("etcdctl-reference", 3) { Target = etcd });
+        await using var subject = await TestCluster.StartAsync(
+            new ClusterPlan("etcdctl", 3) { Target = Target.UnderTest.IsEtcd ? etcd : Target.UnderTest }
+        );
+        await using var reference = await TestCluster.StartAsync(
+            new ClusterPlan("etcdctl-reference", 3) { Target = etcd }
+        );
         await subject.RunAsync(async () =>
         {
             var differences = new List<string>();
@@ -28,27 +32,42 @@ public partial class EtcdctlTests(ITestOutputHelper output)
 
             async Task CompareAsync(int endpoint, IEnumerable<EtcdctlStep> steps)
             {
-                var (ours, theirs) = (new EtcdctlSession(subject, endpoint, etcd), new EtcdctlSession(reference, endpoint, etcd));
+                var ours = new EtcdctlSession(subject, endpoint, etcd);
+                var theirs = new EtcdctlSession(reference, endpoint, etcd);
                 foreach (var batch in Batches(steps))
                 {
-                    var results = await Task.WhenAll(batch.Select(async s => (s, await Task.WhenAll(ours.RunAsync(s), OnceHealthyAsync(theirs, s)))));
+                    var results = await Task.WhenAll(
+                        batch.Select(async s => (s, await Task.WhenAll(ours.RunAsync(s), OnceHealthyAsync(theirs, s))))
+                    );
                     foreach (var (step, said) in results)
                     {
                         if (said[0] != said[1])
+                        {
                             differences.Add($"{step}\n  ours: {said[0]}\n  etcd: {said[1]}");
+                        }
                     }
                 }
             }
         });
     }
 
-    /// <summary>etcd refuses a new member until its peers have been connected for five seconds, and a fast machine gets there sooner.</summary>
+    /// <summary>
+    /// etcd refuses a new member until its peers have been connected for five seconds, and a fast machine gets there
+    /// sooner.
+    /// </summary>
     private static async Task<string> OnceHealthyAsync(EtcdctlSession etcd, EtcdctlStep step)
     {
         for (var attempt = 1; ; attempt++, await Task.Delay(250))
         {
             var said = await etcd.RunAsync(step);
-            if (attempt == 40 || !said.Contains("unhealthy cluster", StringComparison.Ordinal) || step.Arguments is not ["member", "add", ..]) return said;
+            if (
+                attempt == 40
+                || !said.Contains("unhealthy cluster", StringComparison.Ordinal)
+                || step.Arguments is not ["member", "add", ..]
+            )
+            {
+                return said;
+            }
         }
     }
 
@@ -70,7 +89,10 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         yield return batch;
     }
 
-    /// <summary>Each check takes a minute or more, so they run only with PAXOSSTORE_ETCDCTL_CHECKS=1 (scripts/endurance.sh checks).</summary>
+    /// <summary>
+    /// Each check takes a minute or more, so they run only with PAXOSSTORE_ETCDCTL_CHECKS=1 (scripts/endurance.sh
+    /// checks).
+    /// </summary>
     [SkippableFact]
     public async Task Checks_come_to_their_verdict()
     {
@@ -89,7 +111,10 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>The load is too large for two cores. So the test only reports the verdicts on this store and on a real etcd, twice each in turn.</summary>
+    /// <summary>
+    /// The load is too large for two cores. So the test only reports the verdicts on this store and on a real etcd,
+    /// twice each in turn.
+    /// </summary>
     [SkippableFact]
     public async Task Checks_with_the_largest_load_are_told_beside_a_real_etcd()
     {
@@ -98,7 +123,9 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         Programs.Require("etcdctl");
         foreach (var target in (Target[])[Target.PaxosStore, Target.Etcd, Target.PaxosStore, Target.Etcd])
         {
-            await using var cluster = await TestCluster.StartAsync(new ClusterPlan("etcdctl-largest-load", 3) { Target = target });
+            await using var cluster = await TestCluster.StartAsync(
+                new ClusterPlan("etcdctl-largest-load", 3) { Target = target }
+            );
             await cluster.RunAsync(async () =>
             {
                 var result = await CheckAsync(cluster, ["check", "perf", "--load=l"]);
@@ -110,9 +137,21 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     private async Task<ProgramResult> CheckAsync(TestCluster cluster, IReadOnlyList<string> check)
     {
         string[] arguments = ["--endpoints", string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)), .. check];
-        var result = await Programs.RunAsync("etcdctl", arguments, environment: Environment, timeout: TimeSpan.FromMinutes(5));
-        var verdicts = result.Output.Split('\n', '\r').Where(l => l.StartsWith("PASS", StringComparison.Ordinal) || l.StartsWith("FAIL", StringComparison.Ordinal));
-        Figures.Tell(output, $"etcdctl {string.Join(' ', check)} on {cluster.Target.Name}: {string.Join("; ", verdicts)}");
+        var result = await Programs.RunAsync(
+            "etcdctl",
+            arguments,
+            environment: Environment,
+            timeout: TimeSpan.FromMinutes(5)
+        );
+        var verdicts = result
+            .Output.Split('\n', '\r')
+            .Where(l =>
+                l.StartsWith("PASS", StringComparison.Ordinal) || l.StartsWith("FAIL", StringComparison.Ordinal)
+            );
+        Figures.Tell(
+            output,
+            $"etcdctl {string.Join(' ', check)} on {cluster.Target.Name}: {string.Join("; ", verdicts)}"
+        );
         return result;
     }
 
@@ -124,22 +163,37 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         var etcd = EtcdctlCommands.Versions[version];
         Programs.Require(etcd.Tool("etcdctl"));
         var help = await HelpAsync(etcd, "");
-        var commands = help.Split('\n').SkipWhile(l => l != "COMMANDS:").Skip(1).TakeWhile(l => l != "OPTIONS:")
-            .Select(l => l.Trim().Split('\t')[0]).Where(c => c.Length > 0).ToArray();
+        var commands = help.Split('\n')
+            .SkipWhile(l => l != "COMMANDS:")
+            .Skip(1)
+            .TakeWhile(l => l != "OPTIONS:")
+            .Select(l => l.Trim().Split('\t')[0])
+            .Where(c => c.Length > 0)
+            .ToArray();
         Assert.True(commands.Length > 40, help);
 
         var skipped = EtcdctlCommands.NotCompared.Values.SelectMany(names => names).ToHashSet();
-        var steps = EtcdctlCommands.Steps(etcd).Concat(EtcdctlCommands.Checks).Concat(EtcdctlScript.Steps("")).ToLookup(
-            step => commands.Where(c => $" {step} ".Contains($" {c} ", StringComparison.Ordinal)).MaxBy(c => c.Length));
+        var steps = EtcdctlCommands
+            .Steps(etcd)
+            .Concat(EtcdctlCommands.Checks)
+            .Concat(EtcdctlScript.Steps(""))
+            .ToLookup(step =>
+                commands.Where(c => $" {step} ".Contains($" {c} ", StringComparison.Ordinal)).MaxBy(c => c.Length)
+            );
         var missing = Flags(help).Except(steps.SelectMany(its => its).SelectMany(Used)).ToList();
         foreach (var command in commands.Except(skipped))
         {
             var used = steps[command].SelectMany(Used).ToHashSet();
             if (used.Count == 0)
+            {
                 missing.Add(command);
+            }
+
             missing.AddRange(Flags(await HelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}"));
             if (!EtcdctlCommands.OutputFormats.All(used.Contains))
+            {
                 missing.Add($"{command} -w");
+            }
         }
 
         Assert.True(missing.All(skipped.Contains), $"no step uses {string.Join(", ", missing.Except(skipped))}");
@@ -147,18 +201,35 @@ public partial class EtcdctlTests(ITestOutputHelper output)
 
     /// <summary>The long flags in a help text.</summary>
     private static IEnumerable<string> Flags(string help) =>
-        help.Split('\n').SkipWhile(l => l != "OPTIONS:").Skip(1).TakeWhile(l => l != "GLOBAL OPTIONS:")
-            .Select(l => FlagName().Match(l).Value).Where(flag => flag.Length > 0 && flag != "--help");
+        help.Split('\n')
+            .SkipWhile(l => l != "OPTIONS:")
+            .Skip(1)
+            .TakeWhile(l => l != "GLOBAL OPTIONS:")
+            .Select(l => FlagName().Match(l).Value)
+            .Where(flag => flag.Length > 0 && flag != "--help");
 
     /// <summary>The flags of a step, and its output format.</summary>
     private static IEnumerable<string> Used(EtcdctlStep step)
     {
-        var written = step.Arguments.Select(a => a switch { "-w" => "--write-out", "-i" => "--interactive", _ => a.Split('=')[0] });
+        var written = step.Arguments.Select(a =>
+            a switch
+            {
+                "-w" => "--write-out",
+                "-i" => "--interactive",
+                _ => a.Split('=')[0],
+            }
+        );
         return step.Arguments.Contains("-w") ? written : written.Append("simple");
     }
 
     private static async Task<string> HelpAsync(Target etcd, string command) =>
-        (await Programs.RunAsync(etcd.Tool("etcdctl"), [.. command.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--help"], environment: Environment)).Output;
+        (
+            await Programs.RunAsync(
+                etcd.Tool("etcdctl"),
+                [.. command.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--help"],
+                environment: Environment
+            )
+        ).Output;
 
     [GeneratedRegex(@"(?<=^  .{4})--[\w-]+")]
     private static partial Regex FlagName();

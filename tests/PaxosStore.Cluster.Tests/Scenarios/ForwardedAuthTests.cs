@@ -1,13 +1,15 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Cluster.Tests.Processes;
 using PaxosStore.Api.Tests.Etcd.Auth;
+using PaxosStore.Cluster.Tests.Processes;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Scenarios;
 
-/// <summary>A follower gives the same verdicts on users and permissions as the leader, for the whole matrix of requests.</summary>
+/// <summary>
+/// A follower gives the same verdicts on users and permissions as the leader, for the whole matrix of requests.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public class ForwardedAuthTests
 {
@@ -30,11 +32,19 @@ public class ForwardedAuthTests
                 var (asked, other) = await FollowersAsync(clients);
                 var actual = await JudgeAsync(row, asked, other);
                 var expected = row.Expected.Remove(ChangingUsers, 1);
-                if (actual != expected) differences.Add($"{row}: {actual} instead of {expected}");
+                if (actual != expected)
+                {
+                    differences.Add($"{row}: {actual} instead of {expected}");
+                }
+
                 await ForgetAsync(clients[0]);
             }
 
-            foreach (var client in clients) client.Dispose();
+            foreach (var client in clients)
+            {
+                client.Dispose();
+            }
+
             Assert.Empty(differences);
         });
     }
@@ -46,10 +56,28 @@ public class ForwardedAuthTests
 
         // A serializable read must not see a state older than the users.
         await asked.Kv.RangeAsync(new RangeRequest { Key = Everything }, root);
-        foreach (var credential in (Metadata[])[[], Token("ABCDEFGHIJKLMNOP.7")]) verdicts.Add(await row.JudgeAsync(asked, credential));
+        foreach (
+            var credential in (Metadata[])
+                [
+                    [],
+                    Token("ABCDEFGHIJKLMNOP.7"),
+                ]
+        )
+        {
+            verdicts.Add(await row.JudgeAsync(asked, credential));
+        }
+
         var users = new List<Metadata>();
-        foreach (var user in AuthPeople.Users) users.Add(await SignInAsync(other, user));
-        foreach (var credential in (Metadata[])[.. users, root]) verdicts.Add(await row.JudgeAsync(asked, credential));
+        foreach (var user in AuthPeople.Users)
+        {
+            users.Add(await SignInAsync(other, user));
+        }
+
+        foreach (var credential in (Metadata[])[.. users, root])
+        {
+            verdicts.Add(await row.JudgeAsync(asked, credential));
+        }
+
         return string.Concat(verdicts);
     }
 
@@ -60,7 +88,10 @@ public class ForwardedAuthTests
         foreach (var client in clients)
         {
             var status = await client.Maintenance.StatusAsync(new StatusRequest(), root);
-            if (status.Leader != status.Header.MemberId) followers.Add(client);
+            if (status.Leader != status.Header.MemberId)
+            {
+                followers.Add(client);
+            }
         }
 
         return (followers[0], followers[^1]);
@@ -70,17 +101,46 @@ public class ForwardedAuthTests
     private static async Task ForgetAsync(EtcdClient client)
     {
         if ((await client.Auth.AuthStatusAsync(new AuthStatusRequest())).Enabled)
+        {
             await client.Auth.AuthDisableAsync(new AuthDisableRequest(), await SignInAsync(client, AuthPeople.Root));
+        }
+
         foreach (var user in (await client.Auth.UserListAsync(new AuthUserListRequest())).Users)
+        {
             await client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = user });
+        }
+
         foreach (var role in (await client.Auth.RoleListAsync(new AuthRoleListRequest())).Roles)
+        {
             await client.Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = role });
+        }
+
         foreach (var lease in (await client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases)
+        {
             await client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID });
-        foreach (var member in (await client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true })).Members.Where(m => m.IsLearner))
+        }
+
+        foreach (
+            var member in (
+                await client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true })
+            ).Members.Where(m => m.IsLearner)
+        )
+        {
             await client.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = member.ID });
+        }
+
         foreach (var alarm in (await client.Maintenance.AlarmAsync(new AlarmRequest())).Alarms)
-            await client.Maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm });
+        {
+            await client.Maintenance.AlarmAsync(
+                new AlarmRequest
+                {
+                    Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                    MemberID = alarm.MemberID,
+                    Alarm = alarm.Alarm,
+                }
+            );
+        }
+
         await client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Everything, RangeEnd = Everything });
     }
 

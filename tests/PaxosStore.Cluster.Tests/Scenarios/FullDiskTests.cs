@@ -24,7 +24,9 @@ public class FullDiskTests(ITestOutputHelper output)
         Skip.If(Target.UnderTest.IsEtcd, "etcd ends where its disk is full");
         await SmallDisk.RequireAsync();
         var recorder = new HistoryRecorder();
-        await using var cluster = await TestCluster.StartAsync(new ClusterPlan("full-disk", 3) { Wrapper = SmallDisk.Wrapper });
+        await using var cluster = await TestCluster.StartAsync(
+            new ClusterPlan("full-disk", 3) { Wrapper = SmallDisk.Wrapper }
+        );
         await cluster.RunAsync(async () =>
         {
             await using (var load = new LoadGenerator(cluster, recorder, seed: 31))
@@ -49,7 +51,10 @@ public class FullDiskTests(ITestOutputHelper output)
         SmallDisk.Free(cluster.Nodes[leader]);
         var watch = Stopwatch.StartNew();
         await CaughtUpAsync(cluster, leader);
-        Figures.Tell(output, $"disk of the leader full, then freed: it has caught up after {watch.Elapsed.TotalSeconds:F1} s");
+        Figures.Tell(
+            output,
+            $"disk of the leader full, then freed: it has caught up after {watch.Elapsed.TotalSeconds:F1} s"
+        );
     }
 
     /// <summary>The full member reports its disk. A healthy one does so once it lacks a quorum for writes.</summary>
@@ -81,17 +86,28 @@ public class FullDiskTests(ITestOutputHelper output)
         await Task.WhenAll(cluster.Nodes.Select(SmallDisk.FillAsync));
         var refusal = await WriteUntilRefusedAsync(cluster, recorder);
         foreach (var client in cluster.Clients)
+        {
             await AssertReadsAsync(client);
+        }
+
         foreach (var node in cluster.Nodes)
+        {
             SmallDisk.Free(node);
+        }
+
         var watch = Stopwatch.StartNew();
         await load.WaitAcknowledgedAsync(200, Limit);
         await Task.WhenAll(cluster.Nodes.Select(n => cluster.WaitServingAsync(n, Limit)));
-        Figures.Tell(output, $"all disks full: \"{refusal}\"; freed: writes go on after {watch.Elapsed.TotalSeconds:F1} s");
+        Figures.Tell(
+            output,
+            $"all disks full: \"{refusal}\"; freed: writes go on after {watch.Elapsed.TotalSeconds:F1} s"
+        );
         Assert.All(cluster.Nodes, n => Assert.True(n.IsRunning, n.LogTail));
     }
 
-    /// <summary>Writes large values until the nodes refuse one, because their files still have some free space inside.</summary>
+    /// <summary>
+    /// Writes large values until the nodes refuse one, because their files still have some free space inside.
+    /// </summary>
     private static async Task<string> WriteUntilRefusedAsync(TestCluster cluster, HistoryRecorder recorder)
     {
         var client = new RecordingClient(recorder);
@@ -99,7 +115,9 @@ public class FullDiskTests(ITestOutputHelper output)
         {
             var done = await client.PutAsync(cluster.Clients[i % 3], $"large/{i}", WriteLimit, PaddingBytes);
             if (done.Outcome != Outcome.Ok)
+            {
                 return done.Error!;
+            }
         }
 
         throw new InvalidOperationException("300 large values fitted on full disks");
@@ -107,7 +125,13 @@ public class FullDiskTests(ITestOutputHelper output)
 
     private static async Task AssertReadsAsync(NodeClient client)
     {
-        var request = new RangeRequest { Key = FromFirstKey, RangeEnd = FromFirstKey, Limit = 10, Serializable = true };
+        var request = new RangeRequest
+        {
+            Key = FromFirstKey,
+            RangeEnd = FromFirstKey,
+            Limit = 10,
+            Serializable = true,
+        };
         var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(WriteLimit));
         Assert.Equal(10, reply.Kvs.Count);
     }
@@ -118,11 +142,23 @@ public class FullDiskTests(ITestOutputHelper output)
         var watch = Stopwatch.StartNew();
         while (true)
         {
-            var request = new RangeRequest { Key = FromFirstKey, Limit = 1, Serializable = true };
+            var request = new RangeRequest
+            {
+                Key = FromFirstKey,
+                Limit = 1,
+                Serializable = true,
+            };
             var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: NodeClient.Within(WriteLimit));
             if (reply.Header.Revision >= goal)
+            {
                 return;
-            Assert.True(watch.Elapsed < Limit, $"{cluster.Nodes[index]} is at revision {reply.Header.Revision} of {goal} after {watch.Elapsed.TotalSeconds:F0} s");
+            }
+
+            Assert.True(
+                watch.Elapsed < Limit,
+                $"{cluster.Nodes[index]} is at revision {reply.Header.Revision} of {goal} after "
+                    + $"{watch.Elapsed.TotalSeconds:F0} s"
+            );
             await Task.Delay(20);
         }
     }

@@ -52,7 +52,10 @@ public sealed class FullStoreTests
             await node.PutAsync("agent/check/pass/ttl?note=alive");
             Assert.Contains("alive", await node.Consul.GetStringAsync("health/checks/web"), StringComparison.Ordinal);
             await node.PutAsync($"session/renew/{await CreateSessionAsync(node)}");
-            Assert.Equal(("ro", HttpStatusCode.TooManyRequests, HttpStatusCode.ServiceUnavailable), await ProbeAsync(node));
+            Assert.Equal(
+                ("ro", HttpStatusCode.TooManyRequests, HttpStatusCode.ServiceUnavailable),
+                await ProbeAsync(node)
+            );
 
             using var cleaner = await ZkClient.ConnectAsync(node.ZooKeeperPort);
             await cleaner.DoAsync(ZkRequest.Delete("/0"), ZkRequest.Create("/small", "x"));
@@ -67,9 +70,9 @@ public sealed class FullStoreTests
             var leader = node.Cluster.Clients[await node.Cluster.LeaderAsync(AllApisNode.Timeout, except: 0)];
             var put = new PutRequest { Key = ByteString.CopyFromUtf8("key") };
             var revision = (await leader.Kv.PutAsync(put)).Header.Revision;
-            await Poll.UntilAsync(
-                "the leader compacts",
-                async () => (await leader.Maintenance.HashKVAsync(new HashKVRequest())).CompactRevision == revision);
+            await Poll.UntilAsync("the leader compacts", async () =>
+                (await leader.Maintenance.HashKVAsync(new HashKVRequest())).CompactRevision == revision
+            );
 
             put.Value = ByteString.CopyFromUtf8(Large);
             var error = await Assert.ThrowsAsync<RpcException>(() => leader.Kv.PutAsync(put).ResponseAsync);

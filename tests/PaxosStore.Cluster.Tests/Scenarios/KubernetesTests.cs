@@ -7,7 +7,10 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Scenarios;
 
-/// <summary>A real kube-apiserver on the store misses no change and sees all in order while the leader is killed. scripts/kubernetes.sh runs it.</summary>
+/// <summary>
+/// A real kube-apiserver on the store misses no change and sees all in order while the leader is killed.
+/// scripts/kubernetes.sh runs it.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public sealed class KubernetesTests(ITestOutputHelper output)
 {
@@ -20,7 +23,10 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Objects_are_created_patched_listed_watched_and_deleted_while_the_leader_is_killed()
     {
-        Skip.If(KubeApiServer.Program is null, "run by scripts/kubernetes.sh: PAXOSSTORE_KUBE_APISERVER names no kube-apiserver");
+        Skip.If(
+            KubeApiServer.Program is null,
+            "run by scripts/kubernetes.sh: PAXOSSTORE_KUBE_APISERVER names no kube-apiserver"
+        );
         await using var cluster = await TestCluster.StartAsync("kubernetes");
         await cluster.RunAsync(async () =>
         {
@@ -30,38 +36,87 @@ public sealed class KubernetesTests(ITestOutputHelper output)
             var events = new ConcurrentQueue<KubeEvent>();
             var watching = WatchAsync(server, start, events, end.Token);
 
-            var created = await EachAsync("created", cluster, kill: true, name => SendAsync(server, HttpMethod.Post, Path, name, $$"""{"metadata":{"name":"{{name}}"},"data":{"v":"1"} }"""));
+            var created = await EachAsync("created", cluster, kill: true, name =>
+                SendAsync(
+                    server,
+                    HttpMethod.Post,
+                    Path,
+                    name,
+                    $$"""{"metadata":{"name":"{{name}}"},"data":{"v":"1"} }"""
+                )
+            );
             await ListAsync(server, "1");
-            var patched = await EachAsync("patched", cluster, kill: true, name => SendAsync(server, HttpMethod.Patch, $"{Path}/{name}", name, """{"data":{"v":"2"}}"""));
+            var patched = await EachAsync("patched", cluster, kill: true, name =>
+                SendAsync(server, HttpMethod.Patch, $"{Path}/{name}", name, """{"data":{"v":"2"}}""")
+            );
             await ListAsync(server, "2");
-            await EachAsync("deleted", cluster, kill: false, name => SendAsync(server, HttpMethod.Delete, $"{Path}/{name}", name, null));
+            await EachAsync("deleted", cluster, kill: false, name =>
+                SendAsync(server, HttpMethod.Delete, $"{Path}/{name}", name, null)
+            );
 
             var maxWait = Stopwatch.StartNew();
-            while (events.Count(e => e.Type == "DELETED") < Objects && maxWait.Elapsed < Limit && !watching.IsCompleted) await Task.Delay(100);
+            while (events.Count(e => e.Type == "DELETED") < Objects && maxWait.Elapsed < Limit && !watching.IsCompleted)
+            {
+                await Task.Delay(100);
+            }
+
             await end.CancelAsync();
             await watching;
             Judge([.. events], created, patched);
-            Figures.Tell(output, $"kubernetes: {events.Count} events, none missing or out of order; answers that were no success, each tried again: {(_failures.IsEmpty ? "none" : string.Join(", ", _failures.Select(f => $"{f.Value} x {f.Key}")))}");
+            Figures.Tell(
+                output,
+                $"kubernetes: {events.Count} events, none missing or out of order; answers that were no "
+                    + "success, each tried again: "
+                    + $"{(_failures.IsEmpty ? "none" : string.Join(", ", _failures.Select(f => $"{f.Value} x {f.Key}")))}"
+            );
         });
     }
 
-    /// <summary>Changes every object, and kills the leader in the middle if asked. Returns the acknowledged version of each object.</summary>
-    private async Task<IReadOnlyDictionary<string, long>> EachAsync(string done, TestCluster cluster, bool kill, Func<string, Task<long>> act)
+    /// <summary>
+    /// Changes every object, and kills the leader in the middle if asked. Returns the acknowledged version of each
+    /// object.
+    /// </summary>
+    private async Task<IReadOnlyDictionary<string, long>> EachAsync(
+        string done,
+        TestCluster cluster,
+        bool kill,
+        Func<string, Task<long>> act
+    )
     {
         var versions = new ConcurrentDictionary<string, long>();
         var watch = Stopwatch.StartNew();
         var killed = KillAsync();
-        await Parallel.ForEachAsync(Enumerable.Range(0, Objects), new ParallelOptions { MaxDegreeOfParallelism = Clients }, async (i, _) => versions[$"o{i:00000}"] = await act($"o{i:00000}"));
-        Figures.Tell(output, $"kubernetes: {Objects} objects {done} in {watch.Elapsed.TotalSeconds:F1} s{(kill ? ", the leader killed on the way" : "")}");
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, Objects),
+            new ParallelOptions { MaxDegreeOfParallelism = Clients },
+            async (i, _) => versions[$"o{i:00000}"] = await act($"o{i:00000}")
+        );
+        Figures.Tell(
+            output,
+            $"kubernetes: {Objects} objects {done} in {watch.Elapsed.TotalSeconds:F1} "
+                + $"s{(kill ? ", the leader killed on the way" : "")}"
+        );
         await killed;
         return versions;
 
         async Task KillAsync()
         {
-            if (!kill) return;
-            while (versions.Count < Objects / 3) await Task.Delay(20);
+            if (!kill)
+            {
+                return;
+            }
+
+            while (versions.Count < Objects / 3)
+            {
+                await Task.Delay(20);
+            }
+
             cluster.Nodes[await cluster.LeaderAsync(Limit)].Kill();
-            while (versions.Count < Objects / 2) await Task.Delay(20);
+            while (versions.Count < Objects / 2)
+            {
+                await Task.Delay(20);
+            }
+
             await cluster.StartAllAsync();
         }
     }
@@ -72,52 +127,101 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         var maxWait = Stopwatch.StartNew();
         for (var first = true; maxWait.Elapsed < Limit; first = false)
         {
-            var reply = await server.TryAsync(method, path, body, method == HttpMethod.Patch ? "application/merge-patch+json" : "application/json");
-            if (reply.Status is HttpStatusCode.OK or HttpStatusCode.Created) return method == HttpMethod.Delete ? 0 : reply.Version;
-            if (!first && method == HttpMethod.Delete && reply.Status == HttpStatusCode.NotFound) return 0;
-            if (!first && method == HttpMethod.Post && reply.Status == HttpStatusCode.Conflict && await server.TryAsync(HttpMethod.Get, $"{path}/{name}") is { Status: HttpStatusCode.OK } found)
+            var reply = await server.TryAsync(
+                method,
+                path,
+                body,
+                method == HttpMethod.Patch ? "application/merge-patch+json" : "application/json"
+            );
+            if (reply.Status is HttpStatusCode.OK or HttpStatusCode.Created)
+            {
+                return method == HttpMethod.Delete ? 0 : reply.Version;
+            }
+
+            if (!first && method == HttpMethod.Delete && reply.Status == HttpStatusCode.NotFound)
+            {
+                return 0;
+            }
+
+            if (
+                !first
+                && method == HttpMethod.Post
+                && reply.Status == HttpStatusCode.Conflict
+                && await server.TryAsync(HttpMethod.Get, $"{path}/{name}") is { Status: HttpStatusCode.OK } found
+            )
+            {
                 return found.Version;
+            }
+
             _failures.AddOrUpdate($"{method} {(int)reply.Status} {Reason(reply)}", 1, (_, n) => n + 1);
             await Task.Delay(100);
         }
 
         throw new TimeoutException($"{method} {path} was not acknowledged within {Limit.TotalSeconds} s");
 
-        static string Reason(KubeReply reply) => reply.Body.StartsWith('{') && JsonDocument.Parse(reply.Body).RootElement.TryGetProperty("message", out var message) ? $"({message})" : $"({reply.Body})";
+        static string Reason(KubeReply reply) =>
+            reply.Body.StartsWith('{')
+            && JsonDocument.Parse(reply.Body).RootElement.TryGetProperty("message", out var message)
+                ? $"({message})"
+                : $"({reply.Body})";
     }
 
     private static async Task ListAsync(KubeApiServer server, string value)
     {
-        var (seen, next) = (0, "");
+        var seen = 0;
+        var next = "";
         do
         {
             var reply = await server.TryAsync(HttpMethod.Get, $"{Path}?limit=500&continue={next}");
             Assert.True(reply.Status == HttpStatusCode.OK, reply.Body);
             var list = JsonDocument.Parse(reply.Body).RootElement;
-            foreach (var item in list.GetProperty("items").EnumerateArray().Where(i => i.GetProperty("metadata").GetProperty("name").GetString()![0] == 'o'))
+            foreach (
+                var item in list.GetProperty("items")
+                    .EnumerateArray()
+                    .Where(i => i.GetProperty("metadata").GetProperty("name").GetString()![0] == 'o')
+            )
             {
                 Assert.Equal(value, item.GetProperty("data").GetProperty("v").GetString());
                 seen++;
             }
 
             next = list.GetProperty("metadata").TryGetProperty("continue", out var more) ? more.GetString()! : "";
-        }
-        while (next.Length > 0);
+        } while (next.Length > 0);
         Assert.Equal(Objects, seen);
     }
 
-    private static async Task WatchAsync(KubeApiServer server, long version, ConcurrentQueue<KubeEvent> events, CancellationToken end)
+    private static async Task WatchAsync(
+        KubeApiServer server,
+        long version,
+        ConcurrentQueue<KubeEvent> events,
+        CancellationToken end
+    )
     {
         try
         {
             while (true)
             {
-                await foreach (var change in server.WatchAsync($"{Path}?watch=1&allowWatchBookmarks=true&resourceVersion={version}", end))
+                await foreach (
+                    var change in server.WatchAsync(
+                        $"{Path}?watch=1&allowWatchBookmarks=true&resourceVersion={version}",
+                        end
+                    )
+                )
                 {
-                    var (type, found) = (change.GetProperty("type").GetString()!, change.GetProperty("object"));
-                    if (type == "ERROR") throw new InvalidOperationException($"the watch from {version} failed: {found}");
+                    var type = change.GetProperty("type").GetString()!;
+                    var found = change.GetProperty("object");
+                    if (type == "ERROR")
+                    {
+                        throw new InvalidOperationException($"the watch from {version} failed: {found}");
+                    }
+
                     version = KubeReply.VersionOf(found);
-                    if (type != "BOOKMARK") events.Enqueue(new KubeEvent(type, found.GetProperty("metadata").GetProperty("name").GetString()!, version));
+                    if (type != "BOOKMARK")
+                    {
+                        events.Enqueue(
+                            new KubeEvent(type, found.GetProperty("metadata").GetProperty("name").GetString()!, version)
+                        );
+                    }
                 }
             }
         }
@@ -127,9 +231,17 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         }
     }
 
-    private static void Judge(IReadOnlyList<KubeEvent> events, IReadOnlyDictionary<string, long> created, IReadOnlyDictionary<string, long> patched)
+    private static void Judge(
+        IReadOnlyList<KubeEvent> events,
+        IReadOnlyDictionary<string, long> created,
+        IReadOnlyDictionary<string, long> patched
+    )
     {
-        for (var i = 1; i < events.Count; i++) Assert.True(events[i].Version > events[i - 1].Version, $"{events[i]} came after {events[i - 1]}");
+        for (var i = 1; i < events.Count; i++)
+        {
+            Assert.True(events[i].Version > events[i - 1].Version, $"{events[i]} came after {events[i - 1]}");
+        }
+
         var byName = events.ToLookup(e => e.Name);
         foreach (var name in created.Keys)
         {

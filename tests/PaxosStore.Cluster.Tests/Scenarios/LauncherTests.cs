@@ -30,20 +30,36 @@ public sealed class LauncherTests : IDisposable
     {
         Target.PaxosStore.RequirePresent();
         Programs.Require("etcdctl");
-        var (client, peer) = (FreePorts.One(), FreePorts.One());
+        var client = FreePorts.One();
+        var peer = FreePorts.One();
         var start = new ProcessStartInfo(Launcher)
         {
             WorkingDirectory = _directory,
             RedirectStandardError = true,
             ArgumentList =
             {
-                "--enable-v2=true", "--name", "n1", "-listen-client-urls", $"http://127.0.0.1:{client}", $"--advertise-client-urls=http://127.0.0.1:{client}",
-                "--listen-peer-urls", $"http://127.0.0.1:{peer}", "--initial-advertise-peer-urls", $"http://127.0.0.1:{peer}",
-                "--initial-cluster", $"n1=http://127.0.0.1:{peer}", "--logger", "zap", "--log-level=warn",
+                "--enable-v2=true",
+                "--name",
+                "n1",
+                "-listen-client-urls",
+                $"http://127.0.0.1:{client}",
+                $"--advertise-client-urls=http://127.0.0.1:{client}",
+                "--listen-peer-urls",
+                $"http://127.0.0.1:{peer}",
+                "--initial-advertise-peer-urls",
+                $"http://127.0.0.1:{peer}",
+                "--initial-cluster",
+                $"n1=http://127.0.0.1:{peer}",
+                "--logger",
+                "zap",
+                "--log-level=warn",
             },
         };
         foreach (var (name, value) in Environment())
+        {
             start.Environment[name] = value;
+        }
+
         using var process = Process.Start(start)!;
         var log = process.StandardError.ReadToEndAsync();
         try
@@ -61,16 +77,34 @@ public sealed class LauncherTests : IDisposable
         Assert.Contains("--enable-v2 has no effect: the v2 API is not served", await log, StringComparison.Ordinal);
     }
 
-    private static Dictionary<string, string> Environment() => new() { ["PAXOSSTORE_SERVER_DLL"] = Target.PaxosStore.FirstArguments[0] };
+    private static Dictionary<string, string> Environment() =>
+        new() { ["PAXOSSTORE_SERVER_DLL"] = Target.PaxosStore.FirstArguments[0] };
 
     private static async Task WaitAsync(int port)
     {
         var etcdctl = new Dictionary<string, string> { ["ETCDCTL_API"] = "3" };
-        for (var watch = Stopwatch.StartNew(); ;)
+        for (var watch = Stopwatch.StartNew(); ; )
         {
-            var result = await Programs.RunAsync("etcdctl", ["--endpoints", $"127.0.0.1:{port}", "--dial-timeout", "2s", "--command-timeout", "2s", "put", "k", "v"], environment: etcdctl);
+            var result = await Programs.RunAsync(
+                "etcdctl",
+                [
+                    "--endpoints",
+                    $"127.0.0.1:{port}",
+                    "--dial-timeout",
+                    "2s",
+                    "--command-timeout",
+                    "2s",
+                    "put",
+                    "k",
+                    "v",
+                ],
+                environment: etcdctl
+            );
             if (result.Output == "OK\n")
+            {
                 return;
+            }
+
             Assert.True(watch.Elapsed < Limit, result.ToString());
         }
     }

@@ -64,7 +64,10 @@ public class LeaderKillTests(ITestOutputHelper output)
                 {
                     await load.WaitAcknowledgedAsync(300, LoadBound);
                     foreach (var node in cluster.Nodes)
+                    {
                         node.Kill();
+                    }
+
                     var watch = Stopwatch.StartNew();
                     await cluster.StartAllAsync();
                     recoveries.Add(watch.Elapsed.TotalMilliseconds);
@@ -81,7 +84,10 @@ public class LeaderKillTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Kills the leader and sends a write to a survivor every 20 ms. Returns the time (ms) until a write is acknowledged.</summary>
+    /// <summary>
+    /// Kills the leader and sends a write to a survivor every 20 ms. Returns the time (ms) until a write is
+    /// acknowledged.
+    /// </summary>
     private static async Task<double> KillLeaderAsync(TestCluster cluster, HistoryRecorder recorder, List<Task> probes)
     {
         var leader = await cluster.LeaderAsync(RecoveryBound);
@@ -95,20 +101,34 @@ public class LeaderKillTests(ITestOutputHelper output)
             await Task.WhenAny(resumed.Task, Task.Delay(20));
         }
 
-        Assert.True(resumed.Task.IsCompletedSuccessfully, $"no write was acknowledged within {RecoveryBound.TotalSeconds} s of the leader's death");
+        Assert.True(
+            resumed.Task.IsCompletedSuccessfully,
+            $"no write was acknowledged within {RecoveryBound.TotalSeconds} s of the leader's death"
+        );
         return await resumed.Task;
     }
 
-    private static async Task ProbeAsync(NodeClient node, HistoryRecorder recorder, Stopwatch watch, TaskCompletionSource<double> resumed)
+    private static async Task ProbeAsync(
+        NodeClient node,
+        HistoryRecorder recorder,
+        Stopwatch watch,
+        TaskCompletionSource<double> resumed
+    )
     {
         var done = await new RecordingClient(recorder).PutAsync(node, "probe", RecoveryBound);
         if (done.Outcome == Outcome.Ok)
+        {
             resumed.TrySetResult(watch.Elapsed.TotalMilliseconds);
+        }
     }
 
     private void Report(string what, List<double> milliseconds)
     {
         var sorted = milliseconds.Order().ToArray();
-        Figures.Tell(output, $"{what}: n={sorted.Length} median={sorted[sorted.Length / 2]:F0} ms min={sorted[0]:F0} ms max={sorted[^1]:F0} ms");
+        Figures.Tell(
+            output,
+            $"{what}: n={sorted.Length} median={sorted[sorted.Length / 2]:F0} ms min={sorted[0]:F0} ms "
+                + $"max={sorted[^1]:F0} ms"
+        );
     }
 }

@@ -12,7 +12,10 @@ public class MembershipTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
-    /// <summary>PAXOSSTORE_SILENCE_MS sets the longest allowed time without an acknowledged write; 1800 is three election time-outs.</summary>
+    /// <summary>
+    /// PAXOSSTORE_SILENCE_MS sets the longest allowed time without an acknowledged write; 1800 is three election
+    /// time-outs.
+    /// </summary>
     [SkippableFact]
     public async Task Growing_replacing_and_shrinking_lose_nothing()
     {
@@ -27,7 +30,9 @@ public class MembershipTests(ITestOutputHelper output)
                 await ReplaceEachAsync(cluster, membership, step);
                 await GrowAsync(cluster, membership, step, size: 5);
             });
-            await UnderLoadAsync(cluster, recorder, seed: 12, (membership, step) => ShrinkAsync(cluster, membership, step));
+            await UnderLoadAsync(cluster, recorder, seed: 12, (membership, step) =>
+                ShrinkAsync(cluster, membership, step)
+            );
             await watches.AssertCompleteAsync(await cluster.DumpAsync(), Limit);
         });
     }
@@ -68,10 +73,17 @@ public class MembershipTests(ITestOutputHelper output)
         var code = await membership.RemoveAsync(node);
         Assert.Contains("removed", node.LogSinceStart, StringComparison.Ordinal);
         if (!cluster.Target.IsEtcd)
+        {
             Assert.NotEqual(0, code);
+        }
     }
 
-    private async Task UnderLoadAsync(TestCluster cluster, HistoryRecorder recorder, int seed, Func<Membership, Func<Task>, Task> changes)
+    private async Task UnderLoadAsync(
+        TestCluster cluster,
+        HistoryRecorder recorder,
+        int seed,
+        Func<Membership, Func<Task>, Task> changes
+    )
     {
         Silence silence;
         await using (var load = new LoadGenerator(cluster, recorder, seed, clients: 4))

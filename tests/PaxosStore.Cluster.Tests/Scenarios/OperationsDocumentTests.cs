@@ -15,7 +15,10 @@ public class OperationsDocumentTests
     [SkippableFact]
     public async Task Every_procedure_works_as_it_is_written()
     {
-        Skip.IfNot(Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlAssembly()), Target.ControlAssembly()), "paxosctl is not built");
+        Skip.IfNot(
+            Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlAssembly()), Target.ControlAssembly()),
+            "paxosctl is not built"
+        );
         Programs.Require("etcdctl");
         await using var world = DocumentedWorld.Open("operations.md");
         await world.RunAsync(async () =>
@@ -53,9 +56,15 @@ public class OperationsDocumentTests
             await WriteAsync(world.Client("10.0.0.3"), "third");
             await FollowAsync("restore");
             foreach (var i in (int[])[2, 3])
+            {
                 await world.RunAsync("restore", "r1", $"r{i}", "10.0.0.11", $"10.0.0.1{i}");
+            }
+
             for (var i = 1; i <= 3; i++)
+            {
                 await AssertRestoredAsync(world.Client($"10.0.0.1{i}"), saved);
+            }
+
             await AssertVotersAsync(world.Client("10.0.0.12"), "r1", "r2", "r3");
 
             await CaughtUpAsync(world.Client("10.0.0.3"), await world.Client("10.0.0.1").ReadRevisionAsync(Limit));
@@ -85,11 +94,18 @@ public class OperationsDocumentTests
         }
     }
 
-    /// <summary>Runs the procedures for users. etcd can't switch users off without root's password, so they run only on PaxosStore.</summary>
+    /// <summary>
+    /// Runs the procedures for users. etcd can't switch users off without root's password, so they run only on
+    /// PaxosStore.
+    /// </summary>
     private static async Task UsersAsync(DocumentedWorld world, Func<string, Task> followAsync, HashSet<string> left)
     {
         left.ExceptWith(["auth", "auth-off"]);
-        if (Target.UnderTest.IsEtcd) return;
+        if (Target.UnderTest.IsEtcd)
+        {
+            return;
+        }
+
         await followAsync("auth");
         await AssertCheckedAsync(world.Client("10.0.0.3"));
         await followAsync("auth-off");
@@ -108,7 +124,11 @@ public class OperationsDocumentTests
     {
         for (var i = 0; i < Keys; i++)
         {
-            var request = new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}/{i}"), Value = ByteString.CopyFromUtf8($"{prefix} {i}") };
+            var request = new PutRequest
+            {
+                Key = ByteString.CopyFromUtf8($"{prefix}/{i}"),
+                Value = ByteString.CopyFromUtf8($"{prefix} {i}"),
+            };
             await client.Kv.PutAsync(request, deadline: NodeClient.Within(Limit));
         }
     }
@@ -118,7 +138,11 @@ public class OperationsDocumentTests
         await ServesAsync(client);
         foreach (var prefix in prefixes)
         {
-            var request = new RangeRequest { Key = ByteString.CopyFromUtf8(prefix + "/"), RangeEnd = ByteString.CopyFromUtf8(prefix + "0") };
+            var request = new RangeRequest
+            {
+                Key = ByteString.CopyFromUtf8(prefix + "/"),
+                RangeEnd = ByteString.CopyFromUtf8(prefix + "0"),
+            };
             var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(Limit));
             var expected = Enumerable.Range(0, Keys).Select(i => ($"{prefix}/{i}", $"{prefix} {i}")).Order();
             Assert.Equal(expected, reply.Kvs.Select(kv => (kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8())).Order());
@@ -128,35 +152,56 @@ public class OperationsDocumentTests
     private static async Task AssertVotersAsync(NodeClient client, params string[] names)
     {
         await ServesAsync(client);
-        var list = await client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true }, deadline: NodeClient.Within(Limit));
+        var list = await client.Cluster.MemberListAsync(
+            new MemberListRequest { Linearizable = true },
+            deadline: NodeClient.Within(Limit)
+        );
         Assert.Equal(names, list.Members.Where(m => !m.IsLearner).Select(m => m.Name).Order());
     }
 
     /// <summary>
-    /// Checks that a node has everything up to the backup and nothing later, at a higher revision, and that a watch from an old revision gets a compaction error.
+    /// Checks that a node has everything up to the backup and nothing later, at a higher revision, and that a watch
+    /// from an old revision gets a compaction error.
     /// </summary>
     private static async Task AssertRestoredAsync(NodeClient client, long saved)
     {
         await AssertHoldsAsync(client, "first", "second");
-        var reply = await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("third/0") }, deadline: NodeClient.Within(Limit));
+        var reply = await client.Kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8("third/0") },
+            deadline: NodeClient.Within(Limit)
+        );
         Assert.Empty(reply.Kvs);
         if (Target.UnderTest.IsEtcd)
+        {
             return;
+        }
+
         Assert.True(reply.Header.Revision > saved, $"restored at revision {reply.Header.Revision}, saved at {saved}");
         using var watch = client.Watch.Watch(deadline: NodeClient.Within(Limit));
         var create = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("first/0"), StartRevision = saved };
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
         do
+        {
             Assert.True(await watch.ResponseStream.MoveNext(CancellationToken.None));
-        while (watch.ResponseStream.Current is { Created: true, Canceled: false });
-        Assert.True(watch.ResponseStream.Current.Canceled, $"a watch from before the restore was answered {watch.ResponseStream.Current}");
-        Assert.True(watch.ResponseStream.Current.CompactRevision > saved, $"compacted at {watch.ResponseStream.Current.CompactRevision}, saved at {saved}");
+        } while (watch.ResponseStream.Current is { Created: true, Canceled: false });
+        Assert.True(
+            watch.ResponseStream.Current.Canceled,
+            $"a watch from before the restore was answered {watch.ResponseStream.Current}"
+        );
+        Assert.True(
+            watch.ResponseStream.Current.CompactRevision > saved,
+            $"compacted at {watch.ResponseStream.Current.CompactRevision}, saved at {saved}"
+        );
     }
 
     private static async Task CaughtUpAsync(NodeClient client, long revision)
     {
         var end = NodeClient.Within(Limit);
-        while ((await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("x"), Serializable = true })).Header.Revision < revision)
+        while (
+            (await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("x"), Serializable = true }))
+                .Header
+                .Revision < revision
+        )
         {
             Assert.True(NodeClient.Within(TimeSpan.Zero) < end, $"{client.Name} does not reach revision {revision}");
             await Task.Delay(20);

@@ -12,5 +12,6 @@ public class ProcessCollection
 /// <summary>Sizes of scenarios. Environment variables set larger ones than the defaults.</summary>
 internal static class Amount
 {
-    public static int From(string variable, int usual) => int.TryParse(Environment.GetEnvironmentVariable(variable), out var amount) ? amount : usual;
+    public static int From(string variable, int usual) =>
+        int.TryParse(Environment.GetEnvironmentVariable(variable), out var amount) ? amount : usual;
 }

@@ -5,7 +5,9 @@ using PaxosStore.Cluster.Tests.Processes;
 
 namespace PaxosStore.Cluster.Tests.Scenarios;
 
-/// <summary>Over its quota the store refuses data with etcd's errors, and accepts it again once there is room.</summary>
+/// <summary>
+/// Over its quota the store refuses data with etcd's errors, and accepts it again once there is room.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public class QuotaTests
 {
@@ -20,7 +22,9 @@ public class QuotaTests
         Programs.Require("etcd");
         Programs.Require("etcdctl");
         await using var subject = await TestCluster.StartAsync("quota", 3, Quota);
-        await using var reference = await TestCluster.StartAsync(new ClusterPlan("quota-reference", 3, Quota) { Target = Target.Etcd });
+        await using var reference = await TestCluster.StartAsync(
+            new ClusterPlan("quota-reference", 3, Quota) { Target = Target.Etcd }
+        );
         await subject.RunAsync(async () =>
         {
             var differences = new List<string>();
@@ -35,36 +39,48 @@ public class QuotaTests
             await etcd.RunAsync(new(["defrag"], AllEndpoints: true));
             await etcd.RunAsync(new(["alarm", "disarm"]));
             await CompareAsync(subject, reference, differences, endpoint: 1, WayBack());
-            await CompareAsync(subject, reference, differences, endpoint: 2, [new(["put", "after", "all"]), new(["get", "after"])]);
+            await CompareAsync(
+                subject,
+                reference,
+                differences,
+                endpoint: 2,
+                [new(["put", "after", "all"]), new(["get", "after"])]
+            );
             Assert.True(differences.Count == 0, $"{differences.Count} differences:\n{string.Join('\n', differences)}");
         });
     }
 
     private static EtcdctlStep[] Refusals() =>
-    [
-        new(["alarm", "list"], Distinct: true),
-        new(["put", "a", "1"]),
-        new(["txn"], Input: "\nput a 1\n\n\n"),
-        new(["txn"], Input: "\nget small\n\n\n"),
-        new(["lease", "grant", "60"]),
-        new(["get", "small"]),
-        new(["get", "small", "--consistency", "s"]),
-        new(["endpoint", "health"]),
-        new(["del", "small"]),
-        new(["compaction", "2"]),
-        new(["put", "a", "1"]),
-    ];
+        [
+            new(["alarm", "list"], Distinct: true),
+            new(["put", "a", "1"]),
+            new(["txn"], Input: "\nput a 1\n\n\n"),
+            new(["txn"], Input: "\nget small\n\n\n"),
+            new(["lease", "grant", "60"]),
+            new(["get", "small"]),
+            new(["get", "small", "--consistency", "s"]),
+            new(["endpoint", "health"]),
+            new(["del", "small"]),
+            new(["compaction", "2"]),
+            new(["put", "a", "1"]),
+        ];
 
     private static EtcdctlStep[] WayBack() =>
-    [
-        new(["defrag"], AllEndpoints: true),
-        new(["alarm", "list"]),
-        new(["put", "a", "1"]),
-        new(["lease", "grant", "60"]),
-        new(["endpoint", "health"], AllEndpoints: true),
-    ];
+        [
+            new(["defrag"], AllEndpoints: true),
+            new(["alarm", "list"]),
+            new(["put", "a", "1"]),
+            new(["lease", "grant", "60"]),
+            new(["endpoint", "health"], AllEndpoints: true),
+        ];
 
-    private static async Task CompareAsync(TestCluster subject, TestCluster reference, List<string> differences, int endpoint, EtcdctlStep[] steps)
+    private static async Task CompareAsync(
+        TestCluster subject,
+        TestCluster reference,
+        List<string> differences,
+        int endpoint,
+        EtcdctlStep[] steps
+    )
     {
         var ours = new EtcdctlSession(subject, endpoint, Target.Etcd);
         var theirs = new EtcdctlSession(reference, endpoint, Target.Etcd);
@@ -72,7 +88,9 @@ public class QuotaTests
         {
             var said = await Task.WhenAll(ours.RunAsync(step), theirs.RunAsync(step));
             if (said[0] != said[1])
+            {
                 differences.Add($"{step}\n  ours: {said[0]}\n  etcd: {said[1]}");
+            }
         }
     }
 
@@ -80,12 +98,18 @@ public class QuotaTests
     private static async Task FillAsync(TestCluster cluster)
     {
         var kv = cluster.Clients[0].Kv;
-        await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("small"), Value = ByteString.CopyFromUtf8("value") });
+        await kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8("small"), Value = ByteString.CopyFromUtf8("value") }
+        );
         var error = await Assert.ThrowsAsync<RpcException>(async () =>
         {
             for (var i = 0; i < MoreThanFits; i++)
             {
-                var put = new PutRequest { Key = ByteString.CopyFromUtf8($"large/{i:D3}"), Value = UnsafeByteOperations.UnsafeWrap(new byte[ValueBytes]) };
+                var put = new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8($"large/{i:D3}"),
+                    Value = UnsafeByteOperations.UnsafeWrap(new byte[ValueBytes]),
+                };
                 await kv.PutAsync(put, deadline: NodeClient.Within(Limit));
             }
         });
@@ -97,7 +121,13 @@ public class QuotaTests
     private static async Task MakeRoomAsync(TestCluster cluster)
     {
         var kv = cluster.Clients[1].Kv;
-        var deleted = await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("large/"), RangeEnd = ByteString.CopyFromUtf8("large0") });
+        var deleted = await kv.DeleteRangeAsync(
+            new DeleteRangeRequest
+            {
+                Key = ByteString.CopyFromUtf8("large/"),
+                RangeEnd = ByteString.CopyFromUtf8("large0"),
+            }
+        );
         Assert.True(deleted.Deleted > 10, $"only {deleted.Deleted} values fitted into the quota");
         await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true });
     }

@@ -25,7 +25,9 @@ internal static class RawAttack
         }
     }
 
-    /// <summary>Sends a header that announces a huge length, and then as many bytes as the other side accepts.</summary>
+    /// <summary>
+    /// Sends a header that announces a huge length, and then as many bytes as the other side accepts.
+    /// </summary>
     public static Task HugeFrameAsync(int port, byte[] header, byte[] prefix)
     {
         var zeros = new byte[1 << 20];
@@ -41,12 +43,13 @@ internal static class RawAttack
         try
         {
             foreach (var part in parts.Where(p => p.Length > 0))
+            {
                 await socket.SendAsync(part, cancellation.Token);
+            }
+
             socket.Shutdown(SocketShutdown.Send);
             using var shorter = new CancellationTokenSource(TimeSpan.FromMilliseconds(50));
-            while (await socket.ReceiveAsync(new byte[4096], shorter.Token) > 0)
-            {
-            }
+            while (await socket.ReceiveAsync(new byte[4096], shorter.Token) > 0) { }
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)
         {
@@ -65,7 +68,10 @@ internal sealed class HalfOpenConnections : IDisposable
         var connections = new HalfOpenConnections();
         for (var i = 0; i < count; i++)
         {
-            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(i % 2 == 0, 0) };
+            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp)
+            {
+                LingerState = new LingerOption(i % 2 == 0, 0),
+            };
             connections._sockets.Add(socket);
             await socket.ConnectAsync(IPAddress.Loopback, port);
             await socket.SendAsync(beginning.AsMemory(0, i % (beginning.Length + 1)));

@@ -8,8 +8,8 @@ namespace PaxosStore.Cluster.Tests.Scenarios;
 internal static class Restarts
 {
     /// <summary>
-    /// Kills each node in turn, which must serve again within PAXOSSTORE_READY_MS, and then all at once. The second time is only reported, because here the
-    /// starting nodes share one machine's processors.
+    /// Kills each node in turn, which must serve again within PAXOSSTORE_READY_MS, and then all at once. The second
+    /// time is only reported, because here the starting nodes share one machine's processors.
     /// </summary>
     public static async Task MeasureAsync(TestCluster cluster, ITestOutputHelper output)
     {
@@ -24,7 +24,10 @@ internal static class Restarts
         }
 
         foreach (var node in cluster.Nodes)
+        {
             node.Kill();
+        }
+
         watch.Restart();
         await cluster.StartAllAsync();
         Figures.Tell(output, $"all killed at once, all serve again after {watch.Elapsed.TotalSeconds:F1} s");

@@ -25,7 +25,10 @@ public class RobustnessTests
             await ServesAsync(cluster);
             var before = node.ResidentMegabytes;
             for (var round = 1; round <= Rounds; round++)
+            {
                 await OnslaughtAsync(node, round);
+            }
+
             await ServesAsync(cluster);
             await AssertFlatAsync(node, before);
         });
@@ -40,7 +43,15 @@ public class RobustnessTests
             using var channel = GrpcChannel.ForAddress(cluster.Nodes[0].ClientUrl);
             var invoker = channel.CreateCallInvoker();
             byte[] unknownFields = [0xF8, 0x3F, 0x2A, 0xFA, 0x3F, 0x03, 1, 2, 3];
-            byte[] put = [.. new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFromUtf8("v") }.ToByteArray(), .. unknownFields];
+            byte[] put =
+            [
+                .. new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8("k"),
+                    Value = ByteString.CopyFromUtf8("v"),
+                }.ToByteArray(),
+                .. unknownFields,
+            ];
             var reply = PutResponse.Parser.ParseFrom(await CallAsync(invoker, "etcdserverpb.KV", "Put", put));
             Assert.True(reply.Header.Revision > 1);
 
@@ -48,8 +59,15 @@ public class RobustnessTests
             await AssertErrorAsync(() => CallAsync(invoker, "etcdserverpb.KV", "Put", overrun), StatusCode.Internal);
             await AssertErrorAsync(() => CallAsync(invoker, "etcdserverpb.KV", "NoSuch", []), StatusCode.Unimplemented);
             await AssertErrorAsync(() => CallAsync(invoker, "no.Such", "Thing", []), StatusCode.Unimplemented);
-            var large = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[1_600_000]) }.ToByteArray();
-            await AssertErrorAsync(() => CallAsync(invoker, "etcdserverpb.KV", "Put", large), StatusCode.InvalidArgument);
+            var large = new PutRequest
+            {
+                Key = ByteString.CopyFromUtf8("k"),
+                Value = ByteString.CopyFrom(new byte[1_600_000]),
+            }.ToByteArray();
+            await AssertErrorAsync(
+                () => CallAsync(invoker, "etcdserverpb.KV", "Put", large),
+                StatusCode.InvalidArgument
+            );
             await cluster.WaitServingAsync(0, TimeSpan.FromSeconds(5));
         });
     }
@@ -75,9 +93,25 @@ public class RobustnessTests
     private static async Task HugeMessageAsync(NodeProcess node)
     {
         using var client = new NodeClient(node.Name, node.ClientUrl);
-        var huge = new PutRequest { Key = ByteString.CopyFromUtf8("huge"), Value = UnsafeByteOperations.UnsafeWrap(new byte[RawAttack.HugeLength]) };
-        var error = await Assert.ThrowsAsync<RpcException>(async () => await client.Kv.PutAsync(huge, deadline: NodeClient.Within(TimeSpan.FromSeconds(20))));
-        Assert.Contains(error.StatusCode, (StatusCode[])[StatusCode.ResourceExhausted, StatusCode.InvalidArgument, StatusCode.Unavailable, StatusCode.Internal, StatusCode.Cancelled]);
+        var huge = new PutRequest
+        {
+            Key = ByteString.CopyFromUtf8("huge"),
+            Value = UnsafeByteOperations.UnsafeWrap(new byte[RawAttack.HugeLength]),
+        };
+        var error = await Assert.ThrowsAsync<RpcException>(async () =>
+            await client.Kv.PutAsync(huge, deadline: NodeClient.Within(TimeSpan.FromSeconds(20)))
+        );
+        Assert.Contains(
+            error.StatusCode,
+            (StatusCode[])
+                [
+                    StatusCode.ResourceExhausted,
+                    StatusCode.InvalidArgument,
+                    StatusCode.Unavailable,
+                    StatusCode.Internal,
+                    StatusCode.Cancelled,
+                ]
+        );
     }
 
     private static async Task ServesAsync(TestCluster cluster)
@@ -86,7 +120,11 @@ public class RobustnessTests
         {
             for (var i = 0; i < 100; i++)
             {
-                var request = new PutRequest { Key = ByteString.CopyFromUtf8("alive"), Value = ByteString.CopyFromUtf8($"{i}") };
+                var request = new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8("alive"),
+                    Value = ByteString.CopyFromUtf8($"{i}"),
+                };
                 await client.Kv.PutAsync(request, deadline: NodeClient.Within(TimeSpan.FromSeconds(10)));
             }
         }
@@ -94,13 +132,21 @@ public class RobustnessTests
         Assert.All(cluster.Nodes, n => Assert.True(n.IsRunning));
     }
 
-    /// <summary>Checks that memory has not grown. The runtime returns memory with a delay, so the node gets some time.</summary>
+    /// <summary>
+    /// Checks that memory has not grown. The runtime returns memory with a delay, so the node gets some time.
+    /// </summary>
     private static async Task AssertFlatAsync(NodeProcess node, double before)
     {
         var end = NodeClient.Within(TimeSpan.FromSeconds(15));
         while (node.ResidentMegabytes > before + AllowedGrowthMegabytes && NodeClient.Within(TimeSpan.Zero) < end)
+        {
             await Task.Delay(200);
-        Assert.True(node.ResidentMegabytes <= before + AllowedGrowthMegabytes, $"{node.Name} grew from {before:F0} MB to {node.ResidentMegabytes:F0} MB");
+        }
+
+        Assert.True(
+            node.ResidentMegabytes <= before + AllowedGrowthMegabytes,
+            $"{node.Name} grew from {before:F0} MB to {node.ResidentMegabytes:F0} MB"
+        );
     }
 
     private static async Task AssertErrorAsync(Func<Task> call, params StatusCode[] codes)
@@ -113,6 +159,11 @@ public class RobustnessTests
     {
         var raw = Marshallers.Create(b => b, b => b);
         var options = new CallOptions(deadline: NodeClient.Within(TimeSpan.FromSeconds(10)));
-        return await invoker.AsyncUnaryCall(new Method<byte[], byte[]>(MethodType.Unary, service, method, raw, raw), null, options, request);
+        return await invoker.AsyncUnaryCall(
+            new Method<byte[], byte[]>(MethodType.Unary, service, method, raw, raw),
+            null,
+            options,
+            request
+        );
     }
 }

@@ -7,7 +7,9 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Scenarios;
 
-/// <summary>During a rolling upgrade nothing is lost, and no client needs more than one retry at another node.</summary>
+/// <summary>
+/// During a rolling upgrade nothing is lost, and no client needs more than one retry at another node.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 public class RollingRestartTests(ITestOutputHelper output)
 {
@@ -45,11 +47,17 @@ public class RollingRestartTests(ITestOutputHelper output)
             await load.StopAsync();
             var silence = await probe.StopAsync();
             var slowest = recorder.Snapshot().Where(o => o.Outcome == Outcome.Ok).Max(o => o.Return - o.Call) / 1e6;
-            Figures.Tell(output, $"rolling restart: {load.Failed.Count} failed requests; slowest answer {slowest:F0} ms; {silence}");
+            Figures.Tell(
+                output,
+                $"rolling restart: {load.Failed.Count} failed requests; slowest answer {slowest:F0} ms; {silence}"
+            );
             var log = await cluster.DumpAsync();
             Court.Judge(recorder, log, atLeast: 200 * (1 + rounds * cluster.Nodes.Length));
             await watches.AssertCompleteAsync(log, Limit);
-            Assert.True(load.Failed.Count == 0, $"{load.Failed.Count} requests failed at two nodes:\n{string.Join('\n', load.Failed.Take(10))}");
+            Assert.True(
+                load.Failed.Count == 0,
+                $"{load.Failed.Count} requests failed at two nodes:\n{string.Join('\n', load.Failed.Take(10))}"
+            );
             await AssertOldVersionRefusesAsync(cluster.Nodes[0]);
 
             async Task RestartAsync(int index, string[] version, int expectedLevel)
@@ -86,7 +94,8 @@ public class RollingRestartTests(ITestOutputHelper output)
         Assert.Equal(before, Hashes(node.DataDirectory));
     }
 
-    private static Dictionary<string, string> Hashes(string directory) => Directory
-        .GetFiles(directory, "*", SearchOption.AllDirectories)
-        .ToDictionary(file => file, file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file))));
+    private static Dictionary<string, string> Hashes(string directory) =>
+        Directory
+            .GetFiles(directory, "*", SearchOption.AllDirectories)
+            .ToDictionary(file => file, file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file))));
 }

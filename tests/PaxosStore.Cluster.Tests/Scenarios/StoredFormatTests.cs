@@ -11,7 +11,12 @@ namespace PaxosStore.Cluster.Tests.Scenarios;
 [Collection(ProcessCollection.Name)]
 public sealed class StoredFormatTests
 {
-    private static readonly string Folder = Path.Combine(Repository.Root, "tests", "PaxosStore.Cluster.Tests", "Fixtures");
+    private static readonly string Folder = Path.Combine(
+        Repository.Root,
+        "tests",
+        "PaxosStore.Cluster.Tests",
+        "Fixtures"
+    );
     private static readonly string[] Places = ["snapshot", "journal"];
 
     [Fact]
@@ -36,7 +41,13 @@ public sealed class StoredFormatTests
                 Assert.Contains("snapshot loaded", node.Process.LogSinceStart, StringComparison.Ordinal);
 
                 Wipe(node);
-                await PaxosctlAsync("snapshot", "restore", Path.Combine(fixture, "backup.db"), "--data-dir", node.Process.DataDirectory);
+                await PaxosctlAsync(
+                    "snapshot",
+                    "restore",
+                    Path.Combine(fixture, "backup.db"),
+                    "--data-dir",
+                    node.Process.DataDirectory
+                );
                 await AssertDataAsync(node);
             });
         }
@@ -57,7 +68,11 @@ public sealed class StoredFormatTests
             Assert.Equal("znode", (await zooKeeper.DoAsync(ZkRequest.GetData($"/{place}"))).Data);
             Assert.Equal("value", await node.Consul.GetStringAsync($"kv/{place}?raw"));
             Assert.Contains("\"Flags\":42", await node.Consul.GetStringAsync($"kv/{place}"), StringComparison.Ordinal);
-            Assert.Contains("\"Port\":80", await node.Consul.GetStringAsync($"health/service/{place}?passing"), StringComparison.Ordinal);
+            Assert.Contains(
+                "\"Port\":80",
+                await node.Consul.GetStringAsync($"health/service/{place}?passing"),
+                StringComparison.Ordinal
+            );
             Assert.Contains(place, await node.Consul.GetStringAsync("session/list"), StringComparison.Ordinal);
             Assert.Equal(86_400, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).GrantedTTL);
             Assert.Equal([place], (await node.Grpc.Auth.UserGetAsync(new() { Name = place })).Roles);
@@ -71,7 +86,10 @@ public sealed class StoredFormatTests
         {
             await zooKeeper.DoAsync(ZkRequest.Create($"/{place}", "znode"));
             await node.PutAsync($"kv/{place}?flags=42", "value");
-            await node.PutAsync("agent/service/register", $$"""{"Name":"{{place}}","Check":{"TTL":"24h","Status":"passing"},"Port":80}""");
+            await node.PutAsync(
+                "agent/service/register",
+                $$"""{"Name":"{{place}}","Check":{"TTL":"24h","Status":"passing"},"Port":80}"""
+            );
             await node.PutAsync("session/create", $$"""{"Name":"{{place}}"}""");
             await node.Grpc.Lease.LeaseGrantAsync(new() { ID = place.Length, TTL = 86_400 });
             await node.Grpc.Auth.RoleAddAsync(new() { Name = place });
@@ -80,12 +98,19 @@ public sealed class StoredFormatTests
             await Poll.UntilAsync("the node has a snapshot", async () =>
             {
                 await node.PutAsync("kv/filler", new string('x', 100));
-                return Directory.GetFiles(node.Process.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length > 0;
+                return Directory.GetFiles(node.Process.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length
+                    > 0;
             });
         }
 
         var fixture = Directory.CreateDirectory(Path.Combine(node.Cluster.Directory, "fixture")).FullName;
-        await PaxosctlAsync("--endpoints", node.Process.ClientUrl, "snapshot", "save", Path.Combine(fixture, "backup.db"));
+        await PaxosctlAsync(
+            "--endpoints",
+            node.Process.ClientUrl,
+            "snapshot",
+            "save",
+            Path.Combine(fixture, "backup.db")
+        );
         await node.Process.StopAsync(AllApisNode.Timeout);
         Directory.Move(node.Process.DataDirectory, Path.Combine(fixture, "data"));
         await ZipFile.CreateFromDirectoryAsync(fixture, Path.Combine(Folder, name + ".zip"));

@@ -26,8 +26,14 @@ public class TlsTests
         {
             foreach (var node in cluster.Nodes)
             {
-                Assert.Equal("OK\n", (await EtcdctlAsync(node, certificates.ClientArguments, "put", "k", node.Name)).Output);
-                Assert.Equal($"k\n{node.Name}\n", (await EtcdctlAsync(node, certificates.ClientArguments, "get", "k")).Output);
+                Assert.Equal(
+                    "OK\n",
+                    (await EtcdctlAsync(node, certificates.ClientArguments, "put", "k", node.Name)).Output
+                );
+                Assert.Equal(
+                    $"k\n{node.Name}\n",
+                    (await EtcdctlAsync(node, certificates.ClientArguments, "get", "k")).Output
+                );
                 await AssertCurlAsync(certificates, node, "--http1.1", "1.1");
                 await AssertCurlAsync(certificates, node, "--http2", "2");
                 await AssertPeersRefuseAsync(certificates, node, null);
@@ -35,12 +41,29 @@ public class TlsTests
             }
 
             await AssertClientsAreRefusedAsync(certificates, cluster.Nodes[0]);
-            var status = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), "status", "--endpoints", cluster.Nodes[0].ClientUrl, .. certificates.ClientArguments]);
-            Assert.True(status.ExitCode == 0 && status.Output.Contains(new Uri(cluster.Nodes[0].ClientUrl).Authority, StringComparison.Ordinal), status.ToString());
+            var status = await Programs.RunAsync(
+                "dotnet",
+                [
+                    Target.ControlAssembly(),
+                    "status",
+                    "--endpoints",
+                    cluster.Nodes[0].ClientUrl,
+                    .. certificates.ClientArguments,
+                ]
+            );
+            Assert.True(
+                status.ExitCode == 0
+                    && status.Output.Contains(new Uri(cluster.Nodes[0].ClientUrl).Authority, StringComparison.Ordinal),
+                status.ToString()
+            );
 
-            // The nodes share their certificate files. Running etcds open new connections with the foreign certificate, so this part does not fit etcd.
+            // The nodes share their certificate files. Running etcds open new connections with the foreign certificate,
+            // so this part does not fit etcd.
             if (!Target.UnderTest.IsEtcd)
+            {
                 await AssertForeignPeerStaysOutAsync(certificates, cluster);
+            }
+
             await new Membership(cluster).AddAsync();
         });
     }
@@ -59,13 +82,18 @@ public class TlsTests
 
             var whole = await File.ReadAllTextAsync(certificates.At("server.crt"));
             await File.WriteAllTextAsync(certificates.At("server.crt"), whole[..(whole.Length / 2)]);
-            await WaitAsync(() => ShownAsync(certificates, node), _ => node.LogSinceStart.Contains("last good ones stay in force: --cert-file", StringComparison.Ordinal));
+            await WaitAsync(
+                () => ShownAsync(certificates, node),
+                _ => node.LogSinceStart.Contains("last good ones stay in force: --cert-file", StringComparison.Ordinal)
+            );
             Assert.Equal(before, await ShownAsync(certificates, node));
 
             var renewed = certificates.Renew("server");
             await WaitAsync(() => ShownAsync(certificates, node), serial => serial == renewed);
             await WriteAsync(cluster.Clients[0]);
-            Assert.Single(node.LogSinceStart.Split('\n'), line => line.Contains("last good ones stay in force", StringComparison.Ordinal));
+            Assert.Single(node.LogSinceStart.Split('\n'), line =>
+                line.Contains("last good ones stay in force", StringComparison.Ordinal)
+            );
         });
     }
 
@@ -74,13 +102,32 @@ public class TlsTests
     {
         Programs.Require("etcdctl");
         using var certificates = new TestCertificates();
-        var trusting = new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null };
-        var plan = new ClusterPlan("auto-tls", 3, "--auto-tls", "--peer-auto-tls") { ClientScheme = "https", PeerScheme = "https", Tls = trusting };
+        var trusting = new SslClientAuthenticationOptions
+        {
+            RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null,
+        };
+        var plan = new ClusterPlan("auto-tls", 3, "--auto-tls", "--peer-auto-tls")
+        {
+            ClientScheme = "https",
+            PeerScheme = "https",
+            Tls = trusting,
+        };
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[1];
-            Assert.Equal("OK\n", (await EtcdctlAsync(node, ["--insecure-skip-tls-verify", "--insecure-transport=false"], "put", "k", "v")).Output);
+            Assert.Equal(
+                "OK\n",
+                (
+                    await EtcdctlAsync(
+                        node,
+                        ["--insecure-skip-tls-verify", "--insecure-transport=false"],
+                        "put",
+                        "k",
+                        "v"
+                    )
+                ).Output
+            );
             if (!Target.UnderTest.IsEtcd)
             {
                 var made = Path.Combine(node.DataDirectory, "fixtures", "client", "cert.pem");
@@ -98,11 +145,23 @@ public class TlsTests
         };
 
     private static Task<ProgramResult> EtcdctlAsync(NodeProcess node, string[] tls, params string[] arguments) =>
-        Programs.RunAsync("etcdctl", ["--endpoints", node.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments], environment: Etcdctl);
+        Programs.RunAsync(
+            "etcdctl",
+            ["--endpoints", node.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments],
+            environment: Etcdctl
+        );
 
-    private static async Task AssertCurlAsync(TestCertificates certificates, NodeProcess node, string version, string shown)
+    private static async Task AssertCurlAsync(
+        TestCertificates certificates,
+        NodeProcess node,
+        string version,
+        string shown
+    )
     {
-        var answer = await Programs.RunAsync("curl", ["-s", version, "-w", " %{http_version}", .. certificates.ClientArguments, node.ClientUrl + "/health"]);
+        var answer = await Programs.RunAsync(
+            "curl",
+            ["-s", version, "-w", " %{http_version}", .. certificates.ClientArguments, node.ClientUrl + "/health"]
+        );
         Assert.Contains("\"health\":\"true\"", answer.Output, StringComparison.Ordinal);
         Assert.EndsWith(" " + shown, answer.Output, StringComparison.Ordinal);
     }
@@ -111,18 +170,38 @@ public class TlsTests
     {
         string[] trusting = ["--cacert", certificates.At("ca.crt")];
         Assert.NotEqual(0, (await EtcdctlAsync(node, trusting, "get", "k")).ExitCode);
-        Assert.NotEqual(0, (await EtcdctlAsync(node, [.. trusting, "--cert", certificates.At("stranger.crt"), "--key", certificates.At("stranger.key")], "get", "k")).ExitCode);
+        Assert.NotEqual(
+            0,
+            (
+                await EtcdctlAsync(
+                    node,
+                    [.. trusting, "--cert", certificates.At("stranger.crt"), "--key", certificates.At("stranger.key")],
+                    "get",
+                    "k"
+                )
+            ).ExitCode
+        );
         if (!Target.UnderTest.IsEtcd)
-            Assert.Contains("client refused subject=CN=stranger: it does not come from an authority", node.LogSinceStart, StringComparison.Ordinal);
+        {
+            Assert.Contains(
+                "client refused subject=CN=stranger: it does not come from an authority",
+                node.LogSinceStart,
+                StringComparison.Ordinal
+            );
+        }
     }
 
-    /// <summary>Checks that a peer closes a connection with a wrong certificate, or none, before it sends anything.</summary>
+    /// <summary>
+    /// Checks that a peer closes a connection with a wrong certificate, or none, before it sends anything.
+    /// </summary>
     private static async Task AssertPeersRefuseAsync(TestCertificates certificates, NodeProcess node, string? identity)
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Peer);
         await using var tls = new SslStream(tcp.GetStream());
         using var limit = new CancellationTokenSource(Limit);
-        using var certificate = identity is null ? null : X509Certificate2.CreateFromPemFile(identity + ".crt", identity + ".key");
+        using var certificate = identity is null
+            ? null
+            : X509Certificate2.CreateFromPemFile(identity + ".crt", identity + ".key");
         var options = certificates.Client;
         options.TargetHost = "127.0.0.1";
         options.ClientCertificates = certificate is null ? [] : [certificate];
@@ -137,16 +216,23 @@ public class TlsTests
         }
     }
 
-    /// <summary>Checks that a member that restarts with a certificate of another authority stays out, until it has the right one again.</summary>
+    /// <summary>
+    /// Checks that a member that restarts with a certificate of another authority stays out, until it has the right one
+    /// again.
+    /// </summary>
     private static async Task AssertForeignPeerStaysOutAsync(TestCertificates certificates, TestCluster cluster)
     {
-        var (node, others) = (cluster.Nodes[2], cluster.Nodes.Take(2).ToArray());
+        var node = cluster.Nodes[2];
+        var others = cluster.Nodes.Take(2).ToArray();
         await node.StopAsync(Limit);
         certificates.Spoil("peer");
         node.Start();
         await WaitAsync(
             () => Task.FromResult(others[0].LogSinceStart + others[1].LogSinceStart),
-            log => log.Contains("certificate refused", StringComparison.Ordinal) && log.Contains("it does not come from an authority", StringComparison.Ordinal));
+            log =>
+                log.Contains("certificate refused", StringComparison.Ordinal)
+                && log.Contains("it does not come from an authority", StringComparison.Ordinal)
+        );
         await WriteAsync(cluster.Clients[0]);
         Assert.DoesNotContain("ready to serve client requests", node.LogSinceStart, StringComparison.Ordinal);
         node.Kill();

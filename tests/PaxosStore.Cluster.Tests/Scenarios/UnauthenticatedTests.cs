@@ -36,10 +36,15 @@ public sealed class UnauthenticatedTests
                 node.Etcd.PostAsync("/v3/kv/range", new StringContent("""{"key":"c2VjcmV0","serializable":true}""")),
                 node.Etcd.PostAsync("/v3/maintenance/snapshot", new StringContent("{}")),
                 node.Etcd.GetAsync("/health?serializable=true"),
-                node.Etcd.GetAsync("/readyz"));
+                node.Etcd.GetAsync("/readyz")
+            );
             Assert.All(replies, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
             Assert.Equal(DnsServerFailure, await DnsCodeAsync(node.DnsPort));
-            Assert.Contains("not currently serving", await ZkClient.WordAsync(node.ZooKeeperPort, "dump"), StringComparison.Ordinal);
+            Assert.Contains(
+                "not currently serving",
+                await ZkClient.WordAsync(node.ZooKeeperPort, "dump"),
+                StringComparison.Ordinal
+            );
             Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/livez")).StatusCode);
             Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/metrics")).StatusCode);
 
@@ -60,16 +65,26 @@ public sealed class UnauthenticatedTests
             await user.SendBytesAsync(watches);
 
             await FloodAsync(() => ZkClient.ConnectAsync(node.ZooKeeperPort), watches, connections: 50);
-            await FloodAsync(() => ZkClient.DialAsync(node.Process.Ports.Client), Http("POST /v3/kv/put"), connections: 200);
-            await FloodAsync(() => ZkClient.DialAsync(node.Consul.BaseAddress!.Port), Http("PUT /v1/kv/a"), connections: 200);
+            await FloodAsync(
+                () => ZkClient.DialAsync(node.Process.Ports.Client),
+                Http("POST /v3/kv/put"),
+                connections: 200
+            );
+            await FloodAsync(
+                () => ZkClient.DialAsync(node.Consul.BaseAddress!.Port),
+                Http("PUT /v1/kv/a"),
+                connections: 200
+            );
 
             await user.SendBytesAsync(new byte[4]);
             Assert.NotNull(await user.ReceiveFrameAsync());
             using var late = await SignInAsync(node);
         });
 
-    private static byte[] Http(string request) => Encoding.ASCII.GetBytes(
-        $"{request} HTTP/1.1\r\nHost: a\r\nContent-Length: 510000\r\n\r\n{{\"key\":\"{new string('A', 500_000)}");
+    private static byte[] Http(string request) =>
+        Encoding.ASCII.GetBytes(
+            $"{request} HTTP/1.1\r\nHost: a\r\nContent-Length: 510000\r\n\r\n{{\"key\":\"{new string('A', 500_000)}"
+        );
 
     private static async Task<ZkClient> SignInAsync(AllApisNode node)
     {
@@ -78,15 +93,21 @@ public sealed class UnauthenticatedTests
         return client;
     }
 
-    /// <summary>Sends an unfinished request on many connections. Those that stay open must fit into the budget.</summary>
+    /// <summary>
+    /// Sends an unfinished request on many connections. Those that stay open must fit into the budget.
+    /// </summary>
     private static async Task FloodAsync(Func<Task<ZkClient>> connect, byte[] request, int connections)
     {
         var clients = await Task.WhenAll(Enumerable.Range(0, connections).Select(_ => connect()));
-        var closed = clients.Select(client => Record.ExceptionAsync(async () =>
-        {
-            await client.SendBytesAsync(request);
-            await client.ReceiveFrameAsync();
-        })).ToList();
+        var closed = clients
+            .Select(client =>
+                Record.ExceptionAsync(async () =>
+                {
+                    await client.SendBytesAsync(request);
+                    await client.ReceiveFrameAsync();
+                })
+            )
+            .ToList();
 
         // The time-out is shorter than that of the clients and of their sessions.
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));

@@ -30,23 +30,53 @@ public class UserTests
             {
                 root = await SignInAsync(cluster.Clients[round % 3]);
                 var other = cluster.Clients[(round + 1) % 3];
-                await other.Kv.PutAsync(new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8($"{round}") }, root, NodeClient.Within(Limit));
-                await cluster.Clients[(round + 2) % 3].Kv.RangeAsync(new RangeRequest { Key = Key, Serializable = true }, root, NodeClient.Within(Limit));
+                await other.Kv.PutAsync(
+                    new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8($"{round}") },
+                    root,
+                    NodeClient.Within(Limit)
+                );
+                await cluster
+                    .Clients[(round + 2) % 3]
+                    .Kv.RangeAsync(new RangeRequest { Key = Key, Serializable = true }, root, NodeClient.Within(Limit));
 
                 // Changes of users must not disturb the client either, at any member.
-                await other.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = $"role{round}" }, root, NodeClient.Within(Limit));
-                await cluster.Clients[round % 3].Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = $"role{round}" }, root, NodeClient.Within(Limit));
+                await other.Auth.RoleAddAsync(
+                    new AuthRoleAddRequest { Name = $"role{round}" },
+                    root,
+                    NodeClient.Within(Limit)
+                );
+                await cluster
+                    .Clients[round % 3]
+                    .Auth.RoleDeleteAsync(
+                        new AuthRoleDeleteRequest { Role = $"role{round}" },
+                        root,
+                        NodeClient.Within(Limit)
+                    );
             }
 
             foreach (var client in cluster.Clients)
             {
-                var refused = await Assert.ThrowsAsync<RpcException>(async () => await client.Kv.PutAsync(new PutRequest { Key = Key }, deadline: NodeClient.Within(Limit)));
+                var refused = await Assert.ThrowsAsync<RpcException>(async () =>
+                    await client.Kv.PutAsync(new PutRequest { Key = Key }, deadline: NodeClient.Within(Limit))
+                );
                 Assert.Equal("etcdserver: user name is empty", refused.Status.Detail);
             }
 
-            foreach (var node in cluster.Nodes) node.Kill();
-            foreach (var node in cluster.Nodes) await node.WaitExitAsync(Limit);
-            foreach (var node in cluster.Nodes) node.Start();
+            foreach (var node in cluster.Nodes)
+            {
+                node.Kill();
+            }
+
+            foreach (var node in cluster.Nodes)
+            {
+                await node.WaitExitAsync(Limit);
+            }
+
+            foreach (var node in cluster.Nodes)
+            {
+                node.Start();
+            }
+
             await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Limit)));
             foreach (var client in cluster.Clients)
             {
@@ -58,7 +88,10 @@ public class UserTests
 
     private static async Task<Metadata> SignInAsync(NodeClient client)
     {
-        var reply = await client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "secret" }, deadline: NodeClient.Within(Limit));
+        var reply = await client.Auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "root", Password = "secret" },
+            deadline: NodeClient.Within(Limit)
+        );
         return new Metadata { { "token", reply.Token } };
     }
 }

@@ -4,15 +4,24 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
-/// <summary>Three nodes that serve ZooKeeper's protocol, shared by the tests of a class. Numbers of nodes wrap around, so leader + 1 is a follower.</summary>
+/// <summary>
+/// Three nodes that serve ZooKeeper's protocol, shared by the tests of a class. Numbers of nodes wrap around, so leader
+/// + 1 is a follower.
+/// </summary>
 public sealed class Ensemble : IAsyncLifetime
 {
     internal static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
 
     private readonly int[] _ports = [.. FreePorts.Take(3)];
 
-    internal TestCluster Cluster => field ??= TestCluster.Prepare(
-        new ClusterPlan("zookeeper", 3) { Target = Target.PaxosStore, FlagsOf = i => ["--zookeeper-listen-urls", $"tcp://127.0.0.1:{Port(i)}"] });
+    internal TestCluster Cluster =>
+        field ??= TestCluster.Prepare(
+            new ClusterPlan("zookeeper", 3)
+            {
+                Target = Target.PaxosStore,
+                FlagsOf = i => ["--zookeeper-listen-urls", $"tcp://127.0.0.1:{Port(i)}"],
+            }
+        );
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -22,14 +31,16 @@ public sealed class Ensemble : IAsyncLifetime
 
     internal NodeProcess Node(int node) => Cluster.Nodes[node % 3];
 
-    internal string Hosts(int first) => string.Join(',', Enumerable.Range(first, 3).Select(node => $"127.0.0.1:{Port(node)}"));
+    internal string Hosts(int first) =>
+        string.Join(',', Enumerable.Range(first, 3).Select(node => $"127.0.0.1:{Port(node)}"));
 
     /// <summary>Starts the nodes that are down, and runs a scenario with the number of the leader.</summary>
-    internal Task RunAsync(Func<int, Task> scenario) => Cluster.RunAsync(async () =>
-    {
-        await Cluster.StartAllAsync();
-        await scenario(await Cluster.LeaderAsync(MaxWait));
-    });
+    internal Task RunAsync(Func<int, Task> scenario) =>
+        Cluster.RunAsync(async () =>
+        {
+            await Cluster.StartAllAsync();
+            await scenario(await Cluster.LeaderAsync(MaxWait));
+        });
 
     /// <summary>Opens a session, or resumes that of <paramref name="former"/>.</summary>
     internal Task<ZkClient> ConnectAsync(int node, ZkClient? former = null, int timeoutMs = 40_000) =>

@@ -5,15 +5,22 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 /// <summary>Runs the Python scripts of this folder with Debian's kazoo.</summary>
 internal static class Kazoo
 {
-    public static void Require() => Skip.IfNot(
-        Programs.Found(Directory.Exists("/usr/lib/python3/dist-packages/kazoo"), "kazoo"), "python3-kazoo is not installed (scripts/install-test-tools.sh)");
+    public static void Require() =>
+        Skip.IfNot(
+            Programs.Found(Directory.Exists("/usr/lib/python3/dist-packages/kazoo"), "kazoo"),
+            "python3-kazoo is not installed (scripts/install-test-tools.sh)"
+        );
 
     /// <summary>Fails if the script does; returns what it printed.</summary>
     public static async Task<string> RunAsync(string script, params string[] arguments)
     {
         Require();
         var file = Path.Combine(AppContext.BaseDirectory, "ZooKeeper", script);
-        var result = await Programs.RunAsync("/usr/bin/python3", [file, .. arguments], timeout: TimeSpan.FromMinutes(3));
+        var result = await Programs.RunAsync(
+            "/usr/bin/python3",
+            [file, .. arguments],
+            timeout: TimeSpan.FromMinutes(3)
+        );
         Assert.True(result.ExitCode == 0, result.ToString());
         return result.Output.Trim();
     }

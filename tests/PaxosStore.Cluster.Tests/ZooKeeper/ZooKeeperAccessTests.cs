@@ -19,8 +19,18 @@ public sealed class ZooKeeperAccessTests : IDisposable
     [SkippableFact]
     public async Task TLS_certificates_and_users_decide_who_reaches_a_znode()
     {
-        string[] flags = [.. _certificates.ClientFlags, "--zookeeper-listen-urls", $"tcp://127.0.0.1:{_clear},tls://127.0.0.1:{_secure}"];
-        var plan = new ClusterPlan("zookeeper-access", 1, flags) { Target = Target.PaxosStore, ClientScheme = "https", Tls = _certificates.Client };
+        string[] flags =
+        [
+            .. _certificates.ClientFlags,
+            "--zookeeper-listen-urls",
+            $"tcp://127.0.0.1:{_clear},tls://127.0.0.1:{_secure}",
+        ];
+        var plan = new ClusterPlan("zookeeper-access", 1, flags)
+        {
+            Target = Target.PaxosStore,
+            ClientScheme = "https",
+            Tls = _certificates.Client,
+        };
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
@@ -38,7 +48,10 @@ public sealed class ZooKeeperAccessTests : IDisposable
         using var ann = await ConnectAsync("ann, E=a@b, OU=Ops, O=\"Acme, Inc.\", S=Bern, C=CH");
         using var namesake = await ConnectAsync("ann");
         Assert.Contains($"x509:{subject}", (await ann.DoAsync(new ZkRequest(ZkOp.WhoAmI))).Names!);
-        await ann.DoAsync(Create("/ann", acl: [new(ZkAcl.All, "x509", subject), ZkAcl.World(ZkAcl.Write)]), AddWatch("/ann", recursive: false));
+        await ann.DoAsync(
+            Create("/ann", acl: [new(ZkAcl.All, "x509", subject), ZkAcl.World(ZkAcl.Write)]),
+            AddWatch("/ann", recursive: false)
+        );
         Assert.Equal(ZkError.NoAuth, (await namesake.AskAsync(GetData("/ann"))).Error);
         for (var i = 0; i < 3; i++)
         {
@@ -52,7 +65,11 @@ public sealed class ZooKeeperAccessTests : IDisposable
     private async Task OnlyUsersAreAdmittedAsync(TestCluster cluster)
     {
         var auth = cluster.Clients[0].Auth;
-        foreach (var user in (string[])["root", "ann"]) await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "secret" });
+        foreach (var user in (string[])["root", "ann"])
+        {
+            await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "secret" });
+        }
+
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await auth.AuthEnableAsync(new AuthEnableRequest());
 
@@ -65,15 +82,22 @@ public sealed class ZooKeeperAccessTests : IDisposable
             foreach (var attempt in (ZkRequest[])[Ping(), Auth("ann:wrong"), Auth("bob:secret")])
             {
                 await client.DoAsync(attempt);
-                foreach (var request in (ZkRequest[])[GetData("/open"), Delete("/open"), AddWatch("/", recursive: true)])
+                foreach (
+                    var request in (ZkRequest[])[GetData("/open"), Delete("/open"), AddWatch("/", recursive: true)]
+                )
+                {
                     Assert.Equal(ZkError.NoAuth, (await client.AskAsync(request)).Error);
+                }
             }
 
             await client.DoAsync(Auth("ann:secret"), GetData("/open"), SetData("/open", ""));
         }
 
         // Programs add digests for their own ACLs, which are no users of the store.
-        foreach (var client in (ZkClient[])[clear, certified]) await client.DoAsync(Auth("app:own"), GetData("/app"), SetData("/app", ""));
+        foreach (var client in (ZkClient[])[clear, certified])
+        {
+            await client.DoAsync(Auth("app:own"), GetData("/app"), SetData("/app", ""));
+        }
     }
 
     /// <param name="name">The subject of the client's certificate, after <c>CN=</c>.</param>
@@ -81,7 +105,8 @@ public sealed class ZooKeeperAccessTests : IDisposable
     {
         using var certificate = _certificates.Issue(name).Load();
         var options = _certificates.Client;
-        (options.TargetHost, options.ClientCertificates) = ("localhost", [certificate]);
+        options.TargetHost = "localhost";
+        options.ClientCertificates = [certificate];
         options.AllowTlsResume = false;
         var stream = new SslStream(new TcpClient("127.0.0.1", _secure).GetStream());
         await stream.AuthenticateAsClientAsync(options);

@@ -20,7 +20,9 @@ public sealed partial class ZooKeeperTests
         {
             await ensemble.RunAsync(async leader =>
             {
-                var (parent, isAtLeader, killAt) = ($"/pipeline{round}", round % 2 == 0, 350 + (round * 37 % 300));
+                var parent = $"/pipeline{round}";
+                var isAtLeader = round % 2 == 0;
+                var killAt = 350 + (round * 37 % 300);
                 using var client = await ensemble.ConnectAsync(isAtLeader ? leader : leader + 1);
                 await client.DoAsync(Create(parent));
                 var replies = await PipelineAsync(client, parent, killAt, ensemble.Node(leader).Kill);
@@ -28,113 +30,145 @@ public sealed partial class ZooKeeperTests
                 // The resume shuts out writes of the old connection that are still under way.
                 using var resumed = await ensemble.ConnectAsync(leader + 2, client);
                 Assert.Equal(client.Session.Id, resumed.Session.Id);
-                var paths = (await resumed.DoAsync(GetChildren(parent))).Names!.Select(name => $"{parent}/{name}").Order(StringComparer.Ordinal).ToArray();
+                var paths = (await resumed.DoAsync(GetChildren(parent)))
+                    .Names!.Select(name => $"{parent}/{name}")
+                    .Order(StringComparer.Ordinal)
+                    .ToArray();
                 Assert.Equal(paths.Select((_, i) => $"{parent}/{i:D4}-{i:D10}"), paths);
                 Assert.InRange(paths.Length, replies.Count, isAtLeader ? killAt : Creates);
                 foreach (var (reply, path) in replies.Zip(paths))
                 {
-                    Assert.Equal((ZkError.Ok, path, (await resumed.DoAsync(Exists(path))).Stat!.Czxid), (reply.Error, reply.Path, reply.Zxid));
+                    Assert.Equal(
+                        (ZkError.Ok, path, (await resumed.DoAsync(Exists(path))).Stat!.Czxid),
+                        (reply.Error, reply.Path, reply.Zxid)
+                    );
                 }
 
                 var place = isAtLeader ? "the leader" : "a follower";
-                Figures.Tell(output, $"zookeeper: pipeline to {place}, leader killed after {killAt} creates: {replies.Count} answered, {paths.Length} exist");
+                Figures.Tell(
+                    output,
+                    $"zookeeper: pipeline to {place}, leader killed after {killAt} creates: {replies.Count} "
+                        + $"answered, {paths.Length} exist"
+                );
             });
         }
     }
 
-    /// <summary>An owner trusts its lock for the time-out after it sent its last answered request. Any later reply would renew that trust.</summary>
+    /// <summary>
+    /// An owner trusts its lock for the time-out after it sent its last answered request. Any later reply would renew
+    /// that trust.
+    /// </summary>
     [SkippableTheory]
     [InlineData("leader", 0)]
     [InlineData("follower", 1)]
-    public Task A_lock_never_has_two_owners_when_a_node_is_paused(string role, int offset) => ensemble.RunAsync(async leader =>
-    {
-        var (node, path) = (leader + offset, $"/lock-at-{role}");
-        using var owner = await ensemble.ConnectAsync(node, timeoutMs: TimeoutMs);
-        await owner.DoAsync(Create(path, "owner", ZkMode.Ephemeral));
-
-        // The last reply comes late in a tick, when the node has not renewed the session for the longest time.
-        await Task.Delay(TickMs * 3 / 4);
-        var trusted = Stopwatch.StartNew();
-        await owner.DoAsync(Ping());
-        ensemble.Node(node).Pause();
-        try
+    public Task A_lock_never_has_two_owners_when_a_node_is_paused(string role, int offset) =>
+        ensemble.RunAsync(async leader =>
         {
-            using var rival = await ensemble.ConnectAsync(node + 1);
-            if ((await rival.AskAsync(Exists(path, watch: true))).Error == ZkError.Ok)
-                Assert.Equal(new ZkEvent(ZkEventType.Deleted, path), await rival.ReceiveAsync());
-            await rival.DoAsync(Create(path, "rival", ZkMode.Ephemeral));
-            Assert.True(trusted.ElapsedMilliseconds >= TimeoutMs, $"the rival has the lock {trusted.ElapsedMilliseconds} ms after the owner's last request");
-            await owner.SendAsync(Ping(), GetData(path), SetData(path, "owner"));
-        }
-        finally
-        {
-            ensemble.Node(node).Resume();
-        }
+            var node = leader + offset;
+            var path = $"/lock-at-{role}";
+            using var owner = await ensemble.ConnectAsync(node, timeoutMs: TimeoutMs);
+            await owner.DoAsync(Create(path, "owner", ZkMode.Ephemeral));
 
-        Assert.Null(await owner.ReceiveAsync());
-        using var expired = await ensemble.ConnectAsync(node, owner);
-        Assert.Equal(0, expired.Session.Id);
-        using var witness = await ensemble.ConnectAsync(node);
-        Assert.Equal("rival", (await witness.DoAsync(GetData(path))).Data);
-    });
+            // The last reply comes late in a tick, when the node has not renewed the session for the longest time.
+            await Task.Delay(TickMs * 3 / 4);
+            var trusted = Stopwatch.StartNew();
+            await owner.DoAsync(Ping());
+            ensemble.Node(node).Pause();
+            try
+            {
+                using var rival = await ensemble.ConnectAsync(node + 1);
+                if ((await rival.AskAsync(Exists(path, watch: true))).Error == ZkError.Ok)
+                {
+                    Assert.Equal(new ZkEvent(ZkEventType.Deleted, path), await rival.ReceiveAsync());
+                }
+
+                await rival.DoAsync(Create(path, "rival", ZkMode.Ephemeral));
+                Assert.True(
+                    trusted.ElapsedMilliseconds >= TimeoutMs,
+                    $"the rival has the lock {trusted.ElapsedMilliseconds} ms after the owner's last request"
+                );
+                await owner.SendAsync(Ping(), GetData(path), SetData(path, "owner"));
+            }
+            finally
+            {
+                ensemble.Node(node).Resume();
+            }
+
+            Assert.Null(await owner.ReceiveAsync());
+            using var expired = await ensemble.ConnectAsync(node, owner);
+            Assert.Equal(0, expired.Session.Id);
+            using var witness = await ensemble.ConnectAsync(node);
+            Assert.Equal("rival", (await witness.DoAsync(GetData(path))).Data);
+        });
 
     [SkippableFact]
-    public Task A_session_moves_with_its_znodes_and_watches_and_its_old_connection_cannot_write() => ensemble.RunAsync(async leader =>
-    {
-        for (var node = leader; node < leader + 3; node++)
+    public Task A_session_moves_with_its_znodes_and_watches_and_its_old_connection_cannot_write() =>
+        ensemble.RunAsync(async leader =>
         {
-            var path = $"/moved{node}";
-            using var old = await ensemble.ConnectAsync(node);
-            using var other = await ensemble.ConnectAsync(node + 2);
-            await old.DoAsync(Create(path, "", ZkMode.Ephemeral));
-            await other.DoAsync(SetData(path, "missed"));
+            for (var node = leader; node < leader + 3; node++)
+            {
+                var path = $"/moved{node}";
+                using var old = await ensemble.ConnectAsync(node);
+                using var other = await ensemble.ConnectAsync(node + 2);
+                await old.DoAsync(Create(path, "", ZkMode.Ephemeral));
+                await other.DoAsync(SetData(path, "missed"));
 
-            using var moved = await ensemble.ConnectAsync(node + 1, old);
-            await moved.DoAsync(SetWatches(old.LastZxid, [path], [], []));
-            Assert.Equal([new ZkEvent(ZkEventType.DataChanged, path)], moved.TakeEvents());
-            await Assert.ThrowsAnyAsync<IOException>(() => old.AskAsync(Delete(path)));
-            Assert.Equal(moved.Session.Id, (await moved.DoAsync(Sync(), Exists(path))).Stat!.EphemeralOwner);
-            await moved.DoAsync(CloseSession());
-            Assert.Equal(ZkError.NoNode, (await other.AskAsync(Delete(path))).Error);
-        }
-    });
+                using var moved = await ensemble.ConnectAsync(node + 1, old);
+                await moved.DoAsync(SetWatches(old.LastZxid, [path], [], []));
+                Assert.Equal([new ZkEvent(ZkEventType.DataChanged, path)], moved.TakeEvents());
+                await Assert.ThrowsAnyAsync<IOException>(() => old.AskAsync(Delete(path)));
+                Assert.Equal(moved.Session.Id, (await moved.DoAsync(Sync(), Exists(path))).Stat!.EphemeralOwner);
+                await moved.DoAsync(CloseSession());
+                Assert.Equal(ZkError.NoNode, (await other.AskAsync(Delete(path))).Error);
+            }
+        });
 
     [SkippableFact]
-    public Task A_session_that_only_reads_on_a_follower_outlives_a_silent_one() => ensemble.RunAsync(async leader =>
-    {
-        using var reader = await ensemble.ConnectAsync(leader + 1, timeoutMs: TimeoutMs);
-        await reader.DoAsync(Create("/reader", "", ZkMode.Ephemeral));
-        using var silent = await ensemble.ConnectAsync(leader + 1, timeoutMs: TimeoutMs + 1000);
-        await silent.DoAsync(Create("/silent", "", ZkMode.Ephemeral));
-        for (var watch = Stopwatch.StartNew(); (await reader.AskAsync(Exists("/silent"))).Error == ZkError.Ok; await Task.Delay(100))
+    public Task A_session_that_only_reads_on_a_follower_outlives_a_silent_one() =>
+        ensemble.RunAsync(async leader =>
         {
-            Assert.True(watch.Elapsed < Ensemble.MaxWait, "the silent session does not end");
-        }
+            using var reader = await ensemble.ConnectAsync(leader + 1, timeoutMs: TimeoutMs);
+            await reader.DoAsync(Create("/reader", "", ZkMode.Ephemeral));
+            using var silent = await ensemble.ConnectAsync(leader + 1, timeoutMs: TimeoutMs + 1000);
+            await silent.DoAsync(Create("/silent", "", ZkMode.Ephemeral));
+            for (
+                var watch = Stopwatch.StartNew();
+                (await reader.AskAsync(Exists("/silent"))).Error == ZkError.Ok;
+                await Task.Delay(100)
+            )
+            {
+                Assert.True(watch.Elapsed < Ensemble.MaxWait, "the silent session does not end");
+            }
 
-        await reader.DoAsync(SetData("/reader", "alive"));
-    });
+            await reader.DoAsync(SetData("/reader", "alive"));
+        });
 
     [SkippableFact]
-    public Task Without_a_majority_ruok_answers_and_no_session_ends() => ensemble.RunAsync(async leader =>
-    {
-        const int timeoutMs = 2 * TimeoutMs;
-        using var client = await ensemble.ConnectAsync(leader, timeoutMs: timeoutMs);
-        await client.DoAsync(Create("/survivor", "", ZkMode.Ephemeral));
-        ensemble.Node(leader + 1).Kill();
-        ensemble.Node(leader + 2).Kill();
-        var outage = Task.Delay(timeoutMs + TickMs);
-        Assert.Null(await client.ReceiveAsync());
-        await Assert.ThrowsAnyAsync<IOException>(() => ZkClient.ConnectAsync(ensemble.Port(leader), timeoutMs, client.Session));
-        Assert.Equal("imok", await ZkClient.WordAsync(ensemble.Port(leader), "ruok"));
-        await outage;
+    public Task Without_a_majority_ruok_answers_and_no_session_ends() =>
+        ensemble.RunAsync(async leader =>
+        {
+            const int timeoutMs = 2 * TimeoutMs;
+            using var client = await ensemble.ConnectAsync(leader, timeoutMs: timeoutMs);
+            await client.DoAsync(Create("/survivor", "", ZkMode.Ephemeral));
+            ensemble.Node(leader + 1).Kill();
+            ensemble.Node(leader + 2).Kill();
+            var outage = Task.Delay(timeoutMs + TickMs);
+            Assert.Null(await client.ReceiveAsync());
+            await Assert.ThrowsAnyAsync<IOException>(() =>
+                ZkClient.ConnectAsync(ensemble.Port(leader), timeoutMs, client.Session)
+            );
+            Assert.Equal("imok", await ZkClient.WordAsync(ensemble.Port(leader), "ruok"));
+            await outage;
 
-        ensemble.Node(leader + 1).Start();
-        using var resumed = await ensemble.ConnectAsync(leader, client);
-        Assert.Equal(client.Session.Id, resumed.Session.Id);
-        Assert.Equal(client.Session.Id, (await resumed.DoAsync(Exists("/survivor"))).Stat!.EphemeralOwner);
-    });
+            ensemble.Node(leader + 1).Start();
+            using var resumed = await ensemble.ConnectAsync(leader, client);
+            Assert.Equal(client.Session.Id, resumed.Session.Id);
+            Assert.Equal(client.Session.Id, (await resumed.DoAsync(Exists("/survivor"))).Stat!.EphemeralOwner);
+        });
 
-    /// <summary>Kubernetes starts the second member of a stateful set only after the first one has passed this probe.</summary>
+    /// <summary>
+    /// Kubernetes starts the second member of a stateful set only after the first one has passed this probe.
+    /// </summary>
     [SkippableFact]
     public async Task The_first_node_of_a_new_cluster_answers_ruok_alone()
     {
@@ -149,22 +183,33 @@ public sealed partial class ZooKeeperTests
     }
 
     /// <summary>
-    /// Sends sequential creates, whose suffixes show their order, and returns the replies. The window keeps the server from taking all creates as one batch,
-    /// so the kill finds some answered, some under way and some unsent.
+    /// Sends sequential creates, whose suffixes show their order, and returns the replies. The window keeps the server
+    /// from taking all creates as one batch, so the kill finds some answered, some under way and some unsent.
     /// </summary>
     private static async Task<List<ZkReply>> PipelineAsync(ZkClient client, string parent, int killAt, Action kill)
     {
-        var creates = Enumerable.Range(0, Creates).Select(i => Create($"{parent}/{i:D4}-", "", ZkMode.Sequential)).ToArray();
+        var creates = Enumerable
+            .Range(0, Creates)
+            .Select(i => Create($"{parent}/{i:D4}-", "", ZkMode.Sequential))
+            .ToArray();
         var replies = new List<ZkReply>();
         for (var i = 0; i < killAt; i++)
         {
-            if (i >= Window) replies.Add(Assert.IsType<ZkReply>(await client.ReplyAsync()));
+            if (i >= Window)
+            {
+                replies.Add(Assert.IsType<ZkReply>(await client.ReplyAsync()));
+            }
+
             await client.SendAsync(creates[i]);
         }
 
         kill();
         Assert.True(await Record.ExceptionAsync(() => client.SendAsync(creates[killAt..])) is null or IOException);
-        while (replies.Count < Creates && await client.ReplyAsync() is { } reply) replies.Add(reply);
+        while (replies.Count < Creates && await client.ReplyAsync() is { } reply)
+        {
+            replies.Add(reply);
+        }
+
         return replies;
     }
 }

@@ -11,44 +11,70 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
 {
     [SkippableFact]
-    public Task Every_command_of_zkCli_prints_what_it_prints_with_ZooKeeper() => ensemble.RunAsync(async leader =>
-    {
-        Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
-        await using var real = await RealZooKeeper.StartAsync();
-        var commands = await File.ReadAllLinesAsync(Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "zkcli-commands.txt"));
-        var texts = await Task.WhenAll(ZkCliAsync(commands, real.Port, real.Port), ZkCliAsync(commands, ensemble.Port(leader + 1), ensemble.Port(leader)));
-        output.WriteLine(texts[1]);
+    public Task Every_command_of_zkCli_prints_what_it_prints_with_ZooKeeper() =>
+        ensemble.RunAsync(async leader =>
+        {
+            Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
+            await using var real = await RealZooKeeper.StartAsync();
+            var commands = await File.ReadAllLinesAsync(
+                Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "zkcli-commands.txt")
+            );
+            var texts = await Task.WhenAll(
+                ZkCliAsync(commands, real.Port, real.Port),
+                ZkCliAsync(commands, ensemble.Port(leader + 1), ensemble.Port(leader))
+            );
+            output.WriteLine(texts[1]);
 
-        // ZooKeeper lists identities in the order of a hash set. Its error for reconfig is one that old clients do not survive.
-        var expected = texts[0].Replace("digest: ann\nip: 127.0.0.1", "ip: 127.0.0.1\ndigest: ann", StringComparison.Ordinal)
-            .Replace("Reconfig is disabled", "Unimplemented", StringComparison.Ordinal);
-        Assert.Equal(expected, texts[1]);
-        Assert.Contains("seven\nNode does not exist: /cli\n", texts[1], StringComparison.Ordinal);
-        var listed = texts[1].Split('\n').Where(line => line.StartsWith('\t')).Append("help");
-        Assert.Equal(Names(listed), Names(commands));
+            // ZooKeeper lists identities in the order of a hash set. Its error for reconfig is one that old clients do
+            // not survive.
+            var expected = texts[0]
+                .Replace("digest: ann\nip: 127.0.0.1", "ip: 127.0.0.1\ndigest: ann", StringComparison.Ordinal)
+                .Replace("Reconfig is disabled", "Unimplemented", StringComparison.Ordinal);
+            Assert.Equal(expected, texts[1]);
+            Assert.Contains("seven\nNode does not exist: /cli\n", texts[1], StringComparison.Ordinal);
+            var listed = texts[1].Split('\n').Where(line => line.StartsWith('\t')).Append("help");
+            Assert.Equal(Names(listed), Names(commands));
 
-        static string[] Names(IEnumerable<string> lines) => [.. lines.Select(line => line.Trim().Split(' ')[0]).Distinct().Order(StringComparer.Ordinal)];
-    });
+            static string[] Names(IEnumerable<string> lines) =>
+                [.. lines.Select(line => line.Trim().Split(' ')[0]).Distinct().Order(StringComparer.Ordinal)];
+        });
 
     [SkippableFact]
     public Task Every_method_of_kazoos_client_works() =>
-        ensemble.RunAsync(async leader => output.WriteLine(await Kazoo.RunAsync("kazoo-api.py", ensemble.Hosts(leader + 1))));
+        ensemble.RunAsync(async leader =>
+            output.WriteLine(await Kazoo.RunAsync("kazoo-api.py", ensemble.Hosts(leader + 1)))
+        );
 
     [SkippableFact]
-    public Task Kazoos_recipes_stay_correct_while_the_leader_is_killed() => ensemble.RunAsync(async leader =>
-    {
-        Figures.Tell(output, await Kazoo.RunAsync("kazoo-recipes.py", ensemble.Hosts(leader), $"{ensemble.Node(leader).Pid}"));
-        await ensemble.Node(leader).WaitExitAsync(Ensemble.MaxWait);
-    });
+    public Task Kazoos_recipes_stay_correct_while_the_leader_is_killed() =>
+        ensemble.RunAsync(async leader =>
+        {
+            Figures.Tell(
+                output,
+                await Kazoo.RunAsync("kazoo-recipes.py", ensemble.Hosts(leader), $"{ensemble.Node(leader).Pid}")
+            );
+            await ensemble.Node(leader).WaitExitAsync(Ensemble.MaxWait);
+        });
 
-    /// <summary>Returns the output with the events of znodes at its end, because another thread prints them at any time.</summary>
+    /// <summary>
+    /// Returns the output with the events of znodes at its end, because another thread prints them at any time.
+    /// </summary>
     private static async Task<string> ZkCliAsync(string[] commands, int port, int otherPort)
     {
-        var input = string.Join('\n', commands).Replace("OTHER", $"127.0.0.1:{otherPort}", StringComparison.Ordinal) + "\n";
+        var input =
+            string.Join('\n', commands).Replace("OTHER", $"127.0.0.1:{otherPort}", StringComparison.Ordinal) + "\n";
         var result = await Programs.RunAsync(
-            "/bin/sh", ["-c", $"exec /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:{port} 2>&1"], input, timeout: Ensemble.MaxWait);
-        var events = Asynchronous().Matches(result.Output).Select(line => line.Value).Where(line => line.Contains("path:/", StringComparison.Ordinal));
-        return $"{Varying().Replace(Asynchronous().Replace(result.Output, ""), "…")}exit {result.ExitCode}{string.Concat(events)}";
+            "/bin/sh",
+            ["-c", $"exec /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:{port} 2>&1"],
+            input,
+            timeout: Ensemble.MaxWait
+        );
+        var events = Asynchronous()
+            .Matches(result.Output)
+            .Select(line => line.Value)
+            .Where(line => line.Contains("path:/", StringComparison.Ordinal));
+        return $"{Varying().Replace(Asynchronous().Replace(result.Output, ""), "…")}exit "
+            + $"{result.ExitCode}{string.Concat(events)}";
     }
 
     [GeneratedRegex(@"(\nWATCHER::|\nWatchedEvent .*|SLF4J: .*)\n")]

@@ -12,7 +12,8 @@ internal sealed class CommandGenerator
 {
     private static readonly Type[] ConcreteTypes =
     [
-        .. typeof(KvCommand).Assembly.GetTypes()
+        .. typeof(KvCommand)
+            .Assembly.GetTypes()
             .Where(type => !type.IsAbstract)
             .OrderBy(type => type.FullName, StringComparer.Ordinal),
     ];
@@ -21,19 +22,44 @@ internal sealed class CommandGenerator
 
     private static readonly string[] ExtremeNames =
     [
-        "", "A", "\0", "\uFFFD", "a\0a", "\U0010FFFF", "\u0130", "root", "consul-a", CatalogCheck.NodeAlive,
-        AclPolicy.DefaultName, AclPolicy.Management.Id, AclToken.Anonymous.Accessor,
-        Encoding.Latin1.GetString(EveryByte), new('x', 2_100), new('y', 4_100),
+        "",
+        "A",
+        "\0",
+        "\uFFFD",
+        "a\0a",
+        "\U0010FFFF",
+        "\u0130",
+        "root",
+        "consul-a",
+        CatalogCheck.NodeAlive,
+        AclPolicy.DefaultName,
+        AclPolicy.Management.Id,
+        AclToken.Anonymous.Accessor,
+        Encoding.Latin1.GetString(EveryByte),
+        new('x', 2_100),
+        new('y', 4_100),
     ];
 
     private static readonly string[] Paths =
     [
-        "/", "/a", "/a", "/a", "/a/", "/a/b", "/b", "/zookeeper", "/zookeeper/quota/a",
-        "/zookeeper/quota/zookeeper_stats", "/zookeeper/quota/a/zookeeper_limits", "/zookeeper/quota/a/zookeeper_stats",
+        "/",
+        "/a",
+        "/a",
+        "/a",
+        "/a/",
+        "/a/b",
+        "/b",
+        "/zookeeper",
+        "/zookeeper/quota/a",
+        "/zookeeper/quota/zookeeper_stats",
+        "/zookeeper/quota/a/zookeeper_limits",
+        "/zookeeper/quota/a/zookeeper_stats",
     ];
 
-    private static readonly MethodInfo ArrayMethod =
-        typeof(CommandGenerator).GetMethod(nameof(NextArray), BindingFlags.NonPublic | BindingFlags.Instance)!;
+    private static readonly MethodInfo ArrayMethod = typeof(CommandGenerator).GetMethod(
+        nameof(NextArray),
+        BindingFlags.NonPublic | BindingFlags.Instance
+    )!;
 
     private readonly Random _random;
     private readonly Machine _machine;
@@ -61,28 +87,35 @@ internal sealed class CommandGenerator
         return (KvCommand)Next(type)! with { Caller = caller };
     }
 
-    public object? Next(Type type, string? name = null) => type switch
-    {
-        { IsEnum: true } => Pick<object>([.. Enum.GetValues(type).Cast<object>()]),
-        { IsAbstract: true } => Next(Pick(Subtypes(type))),
-        _ when Nullable.GetUnderlyingType(type) is { } inner => OneIn(3) ? null : Next(inner, name),
-        _ when type == typeof(bool) => OneIn(2),
-        _ when type == typeof(int) => IsExtreme() ? Pick(int.MinValue, 0, 1, int.MaxValue) : Pick(-1, 60_000),
-        _ when type == typeof(long) => NextNumber(name),
-        _ when type == typeof(ulong) => Pick(0UL, 1UL, ulong.MaxValue),
-        _ when type == typeof(TimeSpan) => new TimeSpan(IsExtreme() ? NextExtreme() : Pick(0, 2, 60) * 10_000_000L),
-        _ when type == typeof(string) => NextText(name),
-        _ when type == typeof(ReadOnlyMemory<byte>) => new ReadOnlyMemory<byte>(NextBytes()),
-        _ when type == typeof(ImmutableSortedDictionary<string, string>) =>
-            NextArray<string>(name).Distinct().ToImmutableSortedDictionary(key => key, _ => "", StringComparer.Ordinal),
-        _ when type == typeof(ImmutableArray<AclEntry>) && !IsExtreme() => ZnodeAcl.Open,
-        _ when type == typeof(AclId) && !IsExtreme() =>
-            Pick(AclId.Anyone, AclId.Super, new AclId("auth", ""), new AclId("digest", "a:" + NextName())),
-        { IsGenericType: true } when type.GetGenericTypeDefinition() == typeof(ImmutableArray<>) =>
-            ArrayMethod.MakeGenericMethod(type.GenericTypeArguments).Invoke(this, [name]),
-        _ when type.Assembly == typeof(KvCommand).Assembly => Refine(Construct(type)),
-        _ => throw new NotSupportedException($"{type} has no generator. Add one to {nameof(CommandGenerator)}."),
-    };
+    public object? Next(Type type, string? name = null) =>
+        type switch
+        {
+            { IsEnum: true } => Pick<object>([.. Enum.GetValues(type).Cast<object>()]),
+            { IsAbstract: true } => Next(Pick(Subtypes(type))),
+            _ when Nullable.GetUnderlyingType(type) is { } inner => OneIn(3) ? null : Next(inner, name),
+            _ when type == typeof(bool) => OneIn(2),
+            _ when type == typeof(int) => IsExtreme() ? Pick(int.MinValue, 0, 1, int.MaxValue) : Pick(-1, 60_000),
+            _ when type == typeof(long) => NextNumber(name),
+            _ when type == typeof(ulong) => Pick(0UL, 1UL, ulong.MaxValue),
+            _ when type == typeof(TimeSpan) => new TimeSpan(IsExtreme() ? NextExtreme() : Pick(0, 2, 60) * 10_000_000L),
+            _ when type == typeof(string) => NextText(name),
+            _ when type == typeof(ReadOnlyMemory<byte>) => new ReadOnlyMemory<byte>(NextBytes()),
+            _ when type == typeof(ImmutableSortedDictionary<string, string>) => NextArray<string>(name)
+                .Distinct()
+                .ToImmutableSortedDictionary(key => key, _ => "", StringComparer.Ordinal),
+            _ when type == typeof(ImmutableArray<AclEntry>) && !IsExtreme() => ZnodeAcl.Open,
+            _ when type == typeof(AclId) && !IsExtreme() => Pick(
+                AclId.Anyone,
+                AclId.Super,
+                new AclId("auth", ""),
+                new AclId("digest", "a:" + NextName())
+            ),
+            { IsGenericType: true } when type.GetGenericTypeDefinition() == typeof(ImmutableArray<>) => ArrayMethod
+                .MakeGenericMethod(type.GenericTypeArguments)
+                .Invoke(this, [name]),
+            _ when type.Assembly == typeof(KvCommand).Assembly => Refine(Construct(type)),
+            _ => throw new NotSupportedException($"{type} has no generator. Add one to {nameof(CommandGenerator)}."),
+        };
 
     private object Construct(Type type)
     {
@@ -92,42 +125,46 @@ internal sealed class CommandGenerator
 
     // Sets optional properties, and the values that a command must take from the state to succeed.
     // Puts and deletes stay in the user key space, because a node refuses raw records before the log.
-    private object Refine(object value) => value switch
-    {
-        PutOp put => put with
+    private object Refine(object value) =>
+        value switch
         {
-            Lease = OneIn(2) ? 0 : NextNumber("Id"),
-            PreviousKv = OneIn(2),
-            IgnoreValue = OneIn(8),
-            IgnoreLease = OneIn(8),
-        },
-        DeleteRangeOp delete => delete with { PreviousKvs = OneIn(2) },
-        RangeOp range => range with
-        {
-            Limit = NextNumber(),
-            Revision = OneIn(2) ? 0 : NextNumber(),
-            Order = Pick(Enum.GetValues<SortOrder>()),
-            Target = Pick(Enum.GetValues<SortTarget>()),
-            KeysOnly = OneIn(4),
-            CountOnly = OneIn(4),
-            MinModRevision = NextNumber(),
-        },
-        Permission grant => grant with { Range = grant.Range with { Space = Pick(Enum.GetValues<KeySpace>()) } },
-        UserAddCommand user when OneIn(3) => user with { PasswordHash = null },
-        CatalogRegisterCommand register when OneIn(3) => register with { Service = null },
-        _ when IsExtreme() => value,
-        ConsulKvOp op => op with { Verb = Pick(op.Verb, ConsulVerb.Set, ConsulVerb.Lock) },
-        CatalogOp op => op with { Verb = Pick(ConsulVerb.Set, ConsulVerb.Set, ConsulVerb.Delete) },
-        AuthenticateCommand signIn => signIn with { SeenRevision = View.Auth.Revision },
-        ZnodeCreate create => create with { TtlMs = create.Mode < CreateMode.Ttl ? -1 : Pick(1, (1L << 40) - 1) },
-        ZnodeSession => SessionOf(Pick<long>([.. ZnodeSession.All(View).DefaultIfEmpty()])),
-        CatalogRunner runner => runner with { Since = Find(CatalogKeys.Runner(runner.Member))?.CreateRevision ?? 0 },
-        CheckStatusCommand status => status with
-        {
-            Definition = Find(CatalogKeys.Of(CatalogKeys.Checks, status.Node, status.CheckId))?.ModRevision ?? 0,
-        },
-        _ => value,
-    };
+            PutOp put => put with
+            {
+                Lease = OneIn(2) ? 0 : NextNumber("Id"),
+                PreviousKv = OneIn(2),
+                IgnoreValue = OneIn(8),
+                IgnoreLease = OneIn(8),
+            },
+            DeleteRangeOp delete => delete with { PreviousKvs = OneIn(2) },
+            RangeOp range => range with
+            {
+                Limit = NextNumber(),
+                Revision = OneIn(2) ? 0 : NextNumber(),
+                Order = Pick(Enum.GetValues<SortOrder>()),
+                Target = Pick(Enum.GetValues<SortTarget>()),
+                KeysOnly = OneIn(4),
+                CountOnly = OneIn(4),
+                MinModRevision = NextNumber(),
+            },
+            Permission grant => grant with { Range = grant.Range with { Space = Pick(Enum.GetValues<KeySpace>()) } },
+            UserAddCommand user when OneIn(3) => user with { PasswordHash = null },
+            CatalogRegisterCommand register when OneIn(3) => register with { Service = null },
+            _ when IsExtreme() => value,
+            ConsulKvOp op => op with { Verb = Pick(op.Verb, ConsulVerb.Set, ConsulVerb.Lock) },
+            CatalogOp op => op with { Verb = Pick(ConsulVerb.Set, ConsulVerb.Set, ConsulVerb.Delete) },
+            AuthenticateCommand signIn => signIn with { SeenRevision = View.Auth.Revision },
+            ZnodeCreate create => create with { TtlMs = create.Mode < CreateMode.Ttl ? -1 : Pick(1, (1L << 40) - 1) },
+            ZnodeSession => SessionOf(Pick<long>([.. ZnodeSession.All(View).DefaultIfEmpty()])),
+            CatalogRunner runner => runner with
+            {
+                Since = Find(CatalogKeys.Runner(runner.Member))?.CreateRevision ?? 0,
+            },
+            CheckStatusCommand status => status with
+            {
+                Definition = Find(CatalogKeys.Of(CatalogKeys.Checks, status.Node, status.CheckId))?.ModRevision ?? 0,
+            },
+            _ => value,
+        };
 
     private ZnodeSession SessionOf(long id) => new(id, Find(ZnodeKeys.Session(id))?.ModRevision ?? 0);
 
@@ -147,19 +184,21 @@ internal sealed class CommandGenerator
     private long NextExtreme() =>
         Pick(long.MinValue, long.MinValue + 1, -1, 0, 1, int.MaxValue, long.MaxValue - 1, long.MaxValue);
 
-    private long NextNumber(string? name = null) => name switch
-    {
-        _ when IsExtreme() => NextExtreme(),
-        "Id" or "Ids" or "Session" => Pick<long>([0, .. View.Leases.Keys]),
-        _ => Pick(0, 2, 3_000, View.Revision - 1, View.Revision),
-    };
+    private long NextNumber(string? name = null) =>
+        name switch
+        {
+            _ when IsExtreme() => NextExtreme(),
+            "Id" or "Ids" or "Session" => Pick<long>([0, .. View.Leases.Keys]),
+            _ => Pick(0, 2, 3_000, View.Revision - 1, View.Revision),
+        };
 
-    private string NextText(string? name) => name switch
-    {
-        "Path" => IsExtreme() ? Pick("", "/", "/a/") + NextName() : Pick(Paths),
-        "ServiceId" or "CheckId" or "PasswordHash" when OneIn(3) => "",
-        _ => NextName(),
-    };
+    private string NextText(string? name) =>
+        name switch
+        {
+            "Path" => IsExtreme() ? Pick("", "/", "/a/") + NextName() : Pick(Paths),
+            "ServiceId" or "CheckId" or "PasswordHash" when OneIn(3) => "",
+            _ => NextName(),
+        };
 
     private string NextName()
     {
@@ -171,7 +210,8 @@ internal sealed class CommandGenerator
         return OneIn(60) ? new string('z', Pick(32_768, 32_769, 65_536)) : Pick(ExtremeNames);
     }
 
-    private byte[] NextBytes() => IsExtreme()
-        ? Pick<byte[]>([], [], [0], [0, 0], [255], [(byte)_random.Next(256)], EveryByte)
-        : Encoding.UTF8.GetBytes(NextName());
+    private byte[] NextBytes() =>
+        IsExtreme()
+            ? Pick<byte[]>([], [], [0], [0, 0], [255], [(byte)_random.Next(256)], EveryByte)
+            : Encoding.UTF8.GetBytes(NextName());
 }

@@ -8,18 +8,29 @@ internal static class Gens
 {
     private static readonly string[] KeyNames = ["a", "aa", "ab", "b", "ba", "c", "\u00ff"];
 
-    public static readonly Gen<ReadOnlyMemory<byte>> Key = Gen.Int[0, KeyNames.Length - 1].Select(i => Bytes.Of(KeyNames[i]));
+    public static readonly Gen<ReadOnlyMemory<byte>> Key = Gen.Int[0, KeyNames.Length - 1]
+        .Select(i => Bytes.Of(KeyNames[i]));
 
-    public static readonly Gen<ReadOnlyMemory<byte>> Value = Gen.Int[0, 5].Select(i => i == 0 ? default : Bytes.Of("v" + i));
+    public static readonly Gen<ReadOnlyMemory<byte>> Value = Gen.Int[0, 5]
+        .Select(i => i == 0 ? default : Bytes.Of("v" + i));
 
-    private static readonly Gen<KeySpace> Space = Gen.Frequency((4, Gen.Const(KeySpace.User)), (1, Gen.Const(KeySpace.Znodes)));
+    private static readonly Gen<KeySpace> Space = Gen.Frequency(
+        (4, Gen.Const(KeySpace.User)),
+        (1, Gen.Const(KeySpace.Znodes))
+    );
 
-    public static readonly Gen<KeyRange> SingleKey = Gen.Select(Key, Space, (key, space) => KeyRange.SingleKey(key) with { Space = space });
+    public static readonly Gen<KeyRange> SingleKey = Gen.Select(Key, Space, (key, space) =>
+        KeyRange.SingleKey(key) with
+        {
+            Space = space,
+        }
+    );
 
     public static readonly Gen<KeyRange> Range = Gen.OneOf(
         SingleKey,
         Gen.Select(Key, Key, Space, (start, end, space) => new KeyRange(start, end) { Space = space }),
-        Gen.Select(Key, Space, (start, space) => new KeyRange(start, ReadOnlyMemory<byte>.Empty) { Space = space }));
+        Gen.Select(Key, Space, (start, space) => new KeyRange(start, ReadOnlyMemory<byte>.Empty) { Space = space })
+    );
 
     private static readonly Gen<long> Lease = Gen.Frequency((4, Gen.Const(0L)), (2, Gen.Long[1, 3]));
 
@@ -47,7 +58,9 @@ internal static class Gens
 
     private static readonly Gen<long> Revision = Gen.Frequency((3, Gen.Const(0L)), (2, Gen.Long[-1, 45]));
 
-    public static readonly Gen<KvOp> HistoricRange = Gen.Select(RangeOp, Revision, (op, revision) => (KvOp)(op with { Revision = revision }));
+    public static readonly Gen<KvOp> HistoricRange = Gen.Select(RangeOp, Revision, (op, revision) =>
+        (KvOp)(op with { Revision = revision })
+    );
 
     public static readonly Gen<KvOp> Put =
         from key in Key
@@ -55,15 +68,21 @@ internal static class Gens
         from value in Value
         from lease in Lease
         from flags in Gen.Int[0, 15]
-        select (KvOp)new PutOp(key, flags == 1 ? default : value)
-        {
-            Space = space, Lease = flags == 2 ? 0 : lease, IgnoreValue = flags == 1, IgnoreLease = flags == 2, PreviousKv = flags > 8,
-        };
+        select (KvOp)
+            new PutOp(key, flags == 1 ? default : value)
+            {
+                Space = space,
+                Lease = flags == 2 ? 0 : lease,
+                IgnoreValue = flags == 1,
+                IgnoreLease = flags == 2,
+                PreviousKv = flags > 8,
+            };
 
-    public static readonly Gen<KvOp> Delete =
-        Gen.Select(
-            Gen.Frequency((3, SingleKey), (1, Range)), Gen.Bool,
-            (range, previous) => (KvOp)new DeleteRangeOp(range) { PreviousKvs = previous });
+    public static readonly Gen<KvOp> Delete = Gen.Select(
+        Gen.Frequency((3, SingleKey), (1, Range)),
+        Gen.Bool,
+        (range, previous) => (KvOp)new DeleteRangeOp(range) { PreviousKvs = previous }
+    );
 
     public static readonly Gen<Comparison> Comparison =
         from range in Range
@@ -80,33 +99,60 @@ internal static class Gens
         (3, Gen.Long[-2, 45].Select(revision => (KvCommand)new CompactCommand(revision))),
         (3, Gen.Select(Gen.Long[1, 3], Gen.Long[0, 12], (id, ttl) => (KvCommand)new LeaseGrantCommand(id, ttl))),
         (1, Gen.Long[1, 3].Select(id => (KvCommand)new LeaseRevokeCommand(id))),
-        (1, Gen.Long[1, 3].Array[0, 3].Select(ids => (KvCommand)new LeaseKeepAliveCommand([.. ids]))));
+        (1, Gen.Long[1, 3].Array[0, 3].Select(ids => (KvCommand)new LeaseKeepAliveCommand([.. ids])))
+    );
 
     // Without compactions, because a watcher could miss an event written just before one.
     public static readonly Gen<KvCommand> Command = Gen.Frequency(
-        (20, Single), (1, Single.Where(command => command is not CompactCommand).Array[0, 4].Select(commands => (KvCommand)new SequenceCommand([.. commands]))));
+        (20, Single),
+        (
+            1,
+            Single
+                .Where(command => command is not CompactCommand)
+                .Array[0, 4]
+                .Select(commands => (KvCommand)new SequenceCommand([.. commands]))
+        )
+    );
 
     /// <summary>Includes commands that the naive model does not support.</summary>
     public static readonly Gen<KvCommand> AnyCommand = Gen.Frequency(
         (12, Command),
-        (1, Gen.Select(Gen.ULong[1, 3], Gen.ULong[0, 2], Gen.Int[0, 2], (id, incarnation, urls) =>
-            (KvCommand)new PublishMemberCommand(id, "n" + urls, [.. Enumerable.Repeat("http://u", urls)], incarnation))),
-        (1, Gen.Select(Gen.Int[0, 2], Gen.ULong[0, 2], Gen.Int[0, 2], (raise, id, kind) => (KvCommand)new AlarmCommand(raise == 0, id, (AlarmKind)kind))));
+        (
+            1,
+            Gen.Select(Gen.ULong[1, 3], Gen.ULong[0, 2], Gen.Int[0, 2], (id, incarnation, urls) =>
+                (KvCommand)
+                    new PublishMemberCommand(id, "n" + urls, [.. Enumerable.Repeat("http://u", urls)], incarnation)
+            )
+        ),
+        (
+            1,
+            Gen.Select(Gen.Int[0, 2], Gen.ULong[0, 2], Gen.Int[0, 2], (raise, id, kind) =>
+                (KvCommand)new AlarmCommand(raise == 0, id, (AlarmKind)kind)
+            )
+        )
+    );
 
     /// <summary>A batch: its commands, and the log time that passes before it.</summary>
-    public static readonly Gen<(int Seconds, KvCommand[] Commands)> Batch =
-        Gen.Select(Gen.Frequency((3, Gen.Const(0)), (1, Gen.Int[0, 6])), Command.Array[0, 4]);
+    public static readonly Gen<(int Seconds, KvCommand[] Commands)> Batch = Gen.Select(
+        Gen.Frequency((3, Gen.Const(0)), (1, Gen.Int[0, 6])),
+        Command.Array[0, 4]
+    );
 
-    public static readonly Gen<(int Seconds, KvCommand[] Commands)> AnyBatch =
-        Gen.Select(Gen.Frequency((3, Gen.Const(0)), (1, Gen.Int[0, 6])), AnyCommand.Array[0, 4]);
+    public static readonly Gen<(int Seconds, KvCommand[] Commands)> AnyBatch = Gen.Select(
+        Gen.Frequency((3, Gen.Const(0)), (1, Gen.Int[0, 6])),
+        AnyCommand.Array[0, 4]
+    );
 
-    private static Gen<KvOp> OpOf(int depth) => depth == 0
-        ? Gen.Frequency((4, Put), (2, Delete), (2, HistoricRange))
-        : Gen.Frequency((8, Put), (3, Delete), (2, HistoricRange), (4, Txn(depth - 1)));
+    private static Gen<KvOp> OpOf(int depth) =>
+        depth == 0
+            ? Gen.Frequency((4, Put), (2, Delete), (2, HistoricRange))
+            : Gen.Frequency((8, Put), (3, Delete), (2, HistoricRange), (4, Txn(depth - 1)));
 
     private static Gen<KvOp> Txn(int depth)
     {
         var ops = OpOf(depth).Array[0, 3].Select(o => o.ToImmutableArray());
-        return Gen.Select(Comparison.Array[0, 2], ops, ops, (compare, success, failure) => (KvOp)new TxnOp([.. compare], success, failure));
+        return Gen.Select(Comparison.Array[0, 2], ops, ops, (compare, success, failure) =>
+            (KvOp)new TxnOp([.. compare], success, failure)
+        );
     }
 }

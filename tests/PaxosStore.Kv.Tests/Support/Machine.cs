@@ -2,7 +2,9 @@ using System.Text;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A state machine with one client that numbers its commands. Each command gets its own batch by default.</summary>
+/// <summary>
+/// A state machine with one client that numbers its commands. Each command gets its own batch by default.
+/// </summary>
 internal sealed class Machine
 {
     public const ulong Client = 7;
@@ -13,7 +15,10 @@ internal sealed class Machine
 
     private Machine(Machine other, KvStateMachine state)
     {
-        (State, Time, _slot, _number) = (state, other.Time, other._slot, other._number);
+        State = state;
+        Time = other.Time;
+        _slot = other._slot;
+        _number = other._number;
     }
 
     public KvStateMachine State { get; } = new();
@@ -46,7 +51,11 @@ internal sealed class Machine
     {
         var first = Math.Max(1, _number - requests + 1);
         var again = new List<ReadOnlyMemory<byte>>();
-        for (var number = first; number <= _number; number++) again.Add(CommandCodec.Encode(Client, number, 0, new LeaseGrantCommand(0, 1)));
+        for (var number = first; number <= _number; number++)
+        {
+            again.Add(CommandCodec.Encode(Client, number, 0, new LeaseGrantCommand(0, 1)));
+        }
+
         return Apply([.. again]);
     }
 
@@ -62,7 +71,8 @@ internal sealed class Machine
     public WriteResult Put(string key, string value, long lease = 0) =>
         (WriteResult)Run(new WriteCommand(new PutOp(Bytes.Of(key), Bytes.Of(value)) { Lease = lease }));
 
-    public WriteResult Delete(string key) => (WriteResult)Run(new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of(key)))));
+    public WriteResult Delete(string key) =>
+        (WriteResult)Run(new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of(key)))));
 
     public RangeResult Get(string key, long revision = 0) =>
         View.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of(key))) { Revision = revision });
@@ -76,7 +86,11 @@ internal static class Bytes
     public static byte[] Snapshot(KvView view, int chunkBytes = 1000)
     {
         var bytes = new List<byte>();
-        foreach (var chunk in KvSnapshot.Write(view, chunkBytes)) bytes.AddRange(chunk.Span);
+        foreach (var chunk in KvSnapshot.Write(view, chunkBytes))
+        {
+            bytes.AddRange(chunk.Span);
+        }
+
         KvSnapshotReader.Verify(view, [bytes.ToArray()]);
         return [.. bytes];
     }
@@ -84,7 +98,11 @@ internal static class Bytes
     public static KvStateMachine Restore(ReadOnlySpan<byte> snapshot, int pieces = 4096)
     {
         using var reader = new KvSnapshotReader();
-        for (; !snapshot.IsEmpty; snapshot = snapshot[Math.Min(pieces, snapshot.Length)..]) reader.Add(snapshot[..Math.Min(pieces, snapshot.Length)]);
+        for (; !snapshot.IsEmpty; snapshot = snapshot[Math.Min(pieces, snapshot.Length)..])
+        {
+            reader.Add(snapshot[..Math.Min(pieces, snapshot.Length)]);
+        }
+
         return reader.Complete();
     }
 
@@ -98,7 +116,8 @@ internal static class Bytes
     public static byte[] Inner(string text) => KeyRange.Inner(KeySpace.User, Of(text).Span);
 
     /// <summary>All keys of all spaces.</summary>
-    public static IEnumerable<KeyRange> AllSpaces { get; } = Enum.GetValues<KeySpace>().Select(space => Everything with { Space = space });
+    public static IEnumerable<KeyRange> AllSpaces { get; } =
+        Enum.GetValues<KeySpace>().Select(space => Everything with { Space = space });
 
     public static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);
 
@@ -108,5 +127,6 @@ internal static class Bytes
 
     public static string Hex(KvResult result) => Convert.ToHexString(CommandCodec.Encode(result.Write));
 
-    public static string Hex(IReadOnlyList<KvEvent> events) => Convert.ToHexString(CommandCodec.Encode(w => w.List([.. events], static (to, happened) => happened.Write(to))));
+    public static string Hex(IReadOnlyList<KvEvent> events) =>
+        Convert.ToHexString(CommandCodec.Encode(w => w.List([.. events], static (to, happened) => happened.Write(to))));
 }

@@ -3,14 +3,16 @@ using System.Security.Cryptography;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A snapshot as a list of records, from which tests build invalid snapshots. The SHA-256 at the end is always correct.</summary>
+/// <summary>
+/// A snapshot as a list of records, from which tests build invalid snapshots. The SHA-256 at the end is always correct.
+/// </summary>
 internal sealed class SnapshotDraft
 {
     /// <summary>Splits a snapshot into records.</summary>
     public SnapshotDraft(ReadOnlySpan<byte> snapshot)
     {
         Header = KvSnapshotHeader.Parse(snapshot);
-        for (var rest = snapshot[KvSnapshotHeader.Length..]; rest[4] != (byte)SnapshotTag.End;)
+        for (var rest = snapshot[KvSnapshotHeader.Length..]; rest[4] != (byte)SnapshotTag.End; )
         {
             var length = BinaryPrimitives.ReadInt32LittleEndian(rest);
             Records.Add(rest.Slice(4, length).ToArray());
@@ -44,14 +46,19 @@ internal sealed class SnapshotDraft
     /// <summary>Exchanges the first records of two kinds.</summary>
     public void Swap(SnapshotTag one, SnapshotTag other)
     {
-        var (first, second) = (Find(one), Find(other));
+        var first = Find(one);
+        var second = Find(other);
         (Records[first], Records[second]) = (Records[second], Records[first]);
     }
 
     public byte[] ToBytes()
     {
         var bytes = new List<byte>(Header.ToBytes());
-        foreach (var record in Records) Add(record);
+        foreach (var record in Records)
+        {
+            Add(record);
+        }
+
         Add([(byte)SnapshotTag.End, .. SHA256.HashData(bytes.ToArray())]);
         return [.. bytes];
 

@@ -7,7 +7,11 @@ internal static class TreeChecks
 
     private static (int Height, long Live, long Newest) Check(KeyNode? node, byte[]? above, byte[]? below)
     {
-        if (node is null) return (0, 0, 0);
+        if (node is null)
+        {
+            return (0, 0, 0);
+        }
+
         Assert.Same(node.Key, node.Head.Key);
         Assert.True(above is null || node.Key.AsSpan().SequenceCompareTo(above) > 0, "order");
         Assert.True(below is null || node.Key.AsSpan().SequenceCompareTo(below) < 0, "order");

@@ -10,7 +10,10 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Actors;
 
-/// <summary>Votes leave only after their records are durable. Several votes share one write, and none leaves after a failed write.</summary>
+/// <summary>
+/// Votes leave only after their records are durable. Several votes share one write, and none leaves after a failed
+/// write.
+/// </summary>
 public sealed class AcceptorActorTests : PatientTestKit
 {
     private static readonly Ballot Ballot = new(5, TestNode.Context().Self);
@@ -24,10 +27,13 @@ public sealed class AcceptorActorTests : PatientTestKit
     private Replica? _replica;
     private bool _room = true;
 
-    public AcceptorActorTests() : base(JournalControl.Config)
+    public AcceptorActorTests()
+        : base(JournalControl.Config)
     {
         JournalControl.Current = _journal;
-        (_parent, _proposer, _learner) = (CreateTestProbe(), CreateTestProbe(), CreateTestProbe());
+        _parent = CreateTestProbe();
+        _proposer = CreateTestProbe();
+        _learner = CreateTestProbe();
         _node.Register(Role.Proposer, _proposer);
         _node.Register(Role.Learner, _learner);
     }
@@ -38,13 +44,25 @@ public sealed class AcceptorActorTests : PatientTestKit
         var acceptor = Start();
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
-        for (var slot = 1; slot <= 6; slot++) acceptor.Tell(Accept(slot));
-        for (var slot = 1; slot <= 6; slot++) Message<LocallyAccepted>(_learner);
+        for (var slot = 1; slot <= 6; slot++)
+        {
+            acceptor.Tell(Accept(slot));
+        }
+
+        for (var slot = 1; slot <= 6; slot++)
+        {
+            Message<LocallyAccepted>(_learner);
+        }
+
         AwaitAssert(() => Assert.Equal(_written + 1, _journal.Begun.Count));
         Assert.Empty(VotesSoFar());
 
         disk.SetResult();
-        for (var slot = 1; slot <= 6; slot++) Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
+        for (var slot = 1; slot <= 6; slot++)
+        {
+            Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
+        }
+
         var writes = _journal.Begun.Skip(_written).Select(b => b.Records.OfType<AcceptRecord>().Count()).ToArray();
         Assert.Equal([1, 5], writes);
     }
@@ -70,8 +88,15 @@ public sealed class AcceptorActorTests : PatientTestKit
     {
         var acceptor = Start();
         var broken = new InvalidOperationException("disk on fire");
-        if (rejected) _journal.Rejection = broken;
-        else _journal.Failure = broken;
+        if (rejected)
+        {
+            _journal.Rejection = broken;
+        }
+        else
+        {
+            _journal.Failure = broken;
+        }
+
         acceptor.Tell(Accept(1));
         var failure = _parent.ExpectMsg<NodeFailure>();
         Assert.Contains("disk on fire", failure.Reason, StringComparison.Ordinal);
@@ -118,7 +143,10 @@ public sealed class AcceptorActorTests : PatientTestKit
         ExpectTerminated(acceptor);
         _journal.Lose(lost);
 
-        var identity = new DirectoryIdentity(_node.Identity, "solo", Beginning) { Extent = new JournalExtent { LastWrite = 1 } };
+        var identity = new DirectoryIdentity(_node.Identity, "solo", Beginning)
+        {
+            Extent = new JournalExtent { LastWrite = 1 },
+        };
         var disk = new DiskFacts { Identity = identity, Journal = await JournalReader.ReadAsync(Sys, _node.Identity) };
         var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
         Assert.Contains("is damaged", refusal.Reason, StringComparison.Ordinal);
@@ -130,13 +158,17 @@ public sealed class AcceptorActorTests : PatientTestKit
         var acceptor = Start();
         var prepare = new Prepare(Ballot, Slot.Zero);
         acceptor.Tell(new PeerMessage(_node.ClusterId + 1, _node.Self, prepare));
-        acceptor.Tell(new PeerMessage(_node.ClusterId, new NodeId(99), new Installed(Beginning with { Through = new Slot(9) })));
+        acceptor.Tell(
+            new PeerMessage(_node.ClusterId, new NodeId(99), new Installed(Beginning with { Through = new Slot(9) }))
+        );
         acceptor.Tell(TestNode.From(_node, new Prepare(new Ballot(3, Ballot.Node), Slot.Zero)));
         var promise = Message<Promise>(_proposer);
         Assert.Equal((3, Slot.Zero), (promise.Ballot.Round, promise.Chosen));
     }
 
-    /// <summary>The process takes a moment to stop. A client that it served meanwhile would see an empty store.</summary>
+    /// <summary>
+    /// The process takes a moment to stop. A client that it served meanwhile would see an empty store.
+    /// </summary>
     [Fact]
     public void A_node_that_learns_of_its_loss_takes_part_in_nothing_more()
     {
@@ -150,7 +182,9 @@ public sealed class AcceptorActorTests : PatientTestKit
         Assert.Equal(_written, _journal.Begun.Count);
     }
 
-    /// <summary>The check <c>vote</c> of <c>/readyz</c> warns operators not to stop another member before this one votes.</summary>
+    /// <summary>
+    /// The check <c>vote</c> of <c>/readyz</c> warns operators not to stop another member before this one votes.
+    /// </summary>
     [Fact]
     public void A_node_lacks_its_vote_until_its_admission_is_on_disk()
     {
@@ -175,16 +209,28 @@ public sealed class AcceptorActorTests : PatientTestKit
     {
         var acceptor = Start();
         Volatile.Write(ref _room, false);
-        var (large, bound) = (new byte[1 << 20], _node.Settings.Paxos.BacklogBytes);
+        var large = new byte[1 << 20];
+        var bound = _node.Settings.Paxos.BacklogBytes;
         var sent = (bound / large.Length) + 20;
-        for (var slot = 1; slot <= sent; slot++) acceptor.Tell(Accept(slot, large));
-        for (var i = 0; i < 1_000; i++) acceptor.Tell(TestNode.From(_node, new Prepare(Ballot, Slot.Zero)));
+        for (var slot = 1; slot <= sent; slot++)
+        {
+            acceptor.Tell(Accept(slot, large));
+        }
+
+        for (var i = 0; i < 1_000; i++)
+        {
+            acceptor.Tell(TestNode.From(_node, new Prepare(Ballot, Slot.Zero)));
+        }
+
         acceptor.Tell(TestNode.From(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
         Assert.Equal(7, Message<Confirmed>(_proposer).Number);
         var taken = 0;
         while (_learner.HasMessages)
         {
-            if (_learner.ReceiveOne(TimeSpan.Zero) is PeerMessage { Message: LocallyAccepted }) taken++;
+            if (_learner.ReceiveOne(TimeSpan.Zero) is PeerMessage { Message: LocallyAccepted })
+            {
+                taken++;
+            }
         }
 
         Assert.InRange(taken, 1, bound / large.Length);
@@ -192,7 +238,11 @@ public sealed class AcceptorActorTests : PatientTestKit
         Assert.Empty(VotesSoFar());
 
         Volatile.Write(ref _room, true);
-        for (var slot = 1; slot <= taken; slot++) Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
+        for (var slot = 1; slot <= taken; slot++)
+        {
+            Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
+        }
+
         Assert.False(_replica!.DiskIsBehind);
         for (var slot = taken + 1; slot <= sent; slot++)
         {
@@ -210,7 +260,9 @@ public sealed class AcceptorActorTests : PatientTestKit
         _replica = Replica([], foundsAlone: true);
         acceptor.Tell(new BeginAcceptor(_replica));
         _parent.ExpectMsg<AcceptorBegun>();
-        AwaitAssert(() => Assert.Contains(_journal.Events, e => ((JournalBatch)e.Payload).Records.Contains(new AdmittedRecord())));
+        AwaitAssert(() =>
+            Assert.Contains(_journal.Events, e => ((JournalBatch)e.Payload).Records.Contains(new AdmittedRecord()))
+        );
         Assert.Equal(_node.Identity.ToRecord("solo"), _journal.Begun[0].Records[0]);
         _written = _journal.Events.Count;
         return acceptor;
@@ -219,20 +271,31 @@ public sealed class AcceptorActorTests : PatientTestKit
     private LogBase Beginning => LogBase.Initial(NodeIdentity.FirstConfiguration(_node.Settings));
 
     private Replica Replica(IReadOnlyList<JournalWrite> journal, bool foundsAlone = false) =>
-        new(new ReplicaStart(_node.Self, Beginning, _node.Identity.Incarnation) { Journal = journal, FoundsAlone = foundsAlone }, _node.Settings.Paxos);
+        new(
+            new ReplicaStart(_node.Self, Beginning, _node.Identity.Incarnation)
+            {
+                Journal = journal,
+                FoundsAlone = foundsAlone,
+            },
+            _node.Settings.Paxos
+        );
 
     private IActorRef Create()
     {
-        var (node, parent) = (_node, _parent.Ref);
-        return Sys.ActorOf(Props.Create(() => new AcceptorActor(node, parent, _ => Volatile.Read(ref _room), NullLogger.Instance)));
+        var node = _node;
+        var parent = _parent.Ref;
+        return Sys.ActorOf(
+            Props.Create(() => new AcceptorActor(node, parent, _ => Volatile.Read(ref _room), NullLogger.Instance))
+        );
     }
 
     private PeerMessage Accept(int slot) => Accept(slot, [(byte)slot]);
 
-    private PeerMessage Accept(int slot, byte[] command) => TestNode.From(_node, new Accept(Ballot, new Slot(slot), [TestNode.Value(command)], Slot.Zero));
+    private PeerMessage Accept(int slot, byte[] command) =>
+        TestNode.From(_node, new Accept(Ballot, new Slot(slot), [TestNode.Value(command)], Slot.Zero));
 
-    private static T Message<T>(TestProbe probe) where T : Message =>
-        (T)((PeerMessage)probe.FishForMessage(m => m is PeerMessage { Message: T })).Message;
+    private static T Message<T>(TestProbe probe)
+        where T : Message => (T)((PeerMessage)probe.FishForMessage(m => m is PeerMessage { Message: T })).Message;
 
     /// <summary>The votes that the proposer has received so far.</summary>
     private List<Accepted> VotesSoFar()
@@ -240,7 +303,10 @@ public sealed class AcceptorActorTests : PatientTestKit
         var votes = new List<Accepted>();
         while (_proposer.HasMessages)
         {
-            if (_proposer.ReceiveOne(TimeSpan.Zero) is PeerMessage { Message: Accepted vote }) votes.Add(vote);
+            if (_proposer.ReceiveOne(TimeSpan.Zero) is PeerMessage { Message: Accepted vote })
+            {
+                votes.Add(vote);
+            }
         }
 
         return votes;

@@ -5,8 +5,13 @@ namespace PaxosStore.Node.Tests.Actors;
 
 public class ApplyWatchdogTests
 {
-    private static readonly LogBatch Batch =
-        new(1, 1, default, 0, [CommandCodec.Encode(1, 1, 0, new CompactCommand(1)), new byte[] { 255 }]);
+    private static readonly LogBatch Batch = new(
+        1,
+        1,
+        default,
+        0,
+        [CommandCodec.Encode(1, 1, 0, new CompactCommand(1)), new byte[] { 255 }]
+    );
 
     [Fact]
     public void A_batch_is_stuck_from_one_minute_until_it_ends()
@@ -23,7 +28,9 @@ public class ApplyWatchdogTests
     [Fact]
     public void An_unknown_command_names_its_slot_and_the_next_step()
     {
-        var failure = Assert.Throws<ApplyFailedException>(() => ApplyFailedException.Guard(new KvStateMachine(), Batch));
+        var failure = Assert.Throws<ApplyFailedException>(() =>
+            ApplyFailedException.Guard(new KvStateMachine(), Batch)
+        );
 
         Assert.Matches(@"^slot 1 \(1 CompactCommand, 1 undecodable\).*log export .* --slot 0", failure.Message);
     }

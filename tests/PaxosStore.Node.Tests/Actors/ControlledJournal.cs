@@ -34,7 +34,10 @@ internal sealed class JournalControl
     {
         get
         {
-            lock (_gate) return [.. _begun];
+            lock (_gate)
+            {
+                return [.. _begun];
+            }
         }
     }
 
@@ -43,39 +46,57 @@ internal sealed class JournalControl
     {
         get
         {
-            lock (_gate) return [.. _events];
+            lock (_gate)
+            {
+                return [.. _events];
+            }
         }
     }
 
-    public static Config Config { get; } = ConfigurationFactory.ParseString("""
-        akka.loglevel = OFF
-        akka.persistence.journal.plugin = "akka.persistence.journal.controlled"
-        akka.persistence.journal.controlled {
-          class = "PaxosStore.Node.Tests.Actors.ControlledJournal, PaxosStore.Node.Tests"
-          plugin-dispatcher = "akka.actor.default-dispatcher"
-        }
-        akka.persistence.snapshot-store.plugin = "akka.persistence.snapshot-store.inmem"
-        """);
+    public static Config Config { get; } =
+        ConfigurationFactory.ParseString(
+            """
+            akka.loglevel = OFF
+            akka.persistence.journal.plugin = "akka.persistence.journal.controlled"
+            akka.persistence.journal.controlled {
+              class = "PaxosStore.Node.Tests.Actors.ControlledJournal, PaxosStore.Node.Tests"
+              plugin-dispatcher = "akka.actor.default-dispatcher"
+            }
+            akka.persistence.snapshot-store.plugin = "akka.persistence.snapshot-store.inmem"
+            """
+        );
 
     public void Begin(JournalBatch batch)
     {
-        lock (_gate) _begun.Add(batch);
+        lock (_gate)
+        {
+            _begun.Add(batch);
+        }
     }
 
     public void Store(IPersistentRepresentation written)
     {
-        lock (_gate) _events.Add(written);
+        lock (_gate)
+        {
+            _events.Add(written);
+        }
     }
 
     /// <summary>Removes one event from the disk.</summary>
     public void Lose(long number)
     {
-        lock (_gate) _events.RemoveAll(e => e.SequenceNr == number);
+        lock (_gate)
+        {
+            _events.RemoveAll(e => e.SequenceNr == number);
+        }
     }
 
     public void Delete(long through)
     {
-        lock (_gate) _events.RemoveAll(e => e.SequenceNr <= through);
+        lock (_gate)
+        {
+            _events.RemoveAll(e => e.SequenceNr <= through);
+        }
     }
 }
 
@@ -85,31 +106,69 @@ internal sealed class ControlledJournal : AsyncWriteJournal
     private readonly JournalControl _control = JournalControl.Current;
 
     public override Task ReplayMessagesAsync(
-        IActorContext context, string persistenceId, long fromSequenceNr, long toSequenceNr, long max,
-        Action<IPersistentRepresentation> recoveryCallback)
+        IActorContext context,
+        string persistenceId,
+        long fromSequenceNr,
+        long toSequenceNr,
+        long max,
+        Action<IPersistentRepresentation> recoveryCallback
+    )
     {
-        if (_control.Unreadable is { } unreadable) throw unreadable;
-        foreach (var stored in _control.Events) recoveryCallback(stored);
+        if (_control.Unreadable is { } unreadable)
+        {
+            throw unreadable;
+        }
+
+        foreach (var stored in _control.Events)
+        {
+            recoveryCallback(stored);
+        }
+
         return Task.CompletedTask;
     }
 
-    public override Task<long> ReadHighestSequenceNrAsync(string persistenceId, long fromSequenceNr, CancellationToken cancellationToken) =>
-        Task.FromResult(_control.Events.Select(e => e.SequenceNr).DefaultIfEmpty(0).Max());
+    public override Task<long> ReadHighestSequenceNrAsync(
+        string persistenceId,
+        long fromSequenceNr,
+        CancellationToken cancellationToken
+    ) => Task.FromResult(_control.Events.Select(e => e.SequenceNr).DefaultIfEmpty(0).Max());
 
     protected override async Task<IImmutableList<Exception>?> WriteMessagesAsync(
-        IEnumerable<AtomicWrite> messages, CancellationToken cancellationToken)
+        IEnumerable<AtomicWrite> messages,
+        CancellationToken cancellationToken
+    )
     {
         var writes = messages.ToArray();
         var events = writes.SelectMany(m => (IEnumerable<IPersistentRepresentation>)m.Payload).ToArray();
-        foreach (var written in events) _control.Begin((JournalBatch)written.Payload);
+        foreach (var written in events)
+        {
+            _control.Begin((JournalBatch)written.Payload);
+        }
+
         await _control.Gate.WaitAsync(cancellationToken);
-        if (_control.Failure is { } failure) throw failure;
-        if (_control.Rejection is { } rejection) return [.. writes.Select(_ => rejection)];
-        foreach (var written in events) _control.Store(written);
+        if (_control.Failure is { } failure)
+        {
+            throw failure;
+        }
+
+        if (_control.Rejection is { } rejection)
+        {
+            return [.. writes.Select(_ => rejection)];
+        }
+
+        foreach (var written in events)
+        {
+            _control.Store(written);
+        }
+
         return null;
     }
 
-    protected override Task DeleteMessagesToAsync(string persistenceId, long toSequenceNr, CancellationToken cancellationToken)
+    protected override Task DeleteMessagesToAsync(
+        string persistenceId,
+        long toSequenceNr,
+        CancellationToken cancellationToken
+    )
     {
         _control.Delete(toSequenceNr);
         return Task.CompletedTask;

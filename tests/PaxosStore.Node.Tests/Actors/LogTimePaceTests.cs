@@ -44,7 +44,10 @@ public sealed class LogTimePaceTests
         Assert.Equal(Seconds(5), _state.View.NextLeaseDeadline);
     }
 
-    /// <summary>Without the wait, such a leader lengthens the log faster than a slow disk can follow (simulator seed 1000021973 of <c>--whole</c>).</summary>
+    /// <summary>
+    /// Without the wait, such a leader lengthens the log faster than a slow disk can follow (simulator seed 1000021973
+    /// of <c>--whole</c>).
+    /// </summary>
     [Fact]
     public void A_leader_that_lags_behind_its_own_log_adds_no_more_than_one_batch_a_second()
     {

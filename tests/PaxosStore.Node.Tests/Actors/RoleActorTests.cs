@@ -13,12 +13,15 @@ namespace PaxosStore.Node.Tests.Actors;
 /// <summary>The other actors carry out what their pure roles decide, and a role that fails stops the node.</summary>
 public sealed class RoleActorTests : PatientTestKit
 {
-    private readonly DataDirectory _directory = DataDirectory.Open(Directory.CreateTempSubdirectory("paxosstore-roles-").FullName);
+    private readonly DataDirectory _directory = DataDirectory.Open(
+        Directory.CreateTempSubdirectory("paxosstore-roles-").FullName
+    );
     private readonly NodeContext _node = TestNode.Context();
     private readonly KvStateMachine _state = new();
     private readonly NodeProgress _progress;
 
-    public RoleActorTests() : base(JournalControl.Config)
+    public RoleActorTests()
+        : base(JournalControl.Config)
     {
         JournalControl.Current = new JournalControl();
         _progress = new NodeProgress(_state.View);
@@ -27,7 +30,10 @@ public sealed class RoleActorTests : PatientTestKit
     [Fact]
     public void The_learner_applies_what_is_chosen_and_tells_facade_and_acceptor()
     {
-        var (node, progress, facade, acceptor) = (_node, _progress, CreateTestProbe(), CreateTestProbe());
+        var node = _node;
+        var progress = _progress;
+        var facade = CreateTestProbe();
+        var acceptor = CreateTestProbe();
         node.Register(Role.Acceptor, acceptor);
         var learner = Learner(facade);
         var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
@@ -51,7 +57,8 @@ public sealed class RoleActorTests : PatientTestKit
     [Fact]
     public void The_proposer_of_a_single_node_prepares_leads_and_tells_the_facade()
     {
-        var (acceptor, facade) = (CreateTestProbe(), CreateTestProbe());
+        var acceptor = CreateTestProbe();
+        var facade = CreateTestProbe();
         Lead(_node, acceptor, facade);
         Assert.Equal(_node.Self, facade.ExpectMsg<LeaderChange>().Leader);
         Assert.Equal(_node.Self.Value, _progress.Leader);
@@ -75,17 +82,29 @@ public sealed class RoleActorTests : PatientTestKit
     }
 
     private static void ExpectBatch(TestProbe acceptor, Slot slot, int commands) =>
-        acceptor.FishForMessage(m => m is PeerMessage { Message: Accept a } && a.First == slot && a.Values[0].Commands.Length == commands);
+        acceptor.FishForMessage(m =>
+            m is PeerMessage { Message: Accept a } && a.First == slot && a.Values[0].Commands.Length == commands
+        );
 
     private (IActorRef Proposer, Ballot Ballot) Lead(NodeContext node, TestProbe acceptor, TestProbe facade)
     {
-        var (progress, replica) = (_progress, Replica(node, []));
+        var progress = _progress;
+        var replica = Replica(node, []);
         node.Register(Role.Acceptor, acceptor);
-        var proposer = Sys.ActorOf(Props.Create(() => new ProposerActor(node, replica, progress, facade.Ref, NullLogger.Instance)));
+        var proposer = Sys.ActorOf(
+            Props.Create(() => new ProposerActor(node, replica, progress, facade.Ref, NullLogger.Instance))
+        );
         node.Register(Role.Proposer, proposer);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
-        proposer.Tell(TestNode.From(node, new Promise(prepare.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], node.Governing)));
-        acceptor.FishForMessage(m => m is PeerMessage { Message: Accept a } && a.Ballot == prepare.Ballot && a.Values[0].IsNoOp);
+        proposer.Tell(
+            TestNode.From(
+                node,
+                new Promise(prepare.Ballot, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [], node.Governing)
+            )
+        );
+        acceptor.FishForMessage(m =>
+            m is PeerMessage { Message: Accept a } && a.Ballot == prepare.Ballot && a.Values[0].IsNoOp
+        );
         return (proposer, prepare.Ballot);
     }
 
@@ -93,8 +112,13 @@ public sealed class RoleActorTests : PatientTestKit
     public async Task A_role_that_breaks_an_invariant_stops_the_node()
     {
         var (reason, supervisor) = await StartNodeAsync();
-        Sys.ActorSelection(supervisor.Path / "acceptor").Tell(TestNode.From(_node, new Learned(new Slot(1_000_000), [])));
-        Assert.Contains("an invariant of the protocol is broken", await reason.WaitAsync(TimeSpan.FromSeconds(10)), StringComparison.Ordinal);
+        Sys.ActorSelection(supervisor.Path / "acceptor")
+            .Tell(TestNode.From(_node, new Learned(new Slot(1_000_000), [])));
+        Assert.Contains(
+            "an invariant of the protocol is broken",
+            await reason.WaitAsync(TimeSpan.FromSeconds(10)),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -102,7 +126,11 @@ public sealed class RoleActorTests : PatientTestKit
     {
         var (reason, supervisor) = await StartNodeAsync();
         var far = new Slot(_progress.View.AppliedSlot + 1);
-        var garbage = new Entries(far, [.. Enumerable.Range(0, 1_000).Select(_ => TestNode.Value([255, 254]))], far + 999);
+        var garbage = new Entries(
+            far,
+            [.. Enumerable.Range(0, 1_000).Select(_ => TestNode.Value([255, 254]))],
+            far + 999
+        );
         Sys.ActorSelection(supervisor.Path / "learner").Tell(TestNode.From(_node, garbage));
         Assert.Contains("unexpected error", await reason.WaitAsync(TimeSpan.FromSeconds(10)), StringComparison.Ordinal);
     }
@@ -113,7 +141,11 @@ public sealed class RoleActorTests : PatientTestKit
         JournalControl.Current.Failure = new InvalidOperationException("no space left");
         var reason = new TaskCompletionSource<string>();
         StartSupervisor(reason);
-        Assert.Contains("no space left", await reason.Task.WaitAsync(TimeSpan.FromSeconds(10)), StringComparison.Ordinal);
+        Assert.Contains(
+            "no space left",
+            await reason.Task.WaitAsync(TimeSpan.FromSeconds(10)),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -126,18 +158,34 @@ public sealed class RoleActorTests : PatientTestKit
     }
 
     private void Stored(JournalBatch batch) =>
-        JournalControl.Current.Store(new Akka.Persistence.Persistent(batch, 1, $"acceptor-{_node.Self}", null, false, null, "w", 0));
+        JournalControl.Current.Store(
+            new Akka.Persistence.Persistent(batch, 1, $"acceptor-{_node.Self}", null, false, null, "w", 0)
+        );
 
     private static Replica Replica(NodeContext node, params JournalRecord[] journal)
     {
         var beginning = LogBase.Initial(NodeIdentity.FirstConfiguration(node.Settings));
-        return new Replica(new ReplicaStart(node.Self, beginning, node.Identity.Incarnation) { Journal = [new JournalWrite(1, [.. journal])] }, node.Settings.Paxos);
+        return new Replica(
+            new ReplicaStart(node.Self, beginning, node.Identity.Incarnation)
+            {
+                Journal = [new JournalWrite(1, [.. journal])],
+            },
+            node.Settings.Paxos
+        );
     }
 
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
-        var (node, replica, state, progress, nobody) = (_node, Replica(_node, journal), _state, _progress, CreateTestProbe().Ref);
-        return Sys.ActorOf(Props.Create(() => new LearnerActor(node, replica, 0, state, progress, facade, nobody, nobody, NullLogger.Instance)));
+        var node = _node;
+        var replica = Replica(_node, journal);
+        var state = _state;
+        var progress = _progress;
+        var nobody = CreateTestProbe().Ref;
+        return Sys.ActorOf(
+            Props.Create(() =>
+                new LearnerActor(node, replica, 0, state, progress, facade, nobody, nobody, NullLogger.Instance)
+            )
+        );
     }
 
     protected override void AfterAll()
@@ -159,11 +207,25 @@ public sealed class RoleActorTests : PatientTestKit
     {
         var node = _node;
         var store = new PaxosKvStore(node, _state, _progress, () => 0);
-        var start = new NodeStart(node.Settings with { DataDirectory = _directory.Path }, _directory, NullLogger.Instance);
+        var start = new NodeStart(
+            node.Settings with
+            {
+                DataDirectory = _directory.Path,
+            },
+            _directory,
+            NullLogger.Instance
+        );
         _directory.Claim();
         var parts = new NodeParts(
-            _state, _progress, store, _directory, start, NullLogger.Instance,
-            r => reason.TrySetResult(r), CancellationToken.None);
+            _state,
+            _progress,
+            store,
+            _directory,
+            start,
+            NullLogger.Instance,
+            r => reason.TrySetResult(r),
+            CancellationToken.None
+        );
         return Sys.ActorOf(Props.Create(() => new NodeSupervisor(node, parts)), AkkaNames.RootActor);
     }
 }

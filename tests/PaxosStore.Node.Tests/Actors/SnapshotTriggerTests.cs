@@ -48,7 +48,11 @@ public sealed class SnapshotTriggerTests
     public void Many_slots_need_only_an_eighth()
     {
         var trigger = new SnapshotTrigger(mostSlots: 10, bytes: 0);
-        for (var i = 0; i < 9; i++) trigger.Applied(2 * MiB);
+        for (var i = 0; i < 9; i++)
+        {
+            trigger.Applied(2 * MiB);
+        }
+
         Assert.False(trigger.Due(80 * MiB));
         trigger.Applied(2 * MiB);
         Assert.True(trigger.Due(80 * MiB));
@@ -75,18 +79,28 @@ public sealed class SnapshotTriggerTests
         Assert.True(trigger.Due(0));
     }
 
-    /// <summary>All voters apply the same log. If they wrote their snapshots at the same moment, they would slow down every quorum.</summary>
+    /// <summary>
+    /// All voters apply the same log. If they wrote their snapshots at the same moment, they would slow down every
+    /// quorum.
+    /// </summary>
     [Fact]
     public void Voters_write_in_turn_and_one_without_a_vote_like_the_first()
     {
         var members = new Configuration([new(7), new(3), new(5)], [new(1)]);
-        Assert.Equal([16, 11, 6, 16], new ulong[] { 3, 5, 7, 1 }.Select(id => FirstDue(SnapshotTrigger.HeadStart(members, new NodeId(id)))));
+        Assert.Equal(
+            [16, 11, 6, 16],
+            new ulong[] { 3, 5, 7, 1 }.Select(id => FirstDue(SnapshotTrigger.HeadStart(members, new NodeId(id))))
+        );
 
         static int FirstDue(double headStart)
         {
             var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 0, headStart: headStart);
             var mebibytes = 0;
-            for (; !trigger.Due(0); mebibytes++) trigger.Applied(1 * MiB);
+            for (; !trigger.Due(0); mebibytes++)
+            {
+                trigger.Applied(1 * MiB);
+            }
+
             return mebibytes;
         }
     }

@@ -10,7 +10,11 @@ public sealed class ChangeTrackerTests
     private static readonly NodeId One = new(1);
     private static readonly Configuration First = new([One, new NodeId(2)]);
 
-    private readonly ChangeTracker _changes = new(requestTimeout: Seconds(7), repeatAfter: Seconds(1), firstNumber: 1000);
+    private readonly ChangeTracker _changes = new(
+        requestTimeout: Seconds(7),
+        repeatAfter: Seconds(1),
+        firstNumber: 1000
+    );
 
     [Fact]
     public async Task A_change_goes_to_the_leader_and_is_done_when_it_is_applied()
@@ -84,7 +88,9 @@ public sealed class ChangeTrackerTests
         Assert.Equal(ChangeOutcome.NotCaughtUp, await change.Completion.Task);
     }
 
-    /// <summary>If every process counted from one, a late refusal for an earlier process would end a change of this one.</summary>
+    /// <summary>
+    /// If every process counted from one, a late refusal for an earlier process would end a change of this one.
+    /// </summary>
     [Fact]
     public void A_refusal_meant_for_the_process_before_says_nothing()
     {
@@ -98,7 +104,10 @@ public sealed class ChangeTrackerTests
         Assert.False(change.Completion.Task.IsCompleted);
     }
 
-    /// <summary>When the leader answers late, it refuses the repeat of a successful change. That refusal must not end the change.</summary>
+    /// <summary>
+    /// When the leader answers late, it refuses the repeat of a successful change. That refusal must not end the
+    /// change.
+    /// </summary>
     [Fact]
     public async Task A_repeated_request_is_not_overtaken_by_itself()
     {
@@ -126,8 +135,8 @@ public sealed class ChangeTrackerTests
     }
 
     /// <summary>
-    /// Two members are added at the same moment, and the leader answers late. The first change may be applied here before the second one arrives, which must
-    /// then end at once and not after its time-out.
+    /// Two members are added at the same moment, and the leader answers late. The first change may be applied here
+    /// before the second one arrives, which must then end at once and not after its time-out.
     /// </summary>
     [Fact]
     public async Task What_came_before_it_was_asked_for_overtakes_it_too()
@@ -155,10 +164,16 @@ public sealed class ChangeTrackerTests
     {
         var late = Add(77);
         _changes.Tick(Seconds(7), First);
-        Assert.Equal((KvErrorCode.Timeout, KvOutcome.Unknown), Told(await Assert.ThrowsAsync<KvException>(() => late.Completion.Task)));
+        Assert.Equal(
+            (KvErrorCode.Timeout, KvOutcome.Unknown),
+            Told(await Assert.ThrowsAsync<KvException>(() => late.Completion.Task))
+        );
         var stopped = Add(78);
         _changes.Stop();
-        Assert.Equal((KvErrorCode.Stopped, KvOutcome.Unknown), Told(await Assert.ThrowsAsync<KvException>(() => stopped.Completion.Task)));
+        Assert.Equal(
+            (KvErrorCode.Stopped, KvOutcome.Unknown),
+            Told(await Assert.ThrowsAsync<KvException>(() => stopped.Completion.Task))
+        );
     }
 
     private static (KvErrorCode, KvOutcome) Told(KvException e) => (e.Code, e.Outcome);

@@ -23,7 +23,8 @@ public sealed class KvFacadeActorTests : PatientTestKit
         _proposer = CreateTestProbe();
         _node.Register(Role.Proposer, _proposer);
         _progress.CaughtUp();
-        var (node, store) = (_node, new PaxosKvStore(_node, _state, _progress, () => 0));
+        var node = _node;
+        var store = new PaxosKvStore(_node, _state, _progress, () => 0);
         _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
         store.Attach(_facade);
         _facade.Tell(new LeaderChange(_node.Self));
@@ -44,15 +45,24 @@ public sealed class KvFacadeActorTests : PatientTestKit
         _facade.Tell(new FacadeExecute(1, new LeaseRevokeCommand(99)), TestActor);
         ChooseNext();
         ChooseNext();
-        Assert.Equal(new FacadeFailure(1, KvErrorCode.LeaseNotFound, KvOutcome.DidNotHappen, 0), ExpectMsg<FacadeFailure>());
+        Assert.Equal(
+            new FacadeFailure(1, KvErrorCode.LeaseNotFound, KvOutcome.DidNotHappen, 0),
+            ExpectMsg<FacadeFailure>()
+        );
     }
 
     [Fact]
     public void A_bare_write_among_the_records_of_an_API_never_reaches_the_log()
     {
         var put = new PutOp("b/"u8.ToArray(), default) { Space = KeySpace.Znodes };
-        _facade.Tell(new FacadeExecute(1, new SequenceCommand([new WriteCommand(new TxnOp([], [], [put]))])), TestActor);
-        Assert.Equal(new FacadeFailure(1, KvErrorCode.PermissionDenied, KvOutcome.DidNotHappen, 0), ExpectMsg<FacadeFailure>());
+        _facade.Tell(
+            new FacadeExecute(1, new SequenceCommand([new WriteCommand(new TxnOp([], [], [put]))])),
+            TestActor
+        );
+        Assert.Equal(
+            new FacadeFailure(1, KvErrorCode.PermissionDenied, KvOutcome.DidNotHappen, 0),
+            ExpectMsg<FacadeFailure>()
+        );
     }
 
     [Fact]
@@ -71,7 +81,8 @@ public sealed class KvFacadeActorTests : PatientTestKit
         Assert.Equal("value", Text((RangeResult)((WriteResult)ExpectMsg<FacadeResult>().Result).Op));
 
         _facade.Tell(new FacadeRead(2, Range("key"), ReadConsistency.Linearizable), TestActor);
-        var asked = (ReadBarrierRequest)((PeerMessage)_proposer.FishForMessage(m => m is PeerMessage { Message: ReadBarrierRequest })).Message;
+        var asked = (ReadBarrierRequest)
+            ((PeerMessage)_proposer.FishForMessage(m => m is PeerMessage { Message: ReadBarrierRequest })).Message;
         _facade.Tell(TestNode.From(_node, new ReadBarrier(asked.Number, new Slot(1))));
         Assert.Equal(2, ExpectMsg<FacadeResult>().Id);
     }
@@ -88,11 +99,17 @@ public sealed class KvFacadeActorTests : PatientTestKit
         Apply(new AuthSwitchCommand(Enable: true));
 
         _facade.Tell(new FacadeRead(1, Range("w/key"), ReadConsistency.Serializable), TestActor);
-        Assert.Equal(new FacadeFailure(1, KvErrorCode.UserEmpty, KvOutcome.DidNotHappen, 0), ExpectMsg<FacadeFailure>());
+        Assert.Equal(
+            new FacadeFailure(1, KvErrorCode.UserEmpty, KvOutcome.DidNotHappen, 0),
+            ExpectMsg<FacadeFailure>()
+        );
         _facade.Tell(new FacadeRead(2, Range("w/key"), ReadConsistency.Serializable) { AsNode = true }, TestActor);
         Assert.Equal(2, ExpectMsg<FacadeResult>().Id);
         _facade.Tell(new FacadeWatch(3, new WatchSpec(Prefix("w/"), 0)), TestActor);
-        Assert.Equal(new FacadeFailure(3, KvErrorCode.UserEmpty, KvOutcome.DidNotHappen, 0), ExpectMsg<FacadeFailure>());
+        Assert.Equal(
+            new FacadeFailure(3, KvErrorCode.UserEmpty, KvOutcome.DidNotHappen, 0),
+            ExpectMsg<FacadeFailure>()
+        );
         _facade.Tell(new FacadeWatch(4, new WatchSpec(Prefix("w/"), 0)) { AsNode = true }, TestActor);
         Assert.Equal(4, ExpectMsg<FacadeEvents>().Id);
 
@@ -143,11 +160,16 @@ public sealed class KvFacadeActorTests : PatientTestKit
     [Fact]
     public void A_long_history_comes_in_pieces_that_fit_together()
     {
-        for (var i = 0; i < 100; i++) Apply($"w/{i:d3}", new string('x', 10_000));
+        for (var i = 0; i < 100; i++)
+        {
+            Apply($"w/{i:d3}", new string('x', 10_000));
+        }
+
         _facade.Tell(new FacadeWatch(5, new WatchSpec(Prefix("w/"), 2)), TestActor);
         var reached = ExpectMsg<FacadeEvents>().Revision;
         Assert.Equal(1, reached);
-        var (keys, pieces) = (new List<string>(), 0);
+        var keys = new List<string>();
+        var pieces = 0;
         while (keys.Count < 100)
         {
             _facade.Tell(new FacadeWatchNext(5), TestActor);
@@ -181,7 +203,11 @@ public sealed class KvFacadeActorTests : PatientTestKit
     [Fact]
     public void A_watch_of_compacted_history_says_so()
     {
-        for (var i = 0; i < 5; i++) Apply("w/1", $"{i}");
+        for (var i = 0; i < 5; i++)
+        {
+            Apply("w/1", $"{i}");
+        }
+
         Apply(new CompactCommand(4));
         _facade.Tell(new FacadeWatch(5, new WatchSpec(Prefix("w/"), 2)), TestActor);
         _facade.Tell(new FacadeWatchNext(5), TestActor);
@@ -191,7 +217,8 @@ public sealed class KvFacadeActorTests : PatientTestKit
     /// <summary>Chooses and applies the facade's next proposal.</summary>
     private void ChooseNext()
     {
-        var proposal = (Propose)((PeerMessage)_proposer.FishForMessage(m => m is PeerMessage { Message: Propose })).Message;
+        var proposal = (Propose)
+            ((PeerMessage)_proposer.FishForMessage(m => m is PeerMessage { Message: Propose })).Message;
         Apply([.. proposal.Commands]);
     }
 
@@ -200,7 +227,10 @@ public sealed class KvFacadeActorTests : PatientTestKit
     private void Apply(KvCommand command)
     {
         var number = _state.View.AppliedSlot + 2;
-        Apply([CommandCodec.Encode(1, 1, 1, new OpenClientSessionCommand()), CommandCodec.Encode(1, number, number, command)]);
+        Apply([
+            CommandCodec.Encode(1, 1, 1, new OpenClientSessionCommand()),
+            CommandCodec.Encode(1, number, number, command),
+        ]);
     }
 
     private void Apply(ReadOnlyMemory<byte>[] commands)

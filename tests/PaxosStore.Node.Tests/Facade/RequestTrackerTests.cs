@@ -187,7 +187,10 @@ public sealed class RequestTrackerTests
         Assert.Equal(next.RequestNumber, next.AcknowledgedBelow);
     }
 
-    /// <summary>The session forgets acknowledged results. If it acknowledged a pending write, a repeat of it would be applied again.</summary>
+    /// <summary>
+    /// The session forgets acknowledged results. If it acknowledged a pending write, a repeat of it would be applied
+    /// again.
+    /// </summary>
     [Fact]
     public void A_write_that_waits_is_not_acknowledged_by_those_after_it()
     {

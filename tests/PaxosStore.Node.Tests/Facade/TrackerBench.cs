@@ -15,7 +15,8 @@ internal sealed class TrackerBench
     private ulong _clients;
     private TimeSpan _logTime;
 
-    public TrackerBench() => Tracker = new RequestTracker(_state.View, RequestTimeout, ElectionTimeout, () => ++_clients);
+    public TrackerBench() =>
+        Tracker = new RequestTracker(_state.View, RequestTimeout, ElectionTimeout, () => ++_clients);
 
     public RequestTracker Tracker { get; }
 

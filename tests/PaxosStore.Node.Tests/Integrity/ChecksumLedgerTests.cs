@@ -3,7 +3,9 @@ using PaxosStore.Node.Integrity;
 
 namespace PaxosStore.Node.Tests.Integrity;
 
-/// <summary>A state is damaged if a majority contradicts it. Without a majority, every state in doubt counts as damaged.</summary>
+/// <summary>
+/// A state is damaged if a majority contradicts it. Without a majority, every state in doubt counts as damaged.
+/// </summary>
 public sealed class ChecksumLedgerTests
 {
     private static readonly Slot At = new(256);

@@ -13,7 +13,10 @@ public sealed class CompactionScheduleTests
     [InlineData(3600, 360)]
     [InlineData(36000, 360)]
     public void Revisions_are_written_down_ten_times_per_retention(int retention, int interval) =>
-        Assert.Equal(TimeSpan.FromSeconds(interval), CompactionSchedule.Interval(new Retention(TimeSpan.FromSeconds(retention))));
+        Assert.Equal(
+            TimeSpan.FromSeconds(interval),
+            CompactionSchedule.Interval(new Retention(TimeSpan.FromSeconds(retention)))
+        );
 
     [Theory]
     [InlineData(5)]
@@ -38,7 +41,11 @@ public sealed class CompactionScheduleTests
     public void Frequent_calls_change_nothing()
     {
         var retention = new Retention(TimeSpan.FromSeconds(100));
-        for (var i = 0; i < 100_000; i++) Assert.Equal(0, _schedule.Target(retention, TimeSpan.FromMilliseconds(i), 5 + i));
+        for (var i = 0; i < 100_000; i++)
+        {
+            Assert.Equal(0, _schedule.Target(retention, TimeSpan.FromMilliseconds(i), 5 + i));
+        }
+
         Assert.Equal(5, _schedule.Target(retention, retention.Age, 200_000));
     }
 

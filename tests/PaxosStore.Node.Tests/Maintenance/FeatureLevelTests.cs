@@ -39,6 +39,8 @@ public sealed class FeatureLevelTests
         await using var fleet = await Fleet.FormAsync("", "a");
         var store = fleet["a"].Store;
         await store.ExecuteAsync(RemovedMember, fleet.End);
-        await fleet.EventuallyAsync("one member is left", () => store.View.Members.Keys.SequenceEqual([store.Status.MemberId]));
+        await fleet.EventuallyAsync("one member is left", () =>
+            store.View.Members.Keys.SequenceEqual([store.Status.MemberId])
+        );
     }
 }

@@ -8,7 +8,12 @@ namespace PaxosStore.Node.Tests.MultiNode;
 internal static class AkkaClientSample
 {
     // <sample>
-    public static async Task ElectAndAnnounceAsync(ActorSystem system, string me, Action<string> print, CancellationToken ct)
+    public static async Task ElectAndAnnounceAsync(
+        ActorSystem system,
+        string me,
+        Action<string> print,
+        CancellationToken ct
+    )
     {
         await using var store = new PaxosStoreClient(system);
         static ReadOnlyMemory<byte> Utf8(string text) => Encoding.UTF8.GetBytes(text);
@@ -27,11 +32,16 @@ internal static class AkkaClientSample
                 new TxnOp(
                     Compare: [new Comparison(leaderKey, CompareTarget.Create, CompareResult.Equal, 0, default)],
                     Success: [new PutOp(leaderKey.Start, Utf8(me)) { Lease = lease.Id }],
-                    Failure: [new RangeOp(leaderKey)]),
-                ct);
+                    Failure: [new RangeOp(leaderKey)]
+                ),
+                ct
+            );
 
             // The revision of the election is the fencing token: it only ever grows.
-            if (election.Result.Succeeded && lease.IsHeld) print($"{me} leads");
+            if (election.Result.Succeeded && lease.IsHeld)
+            {
+                print($"{me} leads");
+            }
 
             // A linearizable read, through whichever member answers.
             var leader = await store.RangeAsync(new RangeOp(leaderKey), ReadConsistency.Linearizable, ct);
@@ -39,7 +49,7 @@ internal static class AkkaClientSample
         }
 
         // Disposing the lease revoked it. Both changes arrive, in order, each once.
-        for (var seen = 0; seen < 2;)
+        for (var seen = 0; seen < 2; )
         {
             foreach (var change in (await watch.NextAsync(ct)).Events)
             {

@@ -23,19 +23,34 @@ public sealed class DisasterScenarios
         }
 
         await using var fleet = new Fleet();
-        foreach (var name in Three) await RestoreAsync(fleet, name, backup);
+        foreach (var name in Three)
+        {
+            await RestoreAsync(fleet, name, backup);
+        }
 
-        foreach (var name in Three) await fleet.ReadyAsync(name);
+        foreach (var name in Three)
+        {
+            await fleet.ReadyAsync(name);
+        }
+
         await fleet.EqualDigestsAsync();
         var view = fleet["b"].Store.View;
         Assert.True(view.Revision >= revision + 1000, $"{view.Revision} after {revision}");
-        for (var i = 0; i < 50; i++) Assert.Equal($"{i}", fleet.Local("b", $"k{i}"));
-        var watching = Assert.Throws<KvException>(() => fleet["c"].Store.Watch(new WatchSpec(Commands.Prefix("k"), revision)).TryRead(1 << 20));
+        for (var i = 0; i < 50; i++)
+        {
+            Assert.Equal($"{i}", fleet.Local("b", $"k{i}"));
+        }
+
+        var watching = Assert.Throws<KvException>(() =>
+            fleet["c"].Store.Watch(new WatchSpec(Commands.Prefix("k"), revision)).TryRead(1 << 20)
+        );
         Assert.Equal(KvErrorCode.Compacted, watching.Code);
 
         // The markers act once. The next start continues from the current data.
         await fleet.PutAsync("a", "k0", "new");
-        await fleet.EventuallyAsync("the markers are gone", () => Directory.GetFiles(fleet.DirectoryOf("a"), "restore.*").Length == 0);
+        await fleet.EventuallyAsync("the markers are gone", () =>
+            Directory.GetFiles(fleet.DirectoryOf("a"), "restore.*").Length == 0
+        );
         await fleet.StopAsync("a");
         fleet.Start("a", Three);
         await fleet.ReadyAsync("a");
@@ -43,7 +58,10 @@ public sealed class DisasterScenarios
         Assert.Equal("new", fleet.Local("a", "k0"));
     }
 
-    /// <summary>Both members have the same number of writes, so neither lags. Only a comparison of their states shows the difference.</summary>
+    /// <summary>
+    /// Both members have the same number of writes, so neither lags. Only a comparison of their states shows the
+    /// difference.
+    /// </summary>
     [Fact]
     public async Task A_node_that_was_given_another_backup_stops()
     {
@@ -67,11 +85,19 @@ public sealed class DisasterScenarios
     {
         await using var fleet = await Fleet.FormAsync(Often, Three);
         await fleet.FillAsync("a", "k", 10);
-        if (cut) await fleet.FillUntilCutAsync("a");
+        if (cut)
+        {
+            await fleet.FillUntilCutAsync("a");
+        }
+
         await fleet.PutAsync("a", "last", "1");
         await fleet.EventuallyAsync("c has it", () => fleet.Local("c", "last") == "1");
-        var (cluster, revision) = (fleet["c"].Store.Status.ClusterId, fleet["c"].Store.View.Revision);
-        foreach (var name in Three) await fleet.StopAsync(name);
+        var cluster = fleet["c"].Store.Status.ClusterId;
+        var revision = fleet["c"].Store.View.Revision;
+        foreach (var name in Three)
+        {
+            await fleet.StopAsync(name);
+        }
 
         await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf("c"), "recover.json"), "{}", fleet.End);
         fleet.Start("c", Three);
@@ -80,9 +106,15 @@ public sealed class DisasterScenarios
         Assert.NotEqual(cluster, status.ClusterId);
         Assert.Equal(status.MemberId, Assert.Single(status.Members).Id);
         Assert.True(fleet["c"].Store.View.Revision > revision);
-        for (var i = 0; i < 10; i++) Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        for (var i = 0; i < 10; i++)
+        {
+            Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        }
+
         Assert.Equal("1", fleet.Local("c", "last"));
-        await fleet.EventuallyAsync("the marker is gone", () => !File.Exists(Path.Combine(fleet.DirectoryOf("c"), "recover.json")));
+        await fleet.EventuallyAsync("the marker is gone", () =>
+            !File.Exists(Path.Combine(fleet.DirectoryOf("c"), "recover.json"))
+        );
 
         fleet.Wipe("a");
         await fleet.JoinAsync("a", "c");
@@ -119,7 +151,9 @@ public sealed class DisasterScenarios
         await fleet.EventuallyAsync("c votes", () => !fleet["c"].Store.Status.LacksVote);
         await fleet.StopAsync("b");
         await fleet.PutAsync("a", "after", "1");
-        await fleet.EventuallyAsync("c has all", () => fleet.Local("c", "after") == "1" && fleet.Local("c", "k59") == "59");
+        await fleet.EventuallyAsync("c has all", () =>
+            fleet.Local("c", "after") == "1" && fleet.Local("c", "k59") == "59"
+        );
 
         // The vote survives another restart.
         await fleet.StopAsync("c");
@@ -136,8 +170,11 @@ public sealed class DisasterScenarios
         await fleet.FillAsync("a", "k", 60);
         await fleet.JoinAsync("c", "a");
         await fleet.ReadyAsync("c");
-        await fleet.EventuallyAsync("all vote", () => fleet.Nodes.All(n => n.Store.Status.Members.Count(m => !m.IsNonVoting) == 3));
-        // The voters before a change still decide the first slots after it. Those are a and b, and neither can decide alone.
+        await fleet.EventuallyAsync("all vote", () =>
+            fleet.Nodes.All(n => n.Store.Status.Members.Count(m => !m.IsNonVoting) == 3)
+        );
+        // The voters before a change still decide the first slots after it. Those are a and b, and neither can decide
+        // alone.
         await fleet.FillAsync("a", "later", Configuration.UsualAlpha);
         await fleet.StopAsync("b");
         Damage(fleet, "b", "k20");
@@ -148,7 +185,9 @@ public sealed class DisasterScenarios
         await fleet.EventuallyAsync("b votes", () => !fleet["b"].Store.Status.LacksVote);
         await fleet.StopAsync("c");
         await fleet.PutAsync("a", "after", "1");
-        await fleet.EventuallyAsync("b has all", () => fleet.Local("b", "after") == "1" && fleet.Local("b", "k59") == "59");
+        await fleet.EventuallyAsync("b has all", () =>
+            fleet.Local("b", "after") == "1" && fleet.Local("b", "k59") == "59"
+        );
     }
 
     [Fact]
@@ -191,7 +230,10 @@ public sealed class DisasterScenarios
         fleet.Start("a", ["a"]);
         await fleet.ReadyAsync("a");
         Assert.Contains(fleet.LogOf("a"), l => l.StartsWith("a snapshot is damaged", StringComparison.Ordinal));
-        for (var i = 0; i < count; i++) Assert.Equal($"{i}", fleet.Local("a", $"k{i}"));
+        for (var i = 0; i < count; i++)
+        {
+            Assert.Equal($"{i}", fleet.Local("a", $"k{i}"));
+        }
     }
 
     [Fact]
@@ -205,7 +247,10 @@ public sealed class DisasterScenarios
         await fleet.ReadyAsync("c");
         Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
         await fleet.EqualDigestsAsync();
-        for (var i = 0; i < count; i++) Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        for (var i = 0; i < count; i++)
+        {
+            Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        }
     }
 
     [Fact]
@@ -242,12 +287,19 @@ public sealed class DisasterScenarios
         Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
     }
 
-    /// <summary>A snapshot or a backup holds compacted history until it is done. The memory must be free afterwards, or the quota would find no room.</summary>
+    /// <summary>
+    /// A snapshot or a backup holds compacted history until it is done. The memory must be free afterwards, or the
+    /// quota would find no room.
+    /// </summary>
     [Fact]
     public async Task Defragmentation_waits_for_what_a_backup_still_holds()
     {
         await using var fleet = await Fleet.FormAsync("", "one");
-        for (var i = 0; i < 20; i++) await fleet.PutAsync("one", "key", $"{i}");
+        for (var i = 0; i < 20; i++)
+        {
+            await fleet.PutAsync("one", "key", $"{i}");
+        }
+
         var node = fleet["one"];
         Task defragmentation;
         using (node.Admin.OpenBackup())
@@ -262,22 +314,38 @@ public sealed class DisasterScenarios
         Assert.False(node.Store.View.HoldsCompacted);
     }
 
-    /// <summary>Changes the content of a journal and corrects its checksums, so that only the other members' states reveal the damage.</summary>
+    /// <summary>
+    /// Changes the content of a journal and corrects its checksums, so that only the other members' states reveal the
+    /// damage.
+    /// </summary>
     private static void Tamper(Fleet fleet, string name, string from, string to)
     {
         var disk = new SegmentDirectory(fleet.JournalOf(name));
         var events = new List<JournalBatch>();
         SegmentLog.Open(disk, (_, bytes) => events.Add(JournalCodec.Decode(bytes.Span))).Dispose();
-        foreach (var file in disk.List()) disk.Delete(file);
+        foreach (var file in disk.List())
+        {
+            disk.Delete(file);
+        }
+
         using var log = SegmentLog.Open(disk, (_, _) => { });
         foreach (var batch in events)
         {
-            log.Append(log.Last + 1, JournalCodec.Encode(new JournalBatch([.. batch.Records.Select(r => r switch
-            {
-                AcceptRecord a => a with { Value = Changed(a.Value) },
-                LearnRecord l => l with { Value = Changed(l.Value) },
-                _ => r,
-            })])));
+            log.Append(
+                log.Last + 1,
+                JournalCodec.Encode(
+                    new JournalBatch([
+                        .. batch.Records.Select(r =>
+                            r switch
+                            {
+                                AcceptRecord a => a with { Value = Changed(a.Value) },
+                                LearnRecord l => l with { Value = Changed(l.Value) },
+                                _ => r,
+                            }
+                        ),
+                    ])
+                )
+            );
         }
 
         Value Changed(Value value) => value with { Commands = [.. value.Commands.Select(Swapped)] };
@@ -286,7 +354,11 @@ public sealed class DisasterScenarios
         {
             var bytes = command.ToArray();
             var at = bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(from));
-            if (at >= 0) Encoding.UTF8.GetBytes(to).CopyTo(bytes, at);
+            if (at >= 0)
+            {
+                Encoding.UTF8.GetBytes(to).CopyTo(bytes, at);
+            }
+
             return bytes;
         }
     }
@@ -296,7 +368,11 @@ public sealed class DisasterScenarios
     {
         Directory.CreateDirectory(fleet.DirectoryOf(name));
         await File.WriteAllBytesAsync(Path.Combine(fleet.DirectoryOf(name), "restore.snapshot"), backup, fleet.End);
-        await File.WriteAllTextAsync(Path.Combine(fleet.DirectoryOf(name), "restore.json"), """{ "revisionBump": 1000 }""", fleet.End);
+        await File.WriteAllTextAsync(
+            Path.Combine(fleet.DirectoryOf(name), "restore.json"),
+            """{ "revisionBump": 1000 }""",
+            fleet.End
+        );
         fleet.Start(name, Three);
     }
 
@@ -305,7 +381,11 @@ public sealed class DisasterScenarios
         using var backup = fleet[name].Admin.OpenBackup();
         revision = fleet[name].Store.View.Revision;
         var bytes = new MemoryStream();
-        foreach (var piece in backup.Pieces()) bytes.Write(piece.Span);
+        foreach (var piece in backup.Pieces())
+        {
+            bytes.Write(piece.Span);
+        }
+
         return bytes.ToArray();
     }
 
@@ -316,7 +396,11 @@ public sealed class DisasterScenarios
         {
             var bytes = File.ReadAllBytes(path);
             var at = bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(key));
-            if (at < 0) continue;
+            if (at < 0)
+            {
+                continue;
+            }
+
             bytes[at] ^= 1;
             File.WriteAllBytes(path, bytes);
             return;
@@ -327,7 +411,9 @@ public sealed class DisasterScenarios
 
     private static void DamageSnapshots(Fleet fleet, string name, bool newestOnly)
     {
-        var files = new DirectoryInfo(Path.Combine(fleet.DirectoryOf(name), "snapshots")).GetFiles().OrderByDescending(f => long.Parse(Path.GetFileNameWithoutExtension(f.Name)));
+        var files = new DirectoryInfo(Path.Combine(fleet.DirectoryOf(name), "snapshots"))
+            .GetFiles()
+            .OrderByDescending(f => long.Parse(Path.GetFileNameWithoutExtension(f.Name)));
         foreach (var file in files.Take(newestOnly ? 1 : int.MaxValue))
         {
             using var stream = file.OpenWrite();

@@ -30,15 +30,24 @@ internal sealed class Fleet : IAsyncDisposable
     public static async Task<Fleet> FormAsync(string common, params string[] names)
     {
         var fleet = new Fleet(common);
-        foreach (var name in names) fleet.Start(name, names);
-        foreach (var name in names) await fleet.ReadyAsync(name);
+        foreach (var name in names)
+        {
+            fleet.Start(name, names);
+        }
+
+        foreach (var name in names)
+        {
+            await fleet.ReadyAsync(name);
+        }
+
         await fleet.EventuallyAsync("every member votes", () => fleet.Nodes.All(n => !n.Store.Status.LacksVote));
         return fleet;
     }
 
     public string DirectoryOf(string name) => Path.Combine(_root, name);
 
-    public string PeerUrl(string name) => _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
+    public string PeerUrl(string name) =>
+        _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
 
     /// <summary>Gives the node a certain address.</summary>
     public void Place(string name, string peerUrl) => _urls[name] = peerUrl;
@@ -53,25 +62,37 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>The log of the node over all its starts.</summary>
     public IReadOnlyCollection<string> LogOf(string name) => _logs[name].Lines;
 
-    public PaxosNode Start(string name, IEnumerable<string> cluster, bool existing = false, Func<NodeSettings, NodeSettings>? adjust = null)
+    public PaxosNode Start(
+        string name,
+        IEnumerable<string> cluster,
+        bool existing = false,
+        Func<NodeSettings, NodeSettings>? adjust = null
+    )
     {
-        var settings = NodeSettings.FromConfig(ConfigurationFactory.ParseString($$"""
-            akka.loglevel = OFF
-            akka.coordinated-shutdown.run-by-actor-system-terminate = off
-            akka.cluster.seed-node-timeout = 1s
-            akka.persistence.journal.files.file-size = 4KiB
-            paxosstore {
-              request-timeout = 3s
-              {{_common}}
-              name = "{{name}}"
-              data-dir = "{{DirectoryOf(name)}}"
-              listen-peer-urls = "{{PeerUrl(name)}}"
-              initial-advertise-peer-urls = "{{PeerUrl(name)}}"
-              initial-cluster = "{{string.Join(',', cluster.Select(n => $"{n}={PeerUrl(n)}"))}}"
-              initial-cluster-state = {{(existing ? "existing" : "new")}}
-            }
-            """));
-        return _nodes[name] = PaxosNode.Start(adjust?.Invoke(settings) ?? settings, _logs.GetOrAdd(name, _ => new Journalist()));
+        var settings = NodeSettings.FromConfig(
+            ConfigurationFactory.ParseString(
+                $$"""
+                akka.loglevel = OFF
+                akka.coordinated-shutdown.run-by-actor-system-terminate = off
+                akka.cluster.seed-node-timeout = 1s
+                akka.persistence.journal.files.file-size = 4KiB
+                paxosstore {
+                  request-timeout = 3s
+                  {{_common}}
+                  name = "{{name}}"
+                  data-dir = "{{DirectoryOf(name)}}"
+                  listen-peer-urls = "{{PeerUrl(name)}}"
+                  initial-advertise-peer-urls = "{{PeerUrl(name)}}"
+                  initial-cluster = "{{string.Join(',', cluster.Select(n => $"{n}={PeerUrl(n)}"))}}"
+                  initial-cluster-state = {{(existing ? "existing" : "new")}}
+                }
+                """
+            )
+        );
+        return _nodes[name] = PaxosNode.Start(
+            adjust?.Invoke(settings) ?? settings,
+            _logs.GetOrAdd(name, _ => new Journalist())
+        );
     }
 
     /// <summary>Adds a member through another one and starts it.</summary>
@@ -82,13 +103,19 @@ internal sealed class Fleet : IAsyncDisposable
         return member.Id;
     }
 
-    /// <summary>Waits until the node has served a linearizable read. Fails with the node's own reason if it stops.</summary>
+    /// <summary>
+    /// Waits until the node has served a linearizable read. Fails with the node's own reason if it stops.
+    /// </summary>
     public async Task ReadyAsync(string name)
     {
-        var (ready, failed) = (this[name].Ready, this[name].Failed);
+        var ready = this[name].Ready;
+        var failed = this[name].Failed;
         try
         {
-            if (await Task.WhenAny(ready, failed).WaitAsync(MaxWait, End) == failed) throw new InvalidOperationException($"{name} has stopped: {await failed}");
+            if (await Task.WhenAny(ready, failed).WaitAsync(MaxWait, End) == failed)
+            {
+                throw new InvalidOperationException($"{name} has stopped: {await failed}");
+            }
         }
         catch (TimeoutException e)
         {
@@ -101,7 +128,10 @@ internal sealed class Fleet : IAsyncDisposable
 
     public async Task StopAsync(string name)
     {
-        if (_nodes.TryRemove(name, out var node)) await node.DisposeAsync();
+        if (_nodes.TryRemove(name, out var node))
+        {
+            await node.DisposeAsync();
+        }
     }
 
     public void Wipe(string name) => Directory.Delete(DirectoryOf(name), recursive: true);
@@ -111,12 +141,24 @@ internal sealed class Fleet : IAsyncDisposable
     {
         for (var watch = Stopwatch.StartNew(); !holds(); await Task.Delay(20, End))
         {
-            if (watch.Elapsed > MaxWait) throw TooLong($"did not come about: {what}");
+            if (watch.Elapsed > MaxWait)
+            {
+                throw TooLong($"did not come about: {what}");
+            }
         }
     }
 
     private TimeoutException TooLong(string what, Exception? cause = null) =>
-        new(string.Join('\n', [$"{what} (after {MaxWait}); the nodes said", .. _logs.Keys.SelectMany(n => LogOf(n).Select(l => $"{n}: {l}"))]), cause);
+        new(
+            string.Join(
+                '\n',
+                [
+                    $"{what} (after {MaxWait}); the nodes said",
+                    .. _logs.Keys.SelectMany(n => LogOf(n).Select(l => $"{n}: {l}")),
+                ]
+            ),
+            cause
+        );
 
     /// <summary>Writes through a node and repeats the write until it succeeds.</summary>
     /// <returns>The number of repeats.</returns>
@@ -129,7 +171,8 @@ internal sealed class Fleet : IAsyncDisposable
                 await this[name].Store.ExecuteAsync(Commands.Put(key, value), End);
                 return retries;
             }
-            catch (KvException e) when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
+            catch (KvException e)
+                when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
             {
                 await Task.Delay(20, End);
             }
@@ -139,16 +182,26 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>Writes a number of keys, one slot each.</summary>
     public async Task FillAsync(string name, string prefix, int count)
     {
-        for (var i = 0; i < count; i++) await PutAsync(name, $"{prefix}{i}", $"{i}");
+        for (var i = 0; i < count; i++)
+        {
+            await PutAsync(name, $"{prefix}{i}", $"{i}");
+        }
     }
 
-    /// <summary>Writes <c>k0</c>, <c>k1</c>, … until every running node has truncated the beginning of its log. Returns the number of writes.</summary>
+    /// <summary>
+    /// Writes <c>k0</c>, <c>k1</c>, … until every running node has truncated the beginning of its log. Returns the
+    /// number of writes.
+    /// </summary>
     public async Task<int> FillUntilCutAsync(string name)
     {
         var count = 0;
         for (; !_nodes.Keys.All(IsCut); count++)
         {
-            if (count == 10_000) throw new TimeoutException("the log is not cut");
+            if (count == 10_000)
+            {
+                throw new TimeoutException("the log is not cut");
+            }
+
             await PutAsync(name, $"k{count}", $"{count}");
         }
 
@@ -162,7 +215,9 @@ internal sealed class Fleet : IAsyncDisposable
         await EventuallyAsync("a leader that all follow", () =>
         {
             var followed = _nodes.Values.Select(n => n.Store.Status.LeaderId).Distinct().ToArray();
-            leader = followed is [not 0] ? _nodes.FirstOrDefault(n => n.Value.Store.Status.MemberId == followed[0]).Key : null;
+            leader = followed is [not 0]
+                ? _nodes.FirstOrDefault(n => n.Value.Store.Status.MemberId == followed[0]).Key
+                : null;
             return leader is not null;
         });
         return leader!;
@@ -171,8 +226,14 @@ internal sealed class Fleet : IAsyncDisposable
     public string? Local(string name, string key) => Commands.Text(this[name].Store.View.Range(Commands.Range(key)));
 
     /// <summary>Waits until all running nodes have applied the same slots and hold the same state.</summary>
-    public Task EqualDigestsAsync() => EventuallyAsync("equal digests", () => _nodes.Values.Select(n => n.Store.View)
-        .Select(v => (v.AppliedSlot, Convert.ToHexString(v.ComputeDigest()))).Distinct().Count() == 1);
+    public Task EqualDigestsAsync() =>
+        EventuallyAsync("equal digests", () =>
+            _nodes
+                .Values.Select(n => n.Store.View)
+                .Select(v => (v.AppliedSlot, Convert.ToHexString(v.ComputeDigest())))
+                .Distinct()
+                .Count() == 1
+        );
 
     /// <summary>Whether the node has truncated the beginning of its journal.</summary>
     public bool IsCut(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.log"));

@@ -20,7 +20,11 @@ public sealed class MemberScenarios
         Assert.Equal("v", fleet.Local("a", "k"));
 
         var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", ["b"], existing: true));
-        Assert.Contains("names no other member to ask: add name=url of a member that runs", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "names no other member to ask: add name=url of a member that runs",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -34,8 +38,15 @@ public sealed class MemberScenarios
         {
             await fleet.PutAsync(follower, "k", new string('v', 10_000));
             await Task.Delay(200, fleet.End);
-        }
-        while (!File.Exists(Path.Combine(fleet.DirectoryOf(follower), "snapshots", $"{fleet[follower].Store.View.AppliedSlot}.snapshot")));
+        } while (
+            !File.Exists(
+                Path.Combine(
+                    fleet.DirectoryOf(follower),
+                    "snapshots",
+                    $"{fleet[follower].Store.View.AppliedSlot}.snapshot"
+                )
+            )
+        );
 
         await fleet.StopAsync(follower);
         fleet.Start(follower, names);
@@ -71,9 +82,13 @@ public sealed class MemberScenarios
         var written = await writing;
         Assert.True(written > 100, $"only {written} writes");
         var view = await fleet["a"].Store.ReadAsync(ReadConsistency.Linearizable, fleet.End);
-        for (var i = 0; i < written; i++) Assert.Equal($"{i}", Commands.Text(view.Range(Commands.Range($"w{i}"))));
+        for (var i = 0; i < written; i++)
+        {
+            Assert.Equal($"{i}", Commands.Text(view.Range(Commands.Range($"w{i}"))));
+        }
 
-        Task GoesOn(int writes) => fleet.EventuallyAsync($"{writes} writes", () => fleet.Local("a", $"w{writes}") == $"{writes}");
+        Task GoesOn(int writes) =>
+            fleet.EventuallyAsync($"{writes} writes", () => fleet.Local("a", $"w{writes}") == $"{writes}");
     }
 
     [Fact]
@@ -87,7 +102,10 @@ public sealed class MemberScenarios
         Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
         await fleet.PutAsync("c", "last", "1");
         await fleet.EqualDigestsAsync();
-        for (var i = 0; i < count; i++) Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        for (var i = 0; i < count; i++)
+        {
+            Assert.Equal($"{i}", fleet.Local("c", $"k{i}"));
+        }
     }
 
     [Fact]
@@ -132,8 +150,14 @@ public sealed class MemberScenarios
         await using var fleet = await Fleet.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
         var others = Others(leader);
-        Assert.Equal(KvErrorCode.NotLeader, await CodeAsync(() => fleet[others[0]].Admin.MoveLeaderAsync(Id(fleet, others[0]), fleet.End)));
-        Assert.Equal(KvErrorCode.BadLeaderTarget, await CodeAsync(() => fleet[leader].Admin.MoveLeaderAsync(99, fleet.End)));
+        Assert.Equal(
+            KvErrorCode.NotLeader,
+            await CodeAsync(() => fleet[others[0]].Admin.MoveLeaderAsync(Id(fleet, others[0]), fleet.End))
+        );
+        Assert.Equal(
+            KvErrorCode.BadLeaderTarget,
+            await CodeAsync(() => fleet[leader].Admin.MoveLeaderAsync(99, fleet.End))
+        );
         await fleet[leader].Admin.MoveLeaderAsync(Id(fleet, others[1]), fleet.End);
         Assert.Equal(others[1], await fleet.LeaderAsync());
     }
@@ -148,7 +172,11 @@ public sealed class MemberScenarios
         var writing = Task.Run(async () =>
         {
             var retries = 0;
-            for (var i = 0; !Volatile.Read(ref handedOver) || i < 20; i++) retries += await fleet.PutAsync(other, $"h{i}", $"{i}");
+            for (var i = 0; !Volatile.Read(ref handedOver) || i < 20; i++)
+            {
+                retries += await fleet.PutAsync(other, $"h{i}", $"{i}");
+            }
+
             return retries;
         });
         await fleet[leader].HandOverAsync();
@@ -173,7 +201,11 @@ public sealed class MemberScenarios
         // It can't join the existing cluster under its old name either.
         fleet.Wipe("c");
         fleet.Start("c", Three, existing: true);
-        Assert.Contains("has run before with another data directory", await fleet.FailureAsync("c"), StringComparison.Ordinal);
+        Assert.Contains(
+            "has run before with another data directory",
+            await fleet.FailureAsync("c"),
+            StringComparison.Ordinal
+        );
         await fleet.StopAsync("c");
 
         // The next step that the message names.
@@ -185,7 +217,10 @@ public sealed class MemberScenarios
         Assert.Equal("1", fleet.Local("c", "key"));
     }
 
-    /// <summary>No founder remembers this member. If another founder without memory answered first, the two could form a new cluster.</summary>
+    /// <summary>
+    /// No founder remembers this member. If another founder without memory answered first, the two could form a new
+    /// cluster.
+    /// </summary>
     [Fact]
     public async Task A_founder_that_lost_its_directory_hears_of_it_from_members_that_came_later()
     {
@@ -212,7 +247,9 @@ public sealed class MemberScenarios
     [Theory]
     [InlineData("b")]
     [InlineData("b", "c")]
-    public async Task A_lone_founder_that_lost_its_directory_does_not_go_on_beside_those_that_were_added(params string[] added)
+    public async Task A_lone_founder_that_lost_its_directory_does_not_go_on_beside_those_that_were_added(
+        params string[] added
+    )
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         foreach (var name in added)
@@ -224,7 +261,9 @@ public sealed class MemberScenarios
 
         var founder = Id(fleet, "a");
         await fleet.StopAsync("a");
-        await fleet.EventuallyAsync("two lead on, one can only try to", () => fleet["b"].Store.Status.LeaderId is var leader && leader != founder && (leader == 0) == (added.Length == 1));
+        await fleet.EventuallyAsync("two lead on, one can only try to", () =>
+            fleet["b"].Store.Status.LeaderId is var leader && leader != founder && (leader == 0) == (added.Length == 1)
+        );
         fleet.Wipe("a");
         fleet.Start("a", ["a"]);
         Assert.Contains("has voted before", await fleet.FailureAsync("a"), StringComparison.Ordinal);
@@ -239,13 +278,25 @@ public sealed class MemberScenarios
         await fleet.FillAsync("o", "k", 100);
         Assert.True(fleet["o"].Store.Status.IsNonVoting);
         await Voters(fleet, "a", 1);
-        Assert.Equal(KvErrorCode.TooManyNonVoting, await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync("http://127.0.0.1:1", true, fleet.End)));
-        Assert.Equal(KvErrorCode.PeerUrlExists, await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("a"), false, fleet.End)));
-        Assert.Equal(KvErrorCode.MemberNotFound, await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(99, fleet.End)));
+        Assert.Equal(
+            KvErrorCode.TooManyNonVoting,
+            await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync("http://127.0.0.1:1", true, fleet.End))
+        );
+        Assert.Equal(
+            KvErrorCode.PeerUrlExists,
+            await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("a"), false, fleet.End))
+        );
+        Assert.Equal(
+            KvErrorCode.MemberNotFound,
+            await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(99, fleet.End))
+        );
 
         await fleet["o"].Admin.PromoteMemberAsync(id, fleet.End);
         await Voters(fleet, "a", 2);
-        Assert.Equal(KvErrorCode.MemberVotesAlready, await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End)));
+        Assert.Equal(
+            KvErrorCode.MemberVotesAlready,
+            await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End))
+        );
         await fleet.EventuallyAsync("it has a vote", () => !fleet["o"].Store.Status.IsNonVoting);
         await fleet.PutAsync("o", "after", "1");
     }
@@ -255,7 +306,10 @@ public sealed class MemberScenarios
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         var id = (await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("o"), true, fleet.End)).Id;
-        Assert.Equal(KvErrorCode.NonVotingNotReady, await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End)));
+        Assert.Equal(
+            KvErrorCode.NonVotingNotReady,
+            await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End))
+        );
         await fleet.PutAsync("a", "key", "1");
     }
 
@@ -267,7 +321,11 @@ public sealed class MemberScenarios
         var removed = fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "c"), fleet.End).AsTask();
         await Task.WhenAll(added, removed);
         await fleet.EventuallyAsync("both are in force", () =>
-            fleet["a"].Store.Status.Members.Select(m => m.Id).Order().SequenceEqual(((ulong[])[Id(fleet, "a"), Id(fleet, "b"), added.Result.Id]).Order()));
+            fleet["a"]
+                .Store.Status.Members.Select(m => m.Id)
+                .Order()
+                .SequenceEqual(((ulong[])[Id(fleet, "a"), Id(fleet, "b"), added.Result.Id]).Order())
+        );
         Assert.Contains("was removed", await fleet.FailureAsync("c"), StringComparison.Ordinal);
     }
 
@@ -276,10 +334,22 @@ public sealed class MemberScenarios
     public async Task Members_added_at_the_same_moment_through_different_nodes_are_all_there()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
-        var adding = Enumerable.Range(0, 6).Select(i => fleet[Three[i % 3]].Admin.AddMemberAsync($"http://127.0.0.1:{i + 1}", nonVoting: i == 0, fleet.End).AsTask()).ToArray();
+        var adding = Enumerable
+            .Range(0, 6)
+            .Select(i =>
+                fleet[Three[i % 3]]
+                    .Admin.AddMemberAsync($"http://127.0.0.1:{i + 1}", nonVoting: i == 0, fleet.End)
+                    .AsTask()
+            )
+            .ToArray();
         var added = await Task.WhenAll(adding);
         await fleet.EventuallyAsync("all are there, once", () =>
-            fleet["a"].Store.Status.Members.Where(m => m.Name.Length == 0).Select(m => m.Id).Order().SequenceEqual(added.Select(m => m.Id).Order()));
+            fleet["a"]
+                .Store.Status.Members.Where(m => m.Name.Length == 0)
+                .Select(m => m.Id)
+                .Order()
+                .SequenceEqual(added.Select(m => m.Id).Order())
+        );
     }
 
     [Fact]
@@ -319,7 +389,11 @@ public sealed class MemberScenarios
     {
         await using var fleet = await Fleet.FormAsync(Often, "a");
         await fleet.PutAsync("a", "k0", "0");
-        if (cut) await fleet.FillUntilCutAsync("a");
+        if (cut)
+        {
+            await fleet.FillUntilCutAsync("a");
+        }
+
         await fleet["a"].Admin.UpdateMemberAsync(Id(fleet, "a"), fleet.Move("a"), fleet.End);
         await fleet.StopAsync("a");
         fleet.Start("a", ["a"]);
@@ -329,20 +403,28 @@ public sealed class MemberScenarios
 
     private static ulong Id(Fleet fleet, string name) => fleet[name].Store.Status.MemberId;
 
-    private static ulong Member(Fleet fleet, string via, string name) => fleet[via].Store.Status.Members.Single(m => m.Name == name).Id;
+    private static ulong Member(Fleet fleet, string via, string name) =>
+        fleet[via].Store.Status.Members.Single(m => m.Name == name).Id;
 
     private static string[] Others(string name) => [.. Three.Where(n => n != name)];
 
     private static Task Voters(Fleet fleet, string name, int count) =>
-        fleet.EventuallyAsync($"{count} voters", () => fleet[name].Store.Status.Members.Count(m => !m.IsNonVoting) == count);
+        fleet.EventuallyAsync($"{count} voters", () =>
+            fleet[name].Store.Status.Members.Count(m => !m.IsNonVoting) == count
+        );
 
-    private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> action) => (await Assert.ThrowsAsync<KvException>(async () => await action())).Code;
+    private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> action) =>
+        (await Assert.ThrowsAsync<KvException>(async () => await action())).Code;
 
     private static async Task<int> WriteAsync(Fleet fleet, string name, CancellationToken enough)
     {
         for (var i = 0; ; i++)
         {
-            if (enough.IsCancellationRequested) return i;
+            if (enough.IsCancellationRequested)
+            {
+                return i;
+            }
+
             await fleet.PutAsync(name, $"w{i}", $"{i}");
         }
     }

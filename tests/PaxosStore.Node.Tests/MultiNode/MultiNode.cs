@@ -21,9 +21,11 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
 
     public Task EnterBarrier(string name) => conductor.EnterBarrierAsync(name);
 
-    public Task Blackhole(RoleName node, RoleName target, Direction direction) => conductor.BlackholeAsync(node, target, direction);
+    public Task Blackhole(RoleName node, RoleName target, Direction direction) =>
+        conductor.BlackholeAsync(node, target, direction);
 
-    public Task PassThrough(RoleName node, RoleName target, Direction direction) => conductor.PassThroughAsync(node, target, direction);
+    public Task PassThrough(RoleName node, RoleName target, Direction direction) =>
+        conductor.PassThroughAsync(node, target, direction);
 
     public Task Throttle(RoleName node, RoleName target, Direction direction, double bytesPerSecond) =>
         conductor.ThrottleAsync(node, target, direction, bytesPerSecond);
@@ -34,7 +36,10 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
 
     public Task Eventually(string what, Func<bool> holds) => conductor.EventuallyAsync(what, holds);
 
-    /// <summary>Writes through this member and repeats the write until it succeeds. Repeats are harmless, because they set the same key.</summary>
+    /// <summary>
+    /// Writes through this member and repeats the write until it succeeds. Repeats are harmless, because they set the
+    /// same key.
+    /// </summary>
     public async Task Put(string key, string value)
     {
         while (true)
@@ -44,7 +49,8 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
                 await Store.ExecuteAsync(Commands.Put(key, value), conductor.End);
                 return;
             }
-            catch (KvException e) when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
+            catch (KvException e)
+                when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
             {
                 await Task.Delay(20, conductor.End);
             }
@@ -60,7 +66,8 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
             {
                 return await TryGet(key);
             }
-            catch (KvException e) when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
+            catch (KvException e)
+                when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
             {
                 await Task.Delay(20, conductor.End);
             }

@@ -9,7 +9,8 @@ public sealed record RoleName(string Name)
 }
 
 /// <summary>
-/// The participants of a scenario, in the terms of Akka's multi-node test kit: members of the store, and nodes of the Akka cluster that are not members.
+/// The participants of a scenario, in the terms of Akka's multi-node test kit: members of the store, and nodes of the
+/// Akka cluster that are not members.
 /// </summary>
 public sealed class MultiNodeConfig
 {

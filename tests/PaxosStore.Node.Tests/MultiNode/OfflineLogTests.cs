@@ -21,7 +21,10 @@ public class OfflineLogTests
         {
             using var backup = OfflineLog.Read(fleet.DirectoryOf("a"), through).Export(fleet.End);
             var bytes = backup.Pieces().SelectMany(piece => piece.ToArray()).ToArray();
-            var reader = new KvBackupReader((at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into), bytes.Length - 32);
+            var reader = new KvBackupReader(
+                (at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into),
+                bytes.Length - 32
+            );
             return Commands.Text(reader.Restore(new RestoreOptions()).View.Range(Commands.Range("key")));
         }
     }

@@ -11,8 +11,9 @@ using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>
-/// Runs a scenario. It starts every role as an ActorSystem with real remoting, runs the scenario's script once for each role in parallel, and cuts links, slows
-/// them down and stops roles on request. All roles run in one process. Unlike in Akka's kit, the script of a role goes on after <see cref="ExitAsync"/>.
+/// Runs a scenario. It starts every role as an ActorSystem with real remoting, runs the scenario's script once for each
+/// role in parallel, and cuts links, slows them down and stops roles on request. All roles run in one process. Unlike
+/// in Akka's kit, the script of a role goes on after <see cref="ExitAsync"/>.
 /// </summary>
 public sealed class TestConductor : IAsyncDisposable
 {
@@ -38,31 +39,48 @@ public sealed class TestConductor : IAsyncDisposable
     private IEnumerable<RoleName> Roles => _config.Members.Concat(_config.Clients);
 
     /// <summary>
-    /// Runs the scenario once every member votes, because a founder that has not met all others can't replace one that is cut off. The first failure of a role
-    /// fails the scenario.
+    /// Runs the scenario once every member votes, because a founder that has not met all others can't replace one that
+    /// is cut off. The first failure of a role fails the scenario.
     /// </summary>
     public static async Task RunAsync(MultiNodeConfig config, Func<MultiNode, Task> script, int limitSeconds = 90)
     {
         await using var conductor = new TestConductor(config);
-        foreach (var role in config.Members) conductor.StartMember(role);
-        foreach (var role in config.Clients) conductor.StartClient(role);
-        conductor._end.CancelAfter(TimeSpan.FromSeconds(limitSeconds));
-        var everyMemberVotes = conductor.EventuallyAsync("every member votes", () => conductor._nodes.Values.All(n => !n.Store.Status.LacksVote));
-        var failures = new ConcurrentQueue<Exception>();
-        await Task.WhenAll(conductor.Roles.Select(role => Task.Run(async () =>
+        foreach (var role in config.Members)
         {
-            try
-            {
-                await everyMemberVotes;
-                await script(new MultiNode(conductor, role));
-            }
-            catch (Exception e)
-            {
-                failures.Enqueue(new InvalidOperationException($"role {role}: {e.Message}", e));
-                await conductor._end.CancelAsync();
-            }
-        })));
-        if (failures.TryDequeue(out var first)) throw new InvalidOperationException($"{first.Message}; the members said\n{conductor.Said()}", first);
+            conductor.StartMember(role);
+        }
+
+        foreach (var role in config.Clients)
+        {
+            conductor.StartClient(role);
+        }
+
+        conductor._end.CancelAfter(TimeSpan.FromSeconds(limitSeconds));
+        var everyMemberVotes = conductor.EventuallyAsync("every member votes", () =>
+            conductor._nodes.Values.All(n => !n.Store.Status.LacksVote)
+        );
+        var failures = new ConcurrentQueue<Exception>();
+        await Task.WhenAll(
+            conductor.Roles.Select(role =>
+                Task.Run(async () =>
+                {
+                    try
+                    {
+                        await everyMemberVotes;
+                        await script(new MultiNode(conductor, role));
+                    }
+                    catch (Exception e)
+                    {
+                        failures.Enqueue(new InvalidOperationException($"role {role}: {e.Message}", e));
+                        await conductor._end.CancelAsync();
+                    }
+                })
+            )
+        );
+        if (failures.TryDequeue(out var first))
+        {
+            throw new InvalidOperationException($"{first.Message}; the members said\n{conductor.Said()}", first);
+        }
     }
 
     /// <summary>The member's node.</summary>
@@ -71,19 +89,26 @@ public sealed class TestConductor : IAsyncDisposable
     /// <summary>The ActorSystem of a role.</summary>
     public ActorSystem System(RoleName role) => _nodes.TryGetValue(role, out var node) ? node.System : _clients[role];
 
-    /// <summary>Waits until all running members agree on a leader. Every role gets the same answer for the same label.</summary>
-    public Task<RoleName> LeaderAsync(string label, params RoleName[] among) => _leaders.GetOrAdd(label, _ => new Lazy<Task<RoleName>>(async () =>
-    {
-        var asked = among.Length > 0 ? among : [.. _config.Members];
-        var leader = 0UL;
-        await EventuallyAsync($"a leader ({label})", () =>
-        {
-            var statuses = asked.Where(_nodes.ContainsKey).Select(r => _nodes[r].Store.Status).ToArray();
-            leader = statuses[0].LeaderId;
-            return leader != 0 && statuses.All(s => s.LeaderId == leader) && statuses.Any(s => s.MemberId == leader);
-        });
-        return asked.First(r => _nodes.TryGetValue(r, out var node) && node.Store.Status.MemberId == leader);
-    })).Value;
+    /// <summary>
+    /// Waits until all running members agree on a leader. Every role gets the same answer for the same label.
+    /// </summary>
+    public Task<RoleName> LeaderAsync(string label, params RoleName[] among) =>
+        _leaders
+            .GetOrAdd(label, _ => new Lazy<Task<RoleName>>(async () =>
+            {
+                var asked = among.Length > 0 ? among : [.. _config.Members];
+                var leader = 0UL;
+                await EventuallyAsync($"a leader ({label})", () =>
+                {
+                    var statuses = asked.Where(_nodes.ContainsKey).Select(r => _nodes[r].Store.Status).ToArray();
+                    leader = statuses[0].LeaderId;
+                    return leader != 0
+                        && statuses.All(s => s.LeaderId == leader)
+                        && statuses.Any(s => s.MemberId == leader);
+                });
+                return asked.First(r => _nodes.TryGetValue(r, out var node) && node.Store.Status.MemberId == leader);
+            }))
+            .Value;
 
     /// <summary>Waits until the condition holds; fails after 30 s.</summary>
     public async Task EventuallyAsync(string what, Func<bool> holds)
@@ -91,7 +116,11 @@ public sealed class TestConductor : IAsyncDisposable
         var watch = Stopwatch.StartNew();
         while (!holds())
         {
-            if (watch.Elapsed > TimeSpan.FromSeconds(30)) throw new TimeoutException($"did not come about: {what}");
+            if (watch.Elapsed > TimeSpan.FromSeconds(30))
+            {
+                throw new TimeoutException($"did not come about: {what}");
+            }
+
             await Task.Delay(20, End);
         }
     }
@@ -101,65 +130,95 @@ public sealed class TestConductor : IAsyncDisposable
         SetLinkAsync(node, target, direction, new TokenBucket((int)bytesPerSecond, bytesPerSecond, 0, 0));
 
     /// <summary>Drops everything on a link, in a direction as seen from <paramref name="node"/>.</summary>
-    public Task BlackholeAsync(RoleName node, RoleName target, Direction direction) => SetLinkAsync(node, target, direction, Blackhole.Instance);
+    public Task BlackholeAsync(RoleName node, RoleName target, Direction direction) =>
+        SetLinkAsync(node, target, direction, Blackhole.Instance);
 
     /// <summary>Restores a link.</summary>
-    public Task PassThroughAsync(RoleName node, RoleName target, Direction direction) => SetLinkAsync(node, target, direction, Unthrottled.Instance);
+    public Task PassThroughAsync(RoleName node, RoleName target, Direction direction) =>
+        SetLinkAsync(node, target, direction, Unthrottled.Instance);
 
     /// <summary>Stops a role's ActorSystem abruptly. Its disk keeps its content.</summary>
     public async Task ExitAsync(RoleName role)
     {
-        if (_nodes.TryRemove(role, out var node)) await node.DisposeAsync();
-        if (_clients.TryRemove(role, out var client)) await client.Terminate();
+        if (_nodes.TryRemove(role, out var node))
+        {
+            await node.DisposeAsync();
+        }
+
+        if (_clients.TryRemove(role, out var client))
+        {
+            await client.Terminate();
+        }
     }
 
     /// <summary>Starts a role again with its old address and directory.</summary>
     public void StartNewSystem(RoleName role)
     {
-        if (_config.Members.Contains(role)) StartMember(role);
-        else StartClient(role);
+        if (_config.Members.Contains(role))
+        {
+            StartMember(role);
+        }
+        else
+        {
+            StartClient(role);
+        }
     }
 
     /// <summary>Waits until all roles have reached this point.</summary>
     public async Task EnterBarrierAsync(string name)
     {
         var barrier = _barriers.GetOrAdd(name, _ => new Barrier());
-        if (Interlocked.Increment(ref barrier.Arrived) == Roles.Count()) barrier.Open.SetResult();
+        if (Interlocked.Increment(ref barrier.Arrived) == Roles.Count())
+        {
+            barrier.Open.SetResult();
+        }
+
         await barrier.Open.Task.WaitAsync(TimeSpan.FromSeconds(60), End);
     }
 
     public async ValueTask DisposeAsync()
     {
         await _end.CancelAsync();
-        await Task.WhenAll(_clients.Values.Select(s => s.Terminate()).Concat(_nodes.Values.Select(n => n.DisposeAsync().AsTask())));
+        await Task.WhenAll(
+            _clients.Values.Select(s => s.Terminate()).Concat(_nodes.Values.Select(n => n.DisposeAsync().AsTask()))
+        );
         _end.Dispose();
         Directory.Delete(_root, recursive: true);
     }
 
-    private string Said() => string.Join('\n', _logs.SelectMany(log => log.Value.Lines.Select(line => $"{log.Key}: {line}")));
+    private string Said() =>
+        string.Join('\n', _logs.SelectMany(log => log.Value.Lines.Select(line => $"{log.Key}: {line}")));
 
     private void StartMember(RoleName role)
     {
         var url = $"http://127.0.0.1:{_ports[role]}";
-        var settings = NodeSettings.FromConfig(ConfigurationFactory.ParseString($$"""
-            akka.loglevel = OFF
-            akka.coordinated-shutdown.run-by-actor-system-terminate = off
-            akka.cluster.seed-node-timeout = 1s
-            paxosstore {
-              {{_config.CommonConfig}}
-              name = "{{role}}"
-              data-dir = "{{Path.Combine(_root, role.Name)}}"
-              listen-peer-urls = "{{url}}"
-              initial-advertise-peer-urls = "{{url}}"
-              initial-cluster = "{{string.Join(',', _config.Members.Select(r => $"{r}=http://127.0.0.1:{_ports[r]}"))}}"
-            }
-            """));
+        var settings = NodeSettings.FromConfig(
+            ConfigurationFactory.ParseString(
+                $$"""
+                akka.loglevel = OFF
+                akka.coordinated-shutdown.run-by-actor-system-terminate = off
+                akka.cluster.seed-node-timeout = 1s
+                paxosstore {
+                  {{_config.CommonConfig}}
+                  name = "{{role}}"
+                  data-dir = "{{Path.Combine(_root, role.Name)}}"
+                  listen-peer-urls = "{{url}}"
+                  initial-advertise-peer-urls = "{{url}}"
+                  initial-cluster = "{{string.Join(
+                    ',',
+                    _config.Members.Select(r => $"{r}=http://127.0.0.1:{_ports[r]}")
+                )}}"
+                }
+                """
+            )
+        );
         _nodes[role] = PaxosNode.Start(settings, _logs.GetOrAdd(role, _ => new Journalist()), throttler: true);
     }
 
     private void StartClient(RoleName role)
     {
-        var own = ConfigurationFactory.ParseString("""
+        var own = ConfigurationFactory.ParseString(
+            """
             akka {
               loglevel = OFF
               stdout-loglevel = OFF
@@ -178,7 +237,8 @@ public sealed class TestConductor : IAsyncDisposable
                 retry-unsuccessful-join-after = 1s
               }
             }
-            """);
+            """
+        );
         var system = ActorSystem.Create(PaxosStoreClient.SystemName, PaxosStoreClient.Config.WithFallback(own));
         _clients[role] = system;
         Cluster.Get(system).JoinSeedNodes([.. _nodes.Values.Select(n => MultiNodeConfig.AddressOf(n.System))]);
@@ -187,7 +247,12 @@ public sealed class TestConductor : IAsyncDisposable
     /// <summary>Sets the mode at both ends, because either may have opened the connection.</summary>
     private async Task SetLinkAsync(RoleName node, RoleName target, Direction direction, ThrottleMode mode)
     {
-        var mirrored = direction switch { Direction.Send => Direction.Receive, Direction.Receive => Direction.Send, var both => both };
+        var mirrored = direction switch
+        {
+            Direction.Send => Direction.Receive,
+            Direction.Receive => Direction.Send,
+            var both => both,
+        };
         await SetAsync(node, target, direction, mode);
         await SetAsync(target, node, mirrored, mode);
     }
@@ -197,7 +262,10 @@ public sealed class TestConductor : IAsyncDisposable
         var transport = ((RemoteActorRefProvider)((ExtendedActorSystem)System(at)).Provider).Transport;
         var address = MultiNodeConfig.AddressOf(System(towards));
         var done = await transport.ManagementCommand(new SetThrottle(address, direction, mode));
-        if (!done) throw new InvalidOperationException("the throttler refused");
+        if (!done)
+        {
+            throw new InvalidOperationException("the throttler refused");
+        }
     }
 
     private sealed class Barrier

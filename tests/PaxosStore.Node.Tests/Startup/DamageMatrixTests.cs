@@ -22,7 +22,13 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     private static readonly string[] Faults = ["missing", "empty", "zeroed", "cut", "flipped", "newer", "foreign"];
 
     private static readonly string[] Steps =
-        ["identity written", "journal moved", "segment created", "first write", "waiting for peers"];
+    [
+        "identity written",
+        "journal moved",
+        "segment created",
+        "first write",
+        "waiting for peers",
+    ];
 
     private static readonly Dictionary<string, Func<string, string[]>> Targets = new()
     {
@@ -40,8 +46,13 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     private static readonly (int, string, string)[] Slice =
     [
-        (1, "newest snapshot", "flipped"), (1, "newest snapshot", "foreign"), (1, "older snapshot", "empty"),
-        (1, "spare", "cut"), (1, "lock", "missing"), (3, "last segment", "missing"), (3, "every snapshot", "cut"),
+        (1, "newest snapshot", "flipped"),
+        (1, "newest snapshot", "foreign"),
+        (1, "older snapshot", "empty"),
+        (1, "spare", "cut"),
+        (1, "lock", "missing"),
+        (3, "last segment", "missing"),
+        (3, "every snapshot", "cut"),
     ];
 
     public static IEnumerable<object[]> FileCells =>
@@ -81,15 +92,29 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         await using var fleet = clusters.Copy(size);
         var home = fleet.DirectoryOf(Victim);
         var files = Targets[target](home);
-        if (fault == "foreign") files = Swap(files, Targets[target](clusters.OtherMember));
-        else Array.ForEach(files, file => Damage(file, fault));
+        if (fault == "foreign")
+        {
+            files = Swap(files, Targets[target](clusters.OtherMember));
+        }
+        else
+        {
+            Array.ForEach(files, file => Damage(file, fault));
+        }
+
         var damaged = files.Where(File.Exists).Select(DiskDamage.Hash).ToHashSet();
 
         await AssertOutcomeAsync(fleet, size, outcome);
 
         // The node reuses the spare file, and replaces an older snapshot unread.
-        if (target is "spare" or "older snapshot") return;
-        Assert.Superset(damaged, Directory.GetFiles(home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet());
+        if (target is "spare" or "older snapshot")
+        {
+            return;
+        }
+
+        Assert.Superset(
+            damaged,
+            Directory.GetFiles(home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet()
+        );
     }
 
     [Theory]
@@ -97,19 +122,30 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     public async Task Wrong_flags(int size, string flag, string outcome)
     {
         await using var fleet = clusters.Copy(size);
-        if (flag.EndsWith("peer URL", StringComparison.Ordinal)) fleet.Move(Victim);
-        if (flag == "feature level") DiskDamage.SetIdentityField(fleet.DirectoryOf(Victim), "feature-level", 1_000);
+        if (flag.EndsWith("peer URL", StringComparison.Ordinal))
+        {
+            fleet.Move(Victim);
+        }
+
+        if (flag == "feature level")
+        {
+            DiskDamage.SetIdentityField(fleet.DirectoryOf(Victim), "feature-level", 1_000);
+        }
+
         var strangers = new[] { Victim, "x", "y" }.ToDictionary(name => name, name => new Uri(fleet.PeerUrl(name)));
 
         await AssertOutcomeAsync(fleet, size, outcome, settings => flag switch
-        {
-            "token" => settings with { ClusterToken = "other" },
-            "initial cluster" => settings with { InitialCluster = strangers },
-            "existing" => settings with { ClusterState = ClusterState.Existing },
-            "name" or "name and peer URL" => settings with { Name = "other" },
-            "storage" => settings with { Sql = new SqlStorage("SQLite.MS", $"Data Source={settings.DataDirectory}/db") },
-            _ => settings,
-        });
+            {
+                "token" => settings with { ClusterToken = "other" },
+                "initial cluster" => settings with { InitialCluster = strangers },
+                "existing" => settings with { ClusterState = ClusterState.Existing },
+                "name" or "name and peer URL" => settings with { Name = "other" },
+                "storage" => settings with
+                {
+                    Sql = new SqlStorage("SQLite.MS", $"Data Source={settings.DataDirectory}/db"),
+                },
+                _ => settings,
+            });
     }
 
     /// <summary>Begins a repair without peers, then takes its files back to what a kill after a step leaves.</summary>
@@ -123,12 +159,26 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         await BeginRepairAsync(fleet);
         if (step != "waiting for peers")
         {
-            foreach (var key in new[] { "last-write", "segment", "segment-bytes" }) DiskDamage.SetIdentityField(home, key, 0);
+            foreach (var key in new[] { "last-write", "segment", "segment-bytes" })
+            {
+                DiskDamage.SetIdentityField(home, key, 0);
+            }
         }
 
-        if (step == "segment created") Damage(DiskDamage.Segments(home)[0], "zeroed");
-        if (step is "journal moved" or "identity written") Directory.Delete(journal, recursive: true);
-        if (step == "identity written") Directory.Move($"{journal}.damaged-1", journal);
+        if (step == "segment created")
+        {
+            Damage(DiskDamage.Segments(home)[0], "zeroed");
+        }
+
+        if (step is "journal moved" or "identity written")
+        {
+            Directory.Delete(journal, recursive: true);
+        }
+
+        if (step == "identity written")
+        {
+            Directory.Move($"{journal}.damaged-1", journal);
+        }
 
         await AssertOutcomeAsync(fleet, 3, Serves);
         Assert.NotEmpty(Directory.GetFiles($"{journal}.damaged-1"));
@@ -143,34 +193,53 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         await AssertOutcomeAsync(fleet, 3, "its repair is not complete");
     }
 
-    private static string OutcomeOf(int size, string target, string fault) => (target, fault) switch
-    {
-        ("spare" or "lock" or "older snapshot", _) => Serves,
-        (_, "newer") => Upgrade,
-        ("newest snapshot", _) => Serves,
-        ("identity", not "foreign") => "paxosctl recover",
-        (not "every snapshot", "foreign") or ("every segment", "missing") => size == 1 ? Restore : Replace,
-        _ => size == 1 ? Restore : Serves,
-    };
+    private static string OutcomeOf(int size, string target, string fault) =>
+        (target, fault) switch
+        {
+            ("spare" or "lock" or "older snapshot", _) => Serves,
+            (_, "newer") => Upgrade,
+            ("newest snapshot", _) => Serves,
+            ("identity", not "foreign") => "paxosctl recover",
+            (not "every snapshot", "foreign") or ("every segment", "missing") => size == 1 ? Restore : Replace,
+            _ => size == 1 ? Restore : Serves,
+        };
 
     private static void Damage(string file, string fault)
     {
         switch (fault)
         {
-            case "missing": File.Delete(file); break;
-            case "empty": File.WriteAllBytes(file, []); break;
-            case "zeroed": File.WriteAllBytes(file, new byte[new FileInfo(file).Length]); break;
-            case "cut": DiskDamage.Cut(file); break;
-            case "flipped": DiskDamage.Flip(file); break;
-            default: DiskDamage.MakeNewer(file); break;
+            case "missing":
+                File.Delete(file);
+                break;
+            case "empty":
+                File.WriteAllBytes(file, []);
+                break;
+            case "zeroed":
+                File.WriteAllBytes(file, new byte[new FileInfo(file).Length]);
+                break;
+            case "cut":
+                DiskDamage.Cut(file);
+                break;
+            case "flipped":
+                DiskDamage.Flip(file);
+                break;
+            default:
+                DiskDamage.MakeNewer(file);
+                break;
         }
     }
 
     private static string[] Swap(string[] own, string[] foreign)
     {
         Array.ForEach(own, File.Delete);
-        var copies = Array.ConvertAll(foreign, file => Path.Combine(Path.GetDirectoryName(own[0])!, Path.GetFileName(file)));
-        foreach (var (source, copy) in foreign.Zip(copies)) File.Copy(source, copy, overwrite: true);
+        var copies = Array.ConvertAll(foreign, file =>
+            Path.Combine(Path.GetDirectoryName(own[0])!, Path.GetFileName(file))
+        );
+        foreach (var (source, copy) in foreign.Zip(copies))
+        {
+            File.Copy(source, copy, overwrite: true);
+        }
+
         return copies;
     }
 
@@ -179,30 +248,44 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         var home = fleet.DirectoryOf(Victim);
         DiskDamage.Flip(DiskDamage.Segments(home)[1]);
         fleet.Start(Victim, StoppedClusters.Names(3));
-        await fleet.EventuallyAsync(
-            "the new journal has begun", () => File.ReadAllLines(Path.Combine(home, "identity")).Contains("segment=1"));
+        await fleet.EventuallyAsync("the new journal has begun", () =>
+            File.ReadAllLines(Path.Combine(home, "identity")).Contains("segment=1")
+        );
         await fleet.StopAsync(Victim);
     }
 
     private static async Task AssertOutcomeAsync(
-        Fleet fleet, int size, string outcome, Func<NodeSettings, NodeSettings>? adjust = null)
+        Fleet fleet,
+        int size,
+        string outcome,
+        Func<NodeSettings, NodeSettings>? adjust = null
+    )
     {
         var names = StoppedClusters.Names(size);
         if (outcome != Serves)
         {
-            var reason = await DiskDamage.AssertRefusedAsync(
-                fleet.DirectoryOf(Victim), () => fleet.Start(Victim, names, adjust: adjust));
+            var reason = await DiskDamage.AssertRefusedAsync(fleet.DirectoryOf(Victim), () =>
+                fleet.Start(Victim, names, adjust: adjust)
+            );
             Assert.Contains(outcome, reason, StringComparison.Ordinal);
             return;
         }
 
-        foreach (var peer in names[1..]) fleet.Start(peer, names);
+        foreach (var peer in names[1..])
+        {
+            fleet.Start(peer, names);
+        }
+
         var written = StoppedClusters.Keys;
         for (var start = 0; start < 3; start++)
         {
             var node = fleet.Start(Victim, names, adjust: adjust);
             await fleet.ReadyAsync(Victim);
-            for (var i = 0; i < written; i++) Assert.Equal(StoppedClusters.Value(i), fleet.Local(Victim, $"k{i}"));
+            for (var i = 0; i < written; i++)
+            {
+                Assert.Equal(StoppedClusters.Value(i), fleet.Local(Victim, $"k{i}"));
+            }
+
             await fleet.EventuallyAsync("the member votes", () => !node.Store.Status.LacksVote);
 
             // Enough for a snapshot and the clean-up after it.

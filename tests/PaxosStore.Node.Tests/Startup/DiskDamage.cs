@@ -16,26 +16,38 @@ internal static class DiskDamage
 
     /// <summary>The snapshots, oldest first.</summary>
     public static string[] Snapshots(string directory) =>
-    [
-        .. Directory.GetFiles(Path.Combine(directory, "snapshots"), "*.snapshot")
-            .OrderBy(file => long.Parse(Path.GetFileNameWithoutExtension(file), CultureInfo.InvariantCulture)),
-    ];
+        [
+            .. Directory
+                .GetFiles(Path.Combine(directory, "snapshots"), "*.snapshot")
+                .OrderBy(file => long.Parse(Path.GetFileNameWithoutExtension(file), CultureInfo.InvariantCulture)),
+        ];
 
     /// <summary>Name, time of the last write and content of a directory and all it holds.</summary>
     public static string[] Fingerprint(string directory) =>
-    [
-        .. Directory.GetFileSystemEntries(directory, "*", SearchOption.AllDirectories).Append(directory)
-            .Order(StringComparer.Ordinal)
-            .Select(path => $"{path} {File.GetLastWriteTimeUtc(path).Ticks} {(File.Exists(path) ? Hash(path) : "")}"),
-    ];
+        [
+            .. Directory
+                .GetFileSystemEntries(directory, "*", SearchOption.AllDirectories)
+                .Append(directory)
+                .Order(StringComparer.Ordinal)
+                .Select(path =>
+                    $"{path} {File.GetLastWriteTimeUtc(path).Ticks} {(File.Exists(path) ? Hash(path) : "")}"
+                ),
+        ];
 
     public static string Hash(string file) => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)));
 
     public static void Copy(string from, string to)
     {
         Directory.CreateDirectory(to);
-        foreach (var file in Directory.GetFiles(from)) File.Copy(file, Path.Combine(to, Path.GetFileName(file)));
-        foreach (var inner in Directory.GetDirectories(from)) Copy(inner, Path.Combine(to, Path.GetFileName(inner)));
+        foreach (var file in Directory.GetFiles(from))
+        {
+            File.Copy(file, Path.Combine(to, Path.GetFileName(file)));
+        }
+
+        foreach (var inner in Directory.GetDirectories(from))
+        {
+            Copy(inner, Path.Combine(to, Path.GetFileName(inner)));
+        }
     }
 
     /// <summary>Flips a bit in the first record of a file.</summary>
@@ -70,7 +82,11 @@ internal static class DiskDamage
             case ".log":
                 // Zero is no valid tag in today's encoding.
                 var (length, number) = SegmentFormat.Header(bytes);
-                new SegmentFormat(number).Write(bytes.AsSpan(0, SegmentFormat.SizeOf(length)), number, new byte[length]);
+                new SegmentFormat(number).Write(
+                    bytes.AsSpan(0, SegmentFormat.SizeOf(length)),
+                    number,
+                    new byte[length]
+                );
                 File.WriteAllBytes(file, bytes);
                 break;
             default:

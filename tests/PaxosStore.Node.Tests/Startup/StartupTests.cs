@@ -76,8 +76,16 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_founder_restarts_without_its_initial_flags()
     {
         string[] names = ["a", "b", "c"];
-        foreach (var name in names) _fleet.Start(name, names);
-        foreach (var name in names) await _fleet.ReadyAsync(name);
+        foreach (var name in names)
+        {
+            _fleet.Start(name, names);
+        }
+
+        foreach (var name in names)
+        {
+            await _fleet.ReadyAsync(name);
+        }
+
         await _fleet.PutAsync("a", "k", "1");
         await _fleet.StopAsync("a");
 
@@ -104,10 +112,25 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task The_term_grows_with_every_election_in_a_cluster_from_old_data(string command)
     {
         var terms = new List<ulong>();
-        for (var i = 0; i < 2; i++) terms.Add((await StartAsync()).Term);
-        if (command == "restore") await RestoreAsync();
-        else await RequestRecoveryAsync();
-        for (var i = 0; i < 2; i++) terms.Add((await StartAsync()).Term);
+        for (var i = 0; i < 2; i++)
+        {
+            terms.Add((await StartAsync()).Term);
+        }
+
+        if (command == "restore")
+        {
+            await RestoreAsync();
+        }
+        else
+        {
+            await RequestRecoveryAsync();
+        }
+
+        for (var i = 0; i < 2; i++)
+        {
+            terms.Add((await StartAsync()).Term);
+        }
+
         Assert.Equal(terms.Distinct().Order(), terms);
     }
 
@@ -125,7 +148,14 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     {
         await StartAsync(settings => settings with { Sql = Database });
         var other = _fleet.DirectoryOf("other");
-        await RefusedAsync("--data-dir", settings => settings with { Sql = Database, Name = "other", DataDirectory = other });
+        await RefusedAsync("--data-dir", settings =>
+            settings with
+            {
+                Sql = Database,
+                Name = "other",
+                DataDirectory = other,
+            }
+        );
         Assert.False(Directory.Exists(other));
     }
 
@@ -161,10 +191,17 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 
         await StartAsync();
 
-        for (var i = 0; i < count; i++) Assert.Equal($"{i}", _fleet.Local("a", $"k{i}"));
+        for (var i = 0; i < count; i++)
+        {
+            Assert.Equal($"{i}", _fleet.Local("a", $"k{i}"));
+        }
+
         await _fleet.FillUntilCutAsync("a");
         await _fleet.StopAsync("a");
-        Assert.Superset(old, Directory.GetFiles(Home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet());
+        Assert.Superset(
+            old,
+            Directory.GetFiles(Home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet()
+        );
     }
 
     [Fact]
@@ -183,7 +220,11 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [SkippableFact]
     public async Task Only_the_owner_can_read_the_data()
     {
-        if (OperatingSystem.IsWindows()) throw new SkipException("Windows has no file modes");
+        if (OperatingSystem.IsWindows())
+        {
+            throw new SkipException("Windows has no file modes");
+        }
+
         await StartAsync();
         await _fleet.FillUntilCutAsync("a");
         await _fleet.StopAsync("a");
@@ -216,7 +257,9 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), "{}");
     }
 
-    /// <summary>Replaces the running node's directory by what 'paxosctl snapshot restore' makes of its backup.</summary>
+    /// <summary>
+    /// Replaces the running node's directory by what 'paxosctl snapshot restore' makes of its backup.
+    /// </summary>
     private async Task RestoreAsync(string request = """{"revisionBump":1000}""")
     {
         using var backup = _fleet["a"].Admin.OpenBackup();

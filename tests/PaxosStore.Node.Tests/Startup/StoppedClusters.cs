@@ -2,7 +2,9 @@ using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Startup;
 
-/// <summary>The directories of a cluster of one and a cluster of three, with snapshots and truncated journals.</summary>
+/// <summary>
+/// The directories of a cluster of one and a cluster of three, with snapshots and truncated journals.
+/// </summary>
 public sealed class StoppedClusters : IAsyncLifetime
 {
     /// <summary>Number of acknowledged keys: <c>k0</c>, <c>k1</c>, and so on.</summary>
@@ -39,8 +41,16 @@ public sealed class StoppedClusters : IAsyncLifetime
     private async Task FillAsync(int size)
     {
         var fleet = await Fleet.FormAsync(Options, Names(size));
-        lock (_fleets) _fleets[size] = fleet;
-        for (var i = 0; i < Keys; i++) await fleet.PutAsync("a", $"k{i}", Value(i));
+        lock (_fleets)
+        {
+            _fleets[size] = fleet;
+        }
+
+        for (var i = 0; i < Keys; i++)
+        {
+            await fleet.PutAsync("a", $"k{i}", Value(i));
+        }
+
         await fleet.EventuallyAsync("the journals are truncated", () => Names(size).All(fleet.IsCut));
         await Task.WhenAll(Names(size).Select(fleet.StopAsync));
         foreach (var home in Names(size).Select(fleet.DirectoryOf))
@@ -52,7 +62,11 @@ public sealed class StoppedClusters : IAsyncLifetime
             // A kill leaves unfinished files, and no record of where the journal ends.
             await File.WriteAllTextAsync(Path.Combine(home, "snapshots", "9999.snapshot.part"), "unfinished");
             await File.WriteAllTextAsync(Path.Combine(home, "identity.part"), "unfinished");
-            DiskDamage.SetIdentityField(home, "last-write", Convert.ToInt64(Path.GetFileNameWithoutExtension(segments[^1]), 16));
+            DiskDamage.SetIdentityField(
+                home,
+                "last-write",
+                Convert.ToInt64(Path.GetFileNameWithoutExtension(segments[^1]), 16)
+            );
         }
     }
 }

@@ -42,10 +42,10 @@ public sealed class DiskSpaceTests
     }
 
     private DiskSpace Space() => new(_time, () =>
-    {
-        _lookUps++;
-        return _available;
-    });
+        {
+            _lookUps++;
+            return _available;
+        });
 
     private sealed class Clock : TimeProvider
     {

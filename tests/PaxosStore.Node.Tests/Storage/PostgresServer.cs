@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>A PostgreSQL server in a temporary folder, reached through a socket there. Disposing stops and removes it.</summary>
+/// <summary>
+/// A PostgreSQL server in a temporary folder, reached through a socket there. Disposing stops and removes it.
+/// </summary>
 public sealed class PostgresServer : IAsyncLifetime
 {
     private const string Programs = "/usr/lib/postgresql/15/bin";
@@ -16,22 +18,55 @@ public sealed class PostgresServer : IAsyncLifetime
     public static void Require()
     {
         const string missing = "PostgreSQL 15 is not installed (scripts/install-test-tools.sh)";
-        if (File.Exists(Path.Combine(Programs, "initdb"))) return;
-        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1") throw new InvalidOperationException(missing);
+        if (File.Exists(Path.Combine(Programs, "initdb")))
+        {
+            return;
+        }
+
+        if (Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1")
+        {
+            throw new InvalidOperationException(missing);
+        }
+
         Skip.If(true, missing);
     }
 
     public async Task InitializeAsync()
     {
-        if (!File.Exists(Path.Combine(Programs, "initdb"))) return;
+        if (!File.Exists(Path.Combine(Programs, "initdb")))
+        {
+            return;
+        }
 
         // A short name: the path of a socket may have about a hundred characters.
         _folder = Directory.CreateTempSubdirectory("pxpg-").FullName;
-        if (Environment.IsPrivilegedProcess) await RunAsync("chown", Unprivileged, _folder);
-        await RunAsync([.. AsUser, Path.Combine(Programs, "initdb"), "-D", Path.Combine(_folder, "data"), "-U", "postgres", "-A", "trust", "--no-sync"]);
-        _process = Start(
-        [
-            .. AsUser, Path.Combine(Programs, "postgres"), "-D", Path.Combine(_folder, "data"), "-k", _folder, "-c", "listen_addresses=", "-c", "shared_buffers=16MB",
+        if (Environment.IsPrivilegedProcess)
+        {
+            await RunAsync("chown", Unprivileged, _folder);
+        }
+
+        await RunAsync([
+            .. AsUser,
+            Path.Combine(Programs, "initdb"),
+            "-D",
+            Path.Combine(_folder, "data"),
+            "-U",
+            "postgres",
+            "-A",
+            "trust",
+            "--no-sync",
+        ]);
+        _process = Start([
+            .. AsUser,
+            Path.Combine(Programs, "postgres"),
+            "-D",
+            Path.Combine(_folder, "data"),
+            "-k",
+            _folder,
+            "-c",
+            "listen_addresses=",
+            "-c",
+            "shared_buffers=16MB",
         ]);
         var since = Stopwatch.StartNew();
         while (true)
@@ -50,11 +85,19 @@ public sealed class PostgresServer : IAsyncLifetime
 
     public async Task DisposeAsync()
     {
-        if (_process is null) return;
+        if (_process is null)
+        {
+            return;
+        }
+
         NpgsqlConnection.ClearAllPools();
 
         // SIGINT makes it disconnect its clients and stop at once.
-        if (!_process.HasExited) await RunAsync("kill", "-INT", _process.Id.ToString());
+        if (!_process.HasExited)
+        {
+            await RunAsync("kill", "-INT", _process.Id.ToString());
+        }
+
         await _process.WaitForExitAsync();
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);
@@ -84,7 +127,10 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task ReloadAsync(string setting, string value)
     {
         await ExecuteAsync("postgres", "SELECT pg_reload_conf()");
-        while (await ShowAsync(setting) != value) await Task.Delay(20);
+        while (await ShowAsync(setting) != value)
+        {
+            await Task.Delay(20);
+        }
     }
 
     private async Task<string> ShowAsync(string setting)
@@ -100,22 +146,33 @@ public sealed class PostgresServer : IAsyncLifetime
     private string Connection(string database) => $"Host={_folder};Database={database};Username=postgres";
 
     /// <summary>PostgreSQL refuses to run as root.</summary>
-    private static string[] AsUser => Environment.IsPrivilegedProcess
-        ? ["setpriv", $"--reuid={Unprivileged}", $"--regid={Unprivileged}", "--clear-groups"]
-        : [];
+    private static string[] AsUser =>
+        Environment.IsPrivilegedProcess
+            ? ["setpriv", $"--reuid={Unprivileged}", $"--regid={Unprivileged}", "--clear-groups"]
+            : [];
 
-    private static string Unprivileged => File.ReadLines("/etc/passwd").Any(l => l.StartsWith("postgres:", StringComparison.Ordinal)) ? "postgres" : "daemon";
+    private static string Unprivileged =>
+        File.ReadLines("/etc/passwd").Any(l => l.StartsWith("postgres:", StringComparison.Ordinal))
+            ? "postgres"
+            : "daemon";
 
     private static async Task RunAsync(params string[] command)
     {
         using var process = Start(command);
         await process.WaitForExitAsync();
-        if (process.ExitCode != 0) throw new InvalidOperationException($"{string.Join(' ', command)} ended with {process.ExitCode}");
+        if (process.ExitCode != 0)
+        {
+            throw new InvalidOperationException($"{string.Join(' ', command)} ended with {process.ExitCode}");
+        }
     }
 
     private static Process Start(string[] command)
     {
-        var start = new ProcessStartInfo(command[0], command[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(command[0], command[1..])
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         var process = Process.Start(start)!;
         process.OutputDataReceived += (_, _) => { };
         process.ErrorDataReceived += (_, _) => { };

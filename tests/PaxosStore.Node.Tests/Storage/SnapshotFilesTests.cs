@@ -7,7 +7,10 @@ namespace PaxosStore.Node.Tests.Storage;
 /// <summary>A snapshot exists as a whole or not at all, and damage to it is detected.</summary>
 public sealed class SnapshotFilesTests : IDisposable
 {
-    private readonly string _path = Path.Combine(Directory.CreateTempSubdirectory("paxosstore-snapshots-").FullName, "snapshots");
+    private readonly string _path = Path.Combine(
+        Directory.CreateTempSubdirectory("paxosstore-snapshots-").FullName,
+        "snapshots"
+    );
     private readonly Journalist _log = new();
 
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_path)!, recursive: true);
@@ -33,7 +36,11 @@ public sealed class SnapshotFilesTests : IDisposable
     [Fact]
     public void A_snapshot_that_was_not_completed_is_never_seen()
     {
-        using (var writer = Files().Create(7)) writer.Add(Content(7, 1_000));
+        using (var writer = Files().Create(7))
+        {
+            writer.Add(Content(7, 1_000));
+        }
+
         Assert.Empty(Directory.GetFiles(_path));
         File.WriteAllBytes(Path.Combine(_path, "9.snapshot.part"), Content(9, 1_000));
         Assert.Empty(Files().List());
@@ -60,7 +67,9 @@ public sealed class SnapshotFilesTests : IDisposable
         {
             var machine = new KvStateMachine();
             var open = CommandCodec.Encode(1, 0, 0, new OpenClientSessionCommand());
-            machine.Apply(new LogBatch(1, 1, TimeSpan.Zero, 0, [open, CommandCodec.Encode(1, 1, 0, Commands.Put("key", value))]));
+            machine.Apply(
+                new LogBatch(1, 1, TimeSpan.Zero, 0, [open, CommandCodec.Encode(1, 1, 0, Commands.Put("key", value))])
+            );
             return machine.View;
         }
     }
@@ -71,7 +80,11 @@ public sealed class SnapshotFilesTests : IDisposable
         var manifest = Write(7, (3 * SnapshotFiles.PieceBytes) - 9);
         Flip(7, SnapshotFiles.PieceBytes + 77);
         Files().ReadPiece(manifest, 0);
-        Assert.Contains("fails its checksum", Assert.Throws<SnapshotCorruptException>(() => Files().ReadPiece(manifest, 1)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "fails its checksum",
+            Assert.Throws<SnapshotCorruptException>(() => Files().ReadPiece(manifest, 1)).Message,
+            StringComparison.Ordinal
+        );
         Files().ReadPiece(manifest, 2);
     }
 
@@ -95,7 +108,11 @@ public sealed class SnapshotFilesTests : IDisposable
     public void A_file_that_was_cut_is_no_snapshot(int bytes)
     {
         Write(7, 1_000);
-        using (var file = File.OpenWrite(Name(7))) file.SetLength(bytes);
+        using (var file = File.OpenWrite(Name(7)))
+        {
+            file.SetLength(bytes);
+        }
+
         Assert.Empty(Files().List());
     }
 
@@ -111,14 +128,25 @@ public sealed class SnapshotFilesTests : IDisposable
 
     private string Name(long slot) => Path.Combine(_path, $"{slot}.snapshot");
 
-    private static byte[] Content(long slot, int bytes) => [.. Enumerable.Range(0, bytes).Select(i => (byte)((i * 31) + (slot * 7) + (i >> 9)))];
+    private static byte[] Content(long slot, int bytes) =>
+        [.. Enumerable.Range(0, bytes).Select(i => (byte)((i * 31) + (slot * 7) + (i >> 9)))];
 
     private SnapshotManifest Write(long slot, int bytes)
     {
         var content = Content(slot, bytes);
         using var writer = Files().Create(slot);
-        foreach (var part in content.Chunk(100_000)) writer.Add(part);
-        return writer.Complete(LogBase.Initial(new Configuration([new NodeId(1)])) with { Through = new Slot(slot) }, SHA256.HashData(content));
+        foreach (var part in content.Chunk(100_000))
+        {
+            writer.Add(part);
+        }
+
+        return writer.Complete(
+            LogBase.Initial(new Configuration([new NodeId(1)])) with
+            {
+                Through = new Slot(slot),
+            },
+            SHA256.HashData(content)
+        );
     }
 
     private void Flip(long slot, int at)

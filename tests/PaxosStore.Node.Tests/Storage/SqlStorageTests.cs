@@ -29,8 +29,14 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
                 await node.Store.ExecuteAsync(put, CancellationToken.None).AsTask().WaitAsync(MaxWait);
             }
 
-            var view = await node.Store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None).AsTask().WaitAsync(MaxWait);
-            Assert.Equal((round + 1) * 60, view.Range(new RangeOp(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))).Count);
+            var view = await node
+                .Store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None)
+                .AsTask()
+                .WaitAsync(MaxWait);
+            Assert.Equal(
+                (round + 1) * 60,
+                view.Range(new RangeOp(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))).Count
+            );
         }
 
         Assert.False(Directory.Exists(DataDirectory.JournalIn(_path)));
@@ -40,15 +46,32 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public async Task Members_that_start_at_once_on_one_empty_database_all_get_ready()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
-        var nodes = await Task.WhenAll(Enumerable.Range(0, 3).Select(n => Task.Run(() => PaxosNode.Start(
-            Settings(sql) with { ClusterToken = $"token-{n}", DataDirectory = Path.Combine(_path, $"{n}") }, NullLogger.Instance))));
+        var nodes = await Task.WhenAll(
+            Enumerable
+                .Range(0, 3)
+                .Select(n =>
+                    Task.Run(() =>
+                        PaxosNode.Start(
+                            Settings(sql) with
+                            {
+                                ClusterToken = $"token-{n}",
+                                DataDirectory = Path.Combine(_path, $"{n}"),
+                            },
+                            NullLogger.Instance
+                        )
+                    )
+                )
+        );
         try
         {
             await Task.WhenAll(nodes.Select(n => n.Ready)).WaitAsync(MaxWait);
         }
         finally
         {
-            foreach (var node in nodes) await node.DisposeAsync();
+            foreach (var node in nodes)
+            {
+                await node.DisposeAsync();
+            }
         }
     }
 
@@ -56,9 +79,14 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public void A_database_that_cannot_be_reached_stops_the_node_and_the_password_is_not_told()
     {
         var settings = Settings(new SqlStorage("PostgreSQL.15", "Host=/nowhere;Database=x;Username=x;Password=canary"));
-        var impatient = ConfigurationFactory.ParseString("akka { loglevel = OFF, persistence.journal.sql.recovery-event-timeout = 3s }");
-        var reason = Assert.Throws<NodeStartupException>(
-            () => PaxosNode.Start(settings with { AkkaOverrides = impatient }, NullLogger.Instance)).Message;
+        var impatient = ConfigurationFactory.ParseString(
+            "akka { loglevel = OFF, persistence.journal.sql.recovery-event-timeout = 3s }"
+        );
+        var reason = Assert
+            .Throws<NodeStartupException>(() =>
+                PaxosNode.Start(settings with { AkkaOverrides = impatient }, NullLogger.Instance)
+            )
+            .Message;
         Assert.Contains("look at the disk or the database", reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
     }
@@ -67,7 +95,11 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
 
     private async Task<SqlStorage> DatabaseAsync(string provider)
     {
-        if (provider == "SQLite.MS") return new SqlStorage(provider, $"Data Source={Path.Combine(_path, "any.db")}");
+        if (provider == "SQLite.MS")
+        {
+            return new SqlStorage(provider, $"Data Source={Path.Combine(_path, "any.db")}");
+        }
+
         PostgresServer.Require();
         return new SqlStorage(provider, await server.NewDatabaseAsync());
     }

@@ -21,7 +21,8 @@ public sealed class PeerHandshakeTests : IDisposable
     }
 
     /// <summary>
-    /// Akka.Remote would end the whole node. So one member with an expired certificate, or one that dies during a handshake, would stop all others.
+    /// Akka.Remote would end the whole node. So one member with an expired certificate, or one that dies during a
+    /// handshake, would stop all others.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -36,7 +37,11 @@ public sealed class PeerHandshakeTests : IDisposable
         await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, end.Token);
 
         // A node that has shut down does not call again.
-        for (var call = 0; call < 3; call++) await AnswerAsync(peer, shows, end.Token);
+        for (var call = 0; call < 3; call++)
+        {
+            await AnswerAsync(peer, shows, end.Token);
+        }
+
         await node.Store.ExecuteAsync(Commands.Put("key", "1"), end.Token);
         Assert.False(node.Failed.IsCompleted);
     }
@@ -52,13 +57,27 @@ public sealed class PeerHandshakeTests : IDisposable
     private async Task AnswerAsync(TcpListener peer, bool shows, CancellationToken end)
     {
         using var caller = await peer.AcceptTcpClientAsync(end);
-        if (!shows) return;
+        if (!shows)
+        {
+            return;
+        }
+
         await using var stream = new SslStream(caller.GetStream());
         using var certificate = _other.Issue("peer").Load();
         await Assert.ThrowsAnyAsync<Exception>(async () =>
         {
-            await stream.AuthenticateAsServerAsync(new SslServerAuthenticationOptions { ServerCertificate = certificate, EnabledSslProtocols = SslProtocols.Tls12 }, end);
-            if (await stream.ReadAsync(new byte[1], end) == 0) throw new IOException("hung up");
+            await stream.AuthenticateAsServerAsync(
+                new SslServerAuthenticationOptions
+                {
+                    ServerCertificate = certificate,
+                    EnabledSslProtocols = SslProtocols.Tls12,
+                },
+                end
+            );
+            if (await stream.ReadAsync(new byte[1], end) == 0)
+            {
+                throw new IOException("hung up");
+            }
         });
     }
 
@@ -76,6 +95,7 @@ public sealed class PeerHandshakeTests : IDisposable
             peer-cert-file = "{_directory}/self.crt"
             peer-key-file = "{_directory}/self.key"
             peer-trusted-ca-file = "{_directory}/ca.crt"
-            """);
+            """
+        );
     }
 }

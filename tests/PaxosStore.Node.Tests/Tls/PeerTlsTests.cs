@@ -69,7 +69,8 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public void Without_https_there_is_no_TLS() => Assert.Null(PeerTls.Open(TestNode.Settings(), NullLogger.Instance, TimeProvider.System));
+    public void Without_https_there_is_no_TLS() =>
+        Assert.Null(PeerTls.Open(TestNode.Settings(), NullLogger.Instance, TimeProvider.System));
 
     private static bool Accepts(PeerTls tls, TestIdentity identity, string remote)
     {
@@ -96,7 +97,8 @@ public sealed class PeerTlsTests : IDisposable
             listen-peer-urls = "https://127.0.0.1:2380"
             initial-advertise-peer-urls = "https://127.0.0.1:2380"
             {flags}
-            """);
+            """
+        );
         return PeerTls.Open(settings, NullLogger.Instance, TimeProvider.System)!;
     }
 }

@@ -38,14 +38,19 @@ public sealed class JournalCodecTests
     [Fact]
     public void A_torn_record_is_detected()
     {
-        // A cut between two records looks like a shorter batch. The journal's storage keeps events whole, so it can't happen there.
+        // A cut between two records looks like a shorter batch. The journal's storage keeps events whole, so it can't
+        // happen there.
         var records = Samples.Records.Count();
-        var whole = Enumerable.Range(0, records + 1)
+        var whole = Enumerable
+            .Range(0, records + 1)
             .Select(n => JournalCodec.Encode(new JournalBatch([.. Samples.Records.Take(n)])).Length)
             .ToHashSet();
         for (var length = 0; length < Batch.Length; length++)
         {
-            if (!whole.Contains(length)) Assert.Throws<JournalCorruptException>(() => JournalCodec.Decode(Batch.AsSpan(0, length)));
+            if (!whole.Contains(length))
+            {
+                Assert.Throws<JournalCorruptException>(() => JournalCodec.Decode(Batch.AsSpan(0, length)));
+            }
         }
     }
 
@@ -61,8 +66,15 @@ public sealed class JournalCodecTests
     [Fact]
     public void A_record_without_a_body_or_value_is_refused_whatever_its_checksum_says()
     {
-        byte[][] entries = [[], new WireJournalEntry { Accept = new WireVote { Slot = 1 } }.ToByteArray()];
-        foreach (var entry in entries) Assert.Throws<JournalCorruptException>(() => JournalCodec.Decode(Wrap(entry)));
+        byte[][] entries =
+        [
+            [],
+            new WireJournalEntry { Accept = new WireVote { Slot = 1 } }.ToByteArray(),
+        ];
+        foreach (var entry in entries)
+        {
+            Assert.Throws<JournalCorruptException>(() => JournalCodec.Decode(Wrap(entry)));
+        }
     }
 
     [Fact]
@@ -78,7 +90,9 @@ public sealed class JournalCodecTests
     private static byte[] Wrap(byte[] entry)
     {
         var wire = new WireJournalBatch();
-        wire.Records.Add(new WireJournalRecord { Entry = ByteString.CopyFrom(entry), Checksum = JournalCodec.Checksum(entry) });
+        wire.Records.Add(
+            new WireJournalRecord { Entry = ByteString.CopyFrom(entry), Checksum = JournalCodec.Checksum(entry) }
+        );
         return wire.ToByteArray();
     }
 

@@ -7,13 +7,17 @@ using PaxosStore.Node.Transport;
 
 namespace PaxosStore.Node.Tests.Wire;
 
-/// <summary>A connection between peers keeps messages whole and in order, and never makes the sender wait for the receiver.</summary>
+/// <summary>
+/// A connection between peers keeps messages whole and in order, and never makes the sender wait for the receiver.
+/// </summary>
 public sealed class PeerConnectionTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
     private readonly PeerConnection _here;
     private readonly PeerConnection _there;
-    private readonly TaskCompletionSource<PeerConnection> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<PeerConnection> _closed = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
 
     public PeerConnectionTests()
     {
@@ -34,20 +38,30 @@ public sealed class PeerConnectionTests : IDisposable
     [Fact]
     public async Task Messages_of_several_threads_arrive_whole_and_in_the_order_of_each()
     {
-        const int threads = 4, messages = 2_000;
+        const int threads = 4,
+            messages = 2_000;
         var listener = new Listener(threads * messages);
         _there.ReadHandlerSource.SetResult(listener);
-        await Task.WhenAll(Enumerable.Range(0, threads).Select(thread => Task.Run(() =>
-        {
-            for (var i = 0; i < messages; i++)
-            {
-                var message = new byte[8 + ((i % 100 == 0 ? 300_000 : 100) * (thread + 1) / threads)];
-                BitConverter.TryWriteBytes(message, thread);
-                BitConverter.TryWriteBytes(message.AsSpan(4), i);
-                message.AsSpan(8).Fill((byte)i);
-                while (!_here.Write(ByteString.CopyFrom(message))) Thread.Yield();
-            }
-        })));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, threads)
+                .Select(thread =>
+                    Task.Run(() =>
+                    {
+                        for (var i = 0; i < messages; i++)
+                        {
+                            var message = new byte[8 + ((i % 100 == 0 ? 300_000 : 100) * (thread + 1) / threads)];
+                            BitConverter.TryWriteBytes(message, thread);
+                            BitConverter.TryWriteBytes(message.AsSpan(4), i);
+                            message.AsSpan(8).Fill((byte)i);
+                            while (!_here.Write(ByteString.CopyFrom(message)))
+                            {
+                                Thread.Yield();
+                            }
+                        }
+                    })
+                )
+        );
         var received = await listener.All.WaitAsync(Limit);
         for (var thread = 0; thread < threads; thread++)
         {
@@ -61,7 +75,8 @@ public sealed class PeerConnectionTests : IDisposable
     public async Task A_peer_that_reads_nothing_costs_the_sender_a_bound_of_memory_and_never_holds_it_up()
     {
         var message = ByteString.CopyFrom(new byte[50_000]);
-        var sent = await Task.Run(() => Enumerable.Range(0, 10_000).TakeWhile(_ => _here.Write(message)).Count()).WaitAsync(Limit);
+        var sent = await Task.Run(() => Enumerable.Range(0, 10_000).TakeWhile(_ => _here.Write(message)).Count())
+            .WaitAsync(Limit);
         Assert.InRange(sent, 100, 9_999);
     }
 
@@ -95,13 +110,17 @@ public sealed class PeerConnectionTests : IDisposable
     private PeerConnection Open(Socket socket)
     {
         var address = new Address("tcp", "test");
-        return new PeerConnection(socket, new NetworkStream(socket, ownsSocket: true), address, address, c => _closed.TrySetResult(c));
+        return new PeerConnection(socket, new NetworkStream(socket, ownsSocket: true), address, address, c =>
+            _closed.TrySetResult(c)
+        );
     }
 
     private sealed class Listener(int count) : IHandleEventListener
     {
         private readonly List<byte[]> _received = [];
-        private readonly TaskCompletionSource<List<byte[]>> _all = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private readonly TaskCompletionSource<List<byte[]>> _all = new(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
         private readonly TaskCompletionSource _end = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public Task<List<byte[]>> All => _all.Task;
@@ -110,10 +129,21 @@ public sealed class PeerConnectionTests : IDisposable
 
         public void Notify(IHandleEvent ev)
         {
-            if (ev is Disassociated) _end.TrySetResult();
-            if (ev is not InboundPayload payload) return;
+            if (ev is Disassociated)
+            {
+                _end.TrySetResult();
+            }
+
+            if (ev is not InboundPayload payload)
+            {
+                return;
+            }
+
             _received.Add(payload.Payload.ToByteArray());
-            if (_received.Count == count) _all.SetResult(_received);
+            if (_received.Count == count)
+            {
+                _all.SetResult(_received);
+            }
         }
     }
 }

@@ -18,26 +18,42 @@ public sealed class PeerLinkLogTests : IDisposable
         var log = new Journalist();
         await using var first = PaxosNode.Start(Settings(0), log);
         await ShowsAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, which is tried again: Connection refused");
-        await using (PaxosNode.Start(Settings(1), NullLogger.Instance)) await ShowsAsync(log, $"connected to peer=127.0.0.1:{_ports[1]}");
+        await using (PaxosNode.Start(Settings(1), NullLogger.Instance))
+        {
+            await ShowsAsync(log, $"connected to peer=127.0.0.1:{_ports[1]}");
+        }
+
         await ShowsAsync(log, $"lost the connection to peer=127.0.0.1:{_ports[1]};");
     }
 
-    private NodeSettings Settings(int node) => NodeSettings.FromConfig(ConfigurationFactory.ParseString($$"""
-        akka.coordinated-shutdown.run-by-actor-system-terminate = off
-        paxosstore {
-          name = "n{{node}}"
-          data-dir = "{{Path.Combine(_directory, $"n{node}")}}"
-          listen-peer-urls = "http://127.0.0.1:{{_ports[node]}}"
-          initial-advertise-peer-urls = "http://127.0.0.1:{{_ports[node]}}"
-          initial-cluster = "n0=http://127.0.0.1:{{_ports[0]}},n1=http://127.0.0.1:{{_ports[1]}}"
-        }
-        """));
+    private NodeSettings Settings(int node) =>
+        NodeSettings.FromConfig(
+            ConfigurationFactory.ParseString(
+                $$"""
+                akka.coordinated-shutdown.run-by-actor-system-terminate = off
+                paxosstore {
+                  name = "n{{node}}"
+                  data-dir = "{{Path.Combine(_directory, $"n{node}")}}"
+                  listen-peer-urls = "http://127.0.0.1:{{_ports[node]}}"
+                  initial-advertise-peer-urls = "http://127.0.0.1:{{_ports[node]}}"
+                  initial-cluster = "n0=http://127.0.0.1:{{_ports[0]}},n1=http://127.0.0.1:{{_ports[1]}}"
+                }
+                """
+            )
+        );
 
     private static async Task ShowsAsync(Journalist log, string beginning)
     {
-        for (var watch = Stopwatch.StartNew(); !log.Lines.Any(l => l.StartsWith(beginning, StringComparison.Ordinal)); await Task.Delay(20))
+        for (
+            var watch = Stopwatch.StartNew();
+            !log.Lines.Any(l => l.StartsWith(beginning, StringComparison.Ordinal));
+            await Task.Delay(20)
+        )
         {
-            Assert.True(watch.Elapsed < TimeSpan.FromSeconds(20), $"no line begins \"{beginning}\":\n{string.Join('\n', log.Lines)}");
+            Assert.True(
+                watch.Elapsed < TimeSpan.FromSeconds(20),
+                $"no line begins \"{beginning}\":\n{string.Join('\n', log.Lines)}"
+            );
         }
     }
 }

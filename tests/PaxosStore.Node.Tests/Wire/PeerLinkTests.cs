@@ -19,8 +19,9 @@ public sealed class PeerLinkTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     /// <summary>
-    /// The first peer is connecting to the second when the second dies. The second returns and connects first; only then does the first's connection get
-    /// through. By then Akka.Remote has given that connection up without closing it, and the second takes it for the one to listen to.
+    /// The first peer is connecting to the second when the second dies. The second returns and connects first; only
+    /// then does the first's connection get through. By then Akka.Remote has given that connection up without closing
+    /// it, and the second takes it for the one to listen to.
     /// </summary>
     [Fact]
     public async Task A_restarted_peer_hears_although_a_connection_to_its_former_self_is_answered_late()
@@ -29,11 +30,20 @@ public sealed class PeerLinkTests : IDisposable
         using var toSecond = new Gate(_ports[2], _ports[3]);
         await using var first = new Peer(Settings("first", _ports[0], _ports[1], _ports[2]), _directory);
         await using var former = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
-        await UntilAsync("both hear each other", () => (first.Heard, former.Heard) is (not null, not null), first.Speak, former.Speak);
+        await UntilAsync(
+            "both hear each other",
+            () => (first.Heard, former.Heard) is (not null, not null),
+            first.Speak,
+            former.Speak
+        );
         toFirst.Hold();
         toSecond.Hold();
         former.Stop();
-        await UntilAsync("the second is gone and the first calls it", () => IsFree(_ports[3]) && toSecond.Waiting > 0, first.Speak);
+        await UntilAsync(
+            "the second is gone and the first calls it",
+            () => IsFree(_ports[3]) && toSecond.Waiting > 0,
+            first.Speak
+        );
         toFirst.Pass();
         await using var second = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
         first.Forget();
@@ -43,20 +53,28 @@ public sealed class PeerLinkTests : IDisposable
 
         var answered = Stopwatch.GetTimestamp();
         await UntilAsync(
-            "the second hears what was said a second later", () => second.Heard is { } said && Stopwatch.GetElapsedTime(answered, said) > TimeSpan.FromSeconds(1),
-            first.Speak, second.Speak);
+            "the second hears what was said a second later",
+            () => second.Heard is { } said && Stopwatch.GetElapsedTime(answered, said) > TimeSpan.FromSeconds(1),
+            first.Speak,
+            second.Speak
+        );
     }
 
-    private static NodeSettings Settings(string name, int advertised, int port, int other) => NodeSettings.FromConfig(ConfigurationFactory.ParseString($$"""
-        akka.loglevel = OFF
-        akka.coordinated-shutdown.run-by-actor-system-terminate = off
-        paxosstore {
-          name = "{{name}}"
-          listen-peer-urls = "http://127.0.0.1:{{port}}"
-          initial-advertise-peer-urls = "http://127.0.0.1:{{advertised}}"
-          initial-cluster = "{{name}}=http://127.0.0.1:{{advertised}},other=http://127.0.0.1:{{other}}"
-        }
-        """));
+    private static NodeSettings Settings(string name, int advertised, int port, int other) =>
+        NodeSettings.FromConfig(
+            ConfigurationFactory.ParseString(
+                $$"""
+                akka.loglevel = OFF
+                akka.coordinated-shutdown.run-by-actor-system-terminate = off
+                paxosstore {
+                  name = "{{name}}"
+                  listen-peer-urls = "http://127.0.0.1:{{port}}"
+                  initial-advertise-peer-urls = "http://127.0.0.1:{{advertised}}"
+                  initial-cluster = "{{name}}=http://127.0.0.1:{{advertised}},other=http://127.0.0.1:{{other}}"
+                }
+                """
+            )
+        );
 
     private static bool IsFree(int port)
     {
@@ -77,12 +95,16 @@ public sealed class PeerLinkTests : IDisposable
         for (var watch = Stopwatch.StartNew(); !holds(); await Task.Delay(20))
         {
             Assert.True(watch.Elapsed < Limit, $"did not come about: {what}");
-            foreach (var action in meanwhile) action();
+            foreach (var action in meanwhile)
+            {
+                action();
+            }
         }
     }
 
     /// <summary>
-    /// One end of the link: an ActorSystem with a node's configuration, and an actor that keeps the newest message from the other end, which is a time.
+    /// One end of the link: an ActorSystem with a node's configuration, and an actor that keeps the newest message from
+    /// the other end, which is a time.
     /// </summary>
     private sealed class Peer : IAsyncDisposable
     {
@@ -92,10 +114,18 @@ public sealed class PeerLinkTests : IDisposable
 
         public Peer(NodeSettings settings, string directory)
         {
-            _system = AkkaConfig.Start(settings with { DataDirectory = Path.Combine(directory, settings.Name) }, NullLogger.Instance);
+            _system = AkkaConfig.Start(
+                settings with
+                {
+                    DataDirectory = Path.Combine(directory, settings.Name),
+                },
+                NullLogger.Instance
+            );
             _system.ActorOf(Props.Create(() => new Ear(this)), "ear");
             var url = settings.InitialCluster["other"];
-            _other = ((ExtendedActorSystem)_system).Provider.ResolveActorRef($"akka.tcp://{AkkaNames.SystemName}@{url.Host}:{url.Port}/user/ear");
+            _other = ((ExtendedActorSystem)_system).Provider.ResolveActorRef(
+                $"akka.tcp://{AkkaNames.SystemName}@{url.Host}:{url.Port}/user/ear"
+            );
         }
 
         /// <summary>The time in the newest message, in ticks of the stopwatch.</summary>
@@ -103,7 +133,8 @@ public sealed class PeerLinkTests : IDisposable
 
         public void Forget() => Volatile.Write(ref _heard, null);
 
-        public void Speak() => _other.Tell(new PeerMessage(1, new NodeId(1), new Probe(Stopwatch.GetTimestamp())), ActorRefs.NoSender);
+        public void Speak() =>
+            _other.Tell(new PeerMessage(1, new NodeId(1), new Probe(Stopwatch.GetTimestamp())), ActorRefs.NoSender);
 
         public void Stop() => _ = _system.Terminate();
 
@@ -115,7 +146,10 @@ public sealed class PeerLinkTests : IDisposable
         }
     }
 
-    /// <summary>A proxy in front of a peer. While it holds, it cuts existing connections and leaves new callers without an answer.</summary>
+    /// <summary>
+    /// A proxy in front of a peer. While it holds, it cuts existing connections and leaves new callers without an
+    /// answer.
+    /// </summary>
     private sealed class Gate : IDisposable
     {
         private readonly TcpListener _listener;
@@ -147,8 +181,13 @@ public sealed class PeerLinkTests : IDisposable
             {
                 _pass = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-                // Close in the normal order, as the system does for a killed process. Akka.Remote takes a reset for a planned end.
-                foreach (var socket in _open.Where(s => s.Connected)) socket.Shutdown(SocketShutdown.Send);
+                // Close in the normal order, as the system does for a killed process. Akka.Remote takes a reset for a
+                // planned end.
+                foreach (var socket in _open.Where(s => s.Connected))
+                {
+                    socket.Shutdown(SocketShutdown.Send);
+                }
+
                 _open.Clear();
             }
         }
@@ -158,7 +197,10 @@ public sealed class PeerLinkTests : IDisposable
         public void Dispose()
         {
             _listener.Stop();
-            lock (_gate) _open.ForEach(s => s.Dispose());
+            lock (_gate)
+            {
+                _open.ForEach(s => s.Dispose());
+            }
         }
 
         private async Task AcceptAsync()
@@ -195,7 +237,13 @@ public sealed class PeerLinkTests : IDisposable
             try
             {
                 await outgoing.ConnectAsync(IPAddress.Loopback, _port);
-                await Task.WhenAny(PumpAsync(incoming, outgoing, () => { }), PumpAsync(outgoing, incoming, () => { if (first) Volatile.Write(ref _answered, 1); }));
+                await Task.WhenAny(PumpAsync(incoming, outgoing, () => { }), PumpAsync(outgoing, incoming, () =>
+                    {
+                        if (first)
+                        {
+                            Volatile.Write(ref _answered, 1);
+                        }
+                    }));
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
             {

@@ -6,8 +6,7 @@ namespace PaxosStore.Simulator.Exploring;
 /// <summary>The command line after --explore.</summary>
 internal static class ExploreCommand
 {
-    private const string Help =
-        """
+    private const string Help = """
         Tries everything that can happen to the protocol core (src/PaxosStore.Consensus) within small bounds, breadth first, and checks every step: lost and repeated
         messages, all orders of messages and disk writes, crashes at every point. It prints a violation with the shortest way to it.
 
@@ -26,28 +25,63 @@ internal static class ExploreCommand
 
     public static int Run(string[] args)
     {
-        var (bounds, mutant, all) = (new Bounds(), default(Mutant), false);
+        var bounds = new Bounds();
+        var mutant = default(Mutant);
+        var all = false;
         var rest = new Queue<string>(args);
         while (rest.TryDequeue(out var arg))
         {
             switch (arg)
             {
-                case "--help" or "-h": Console.WriteLine(Help); return 0;
-                case "--nodes": bounds = bounds with { Nodes = Number(arg, rest, 3) }; break;
-                case "--slots": bounds = bounds with { Slots = Number(arg, rest, 9) }; break;
-                case "--ballots": bounds = bounds with { Ballots = Number(arg, rest, 9) }; break;
-                case "--candidates": bounds = bounds with { Candidates = Number(arg, rest, 3) }; break;
-                case "--commands": bounds = bounds with { Commands = Number(arg, rest, 9) }; break;
-                case "--crashes": bounds = bounds with { Crashes = Number(arg, rest, 9) }; break;
-                case "--fetches": bounds = bounds with { Fetches = Number(arg, rest, 9) }; break;
-                case "--apart": bounds = bounds with { RolesApart = true }; break;
-                case "--parts": bounds = bounds with { PromisesInParts = true }; break;
-                case "--told": bounds = bounds with { TellsLearners = true }; break;
-                case "--plain": bounds = bounds with { Plain = true }; break;
-                case "--states": bounds = bounds with { MaxStates = Number(arg, rest, uint.MaxValue) }; break;
-                case "--mutant": mutant = CommandLine.Find(rest.TryDequeue(out var name) ? name : throw new FormatException("--mutant needs a name")); break;
-                case "--mutants": all = true; break;
-                default: throw new FormatException($"unknown argument '{arg}' after --explore");
+                case "--help" or "-h":
+                    Console.WriteLine(Help);
+                    return 0;
+                case "--nodes":
+                    bounds = bounds with { Nodes = Number(arg, rest, 3) };
+                    break;
+                case "--slots":
+                    bounds = bounds with { Slots = Number(arg, rest, 9) };
+                    break;
+                case "--ballots":
+                    bounds = bounds with { Ballots = Number(arg, rest, 9) };
+                    break;
+                case "--candidates":
+                    bounds = bounds with { Candidates = Number(arg, rest, 3) };
+                    break;
+                case "--commands":
+                    bounds = bounds with { Commands = Number(arg, rest, 9) };
+                    break;
+                case "--crashes":
+                    bounds = bounds with { Crashes = Number(arg, rest, 9) };
+                    break;
+                case "--fetches":
+                    bounds = bounds with { Fetches = Number(arg, rest, 9) };
+                    break;
+                case "--apart":
+                    bounds = bounds with { RolesApart = true };
+                    break;
+                case "--parts":
+                    bounds = bounds with { PromisesInParts = true };
+                    break;
+                case "--told":
+                    bounds = bounds with { TellsLearners = true };
+                    break;
+                case "--plain":
+                    bounds = bounds with { Plain = true };
+                    break;
+                case "--states":
+                    bounds = bounds with { MaxStates = Number(arg, rest, uint.MaxValue) };
+                    break;
+                case "--mutant":
+                    mutant = CommandLine.Find(
+                        rest.TryDequeue(out var name) ? name : throw new FormatException("--mutant needs a name")
+                    );
+                    break;
+                case "--mutants":
+                    all = true;
+                    break;
+                default:
+                    throw new FormatException($"unknown argument '{arg}' after --explore");
             }
         }
 
@@ -60,11 +94,23 @@ internal static class ExploreCommand
         var clock = Stopwatch.StartNew();
         var explorer = new Explorer(bounds, mutant?.Defects ?? Defects.None) { Progress = Console.WriteLine };
         var found = explorer.Run();
-        foreach (var line in found.Trace) Console.WriteLine(line);
-        Console.WriteLine($"{found.States:N0} states, {found.Transitions:N0} transitions, depth {found.Depth}, {clock.Elapsed.TotalSeconds:N0} s; {explorer.Sizes}");
-        Console.WriteLine(found.Violation is { } violation ? $"FAILED {violation.Message}"
-            : found.Complete ? "no violation; every state within the bounds was reached" : $"no violation, but NOT exhausted: gave up at {bounds.MaxStates:N0} states");
-        return found.Violation is not null ? 1 : found.Complete ? 0 : 3;
+        foreach (var line in found.Trace)
+        {
+            Console.WriteLine(line);
+        }
+
+        Console.WriteLine(
+            $"{found.States:N0} states, {found.Transitions:N0} transitions, depth {found.Depth}, "
+                + $"{clock.Elapsed.TotalSeconds:N0} s; {explorer.Sizes}"
+        );
+        Console.WriteLine(
+            found.Violation is { } violation ? $"FAILED {violation.Message}"
+            : found.Complete ? "no violation; every state within the bounds was reached"
+            : $"no violation, but NOT exhausted: gave up at {bounds.MaxStates:N0} states"
+        );
+        return found.Violation is not null ? 1
+            : found.Complete ? 0
+            : 3;
     }
 
     private static int Mutants()
@@ -75,8 +121,15 @@ internal static class ExploreCommand
         foreach (var (name, bounds) in Small.Mutants)
         {
             var found = new Explorer(bounds, CommandLine.Find(name).Defects).Run();
-            if (found.Violation is null) survivors++;
-            Console.WriteLine($"| {name} | {bounds} | {found.Violation?.Invariant ?? "**survived**"} | {found.Depth} | {found.States:N0} |");
+            if (found.Violation is null)
+            {
+                survivors++;
+            }
+
+            Console.WriteLine(
+                $"| {name} | {bounds} | {found.Violation?.Invariant ?? "**survived**"} | {found.Depth} | "
+                    + $"{found.States:N0} |"
+            );
         }
 
         Console.WriteLine();
@@ -87,7 +140,10 @@ internal static class ExploreCommand
     private static int Number(string option, Queue<string> rest, int most) => (int)Number(option, rest, (long)most);
 
     private static long Number(string option, Queue<string> rest, long most) =>
-        rest.TryDequeue(out var text) && long.TryParse(text.Replace("_", "", StringComparison.Ordinal), CultureInfo.InvariantCulture, out var number) && number >= 0 && number <= most
+        rest.TryDequeue(out var text)
+        && long.TryParse(text.Replace("_", "", StringComparison.Ordinal), CultureInfo.InvariantCulture, out var number)
+        && number >= 0
+        && number <= most
             ? number
             : throw new FormatException($"{option} needs a number from 0 to {most}");
 }

@@ -6,14 +6,23 @@ namespace PaxosStore.Simulator.Exploring;
 /// <param name="States">Number of different states reached.</param>
 /// <param name="Transitions">Number of steps between them.</param>
 /// <param name="Depth">Steps from the beginning to the farthest state.</param>
-/// <param name="Complete">Whether the exploration reached every state within the bounds, and tried every step in each.</param>
+/// <param name="Complete">
+/// Whether the exploration reached every state within the bounds, and tried every step in each.
+/// </param>
 /// <param name="Violation">The broken invariant, if any.</param>
 /// <param name="Trace">The shortest way to the violation.</param>
-internal sealed record Exploration(long States, long Transitions, int Depth, bool Complete, ViolationException? Violation, IReadOnlyList<string> Trace);
+internal sealed record Exploration(
+    long States,
+    long Transitions,
+    int Depth,
+    bool Complete,
+    ViolationException? Violation,
+    IReadOnlyList<string> Trace
+);
 
 /// <summary>
-/// Tries everything that can happen within some bounds, breadth first. It recognises a state by a hash of 128 bits; the chance that two of 10⁸ states share one
-/// is below 10⁻²².
+/// Tries everything that can happen within some bounds, breadth first. It recognises a state by a hash of 128 bits; the
+/// chance that two of 10⁸ states share one is below 10⁻²².
 /// </summary>
 internal sealed class Explorer(Bounds bounds, Defects defects)
 {
@@ -37,7 +46,11 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
     public Exploration Run()
     {
         var level = new Chunks<int>(_world.Width);
-        foreach (var first in _world.Begin()) Add(first, level, level.Count, default);
+        foreach (var first in _world.Begin())
+        {
+            Add(first, level, level.Count, default);
+        }
+
         _beginnings = level.Count;
         var clock = Stopwatch.StartNew();
         try
@@ -55,7 +68,14 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
         }
         catch (Found found)
         {
-            return new Exploration(_visited.Count, _transitions, _depth + 1, false, found.Violation, Replay(found.From, found.Last));
+            return new Exploration(
+                _visited.Count,
+                _transitions,
+                _depth + 1,
+                false,
+                found.Violation,
+                Replay(found.From, found.Last)
+            );
         }
     }
 
@@ -82,19 +102,29 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
                 Add(state, next, first + i, happened);
             }
 
-            if ((i & 0xFFFF) == 0 && clock.Elapsed > TimeSpan.FromSeconds(10)) Report(level.Count - i, clock);
+            if ((i & 0xFFFF) == 0 && clock.Elapsed > TimeSpan.FromSeconds(10))
+            {
+                Report(level.Count - i, clock);
+            }
         }
     }
 
     private void Report(long left, Stopwatch clock)
     {
         clock.Restart();
-        Progress?.Invoke($"depth {_depth}: {_visited.Count:N0} states, {_transitions:N0} transitions; {left:N0} states to expand at this depth; {Sizes}");
+        Progress?.Invoke(
+            $"depth {_depth}: {_visited.Count:N0} states, {_transitions:N0} transitions; {left:N0} states to "
+                + $"expand at this depth; {Sizes}"
+        );
     }
 
     private void Add(ReadOnlySpan<int> state, Chunks<int> level, long origin, Happened happened)
     {
-        if (!_visited.Add(state)) return;
+        if (!_visited.Add(state))
+        {
+            return;
+        }
+
         Results?.Add(_world.Result(state));
         level.Add(state);
         _origins.Add([((ulong)origin << 32) | happened.Packed]);
@@ -104,7 +134,11 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
     private List<string> Replay(long last, Happened happened)
     {
         var path = new Stack<Happened>([happened]);
-        for (; last >= _beginnings; last = (long)(_origins[last][0] >> 32)) path.Push(Happened.Unpack((uint)_origins[last][0]));
+        for (; last >= _beginnings; last = (long)(_origins[last][0] >> 32))
+        {
+            path.Push(Happened.Unpack((uint)_origins[last][0]));
+        }
+
         var trace = new List<string>();
         var state = _world.Begin().ElementAt((int)last);
         _world.Tell = trace.Add;

@@ -8,19 +8,24 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>
-/// A hash of a machine or message, equal for two that behave alike. It reads every field by reflection, except those named here, so a new field of a role counts
-/// without any change here.
+/// A hash of a machine or message, equal for two that behave alike. It reads every field by reflection, except those
+/// named here, so a new field of a role counts without any change here.
 /// </summary>
 internal sealed class Fingerprint
 {
     // These hold no protocol state: they are constant within an exploration, or cleared at the beginning of each step.
     private static readonly HashSet<Type> Fixed = [typeof(PaxosOptions), typeof(SafetyRules), typeof(Effects)];
 
-    // Times of time-outs do not matter, because the exploration triggers time-outs at any moment. The other fields are cleared at the beginning of each step.
+    // Times of time-outs do not matter, because the exploration triggers time-outs at any moment. The other fields are
+    // cleared at the beginning of each step.
     private static readonly (Type Type, string Field)[] Idle =
     [
-        (typeof(Proposer), "_random"), (typeof(Proposer), "_deadline"), (typeof(Proposer), "_resendAt"), (typeof(Proposer), "_leaderSeenAt"),
-        (typeof(Proposer), "_failedAttempts"), (typeof(Learner), "_missing"),
+        (typeof(Proposer), "_random"),
+        (typeof(Proposer), "_deadline"),
+        (typeof(Proposer), "_resendAt"),
+        (typeof(Proposer), "_leaderSeenAt"),
+        (typeof(Proposer), "_failedAttempts"),
+        (typeof(Learner), "_missing"),
     ];
 
     private readonly HashSet<FieldInfo> _excluded = [];
@@ -31,16 +36,24 @@ internal sealed class Fingerprint
 
     public Fingerprint(SafetyRules rules)
     {
-        foreach (var (type, field) in Idle) Exclude(type, field);
+        foreach (var (type, field) in Idle)
+        {
+            Exclude(type, field);
+        }
 
-        // These fields count repeated messages without end. The product never reads them, because it counts voters. They stay in for a mutant that does read
-        // them.
-        if (CountsMessages(rules)) return;
+        // These fields count repeated messages without end. The product never reads them, because it counts voters.
+        // They stay in for a mutant that does read them.
+        if (CountsMessages(rules))
+        {
+            return;
+        }
+
         Exclude(typeof(Preparation), "_messages");
         Exclude(typeof(Leadership).GetNestedType("InFlight", BindingFlags.NonPublic)!, "<Messages>k__BackingField");
     }
 
-    public static bool CountsMessages(SafetyRules rules) => rules.GetType().GetMethod(nameof(SafetyRules.CountVoters))!.DeclaringType != typeof(SafetyRules);
+    public static bool CountsMessages(SafetyRules rules) =>
+        rules.GetType().GetMethod(nameof(SafetyRules.CountVoters))!.DeclaringType != typeof(SafetyRules);
 
     /// <summary>128 bits of SHA-256 over the bytes.</summary>
     public UInt128 Of(object thing)
@@ -52,35 +65,73 @@ internal sealed class Fingerprint
         return BinaryPrimitives.ReadUInt128LittleEndian(hash);
     }
 
-    private void Exclude(Type type, string field) => _excluded.Add(
-        type.GetField(field, BindingFlags.Instance | BindingFlags.NonPublic) ?? throw new InvalidOperationException($"{type.Name} has no field {field}; correct the list of excluded fields"));
+    private void Exclude(Type type, string field) =>
+        _excluded.Add(
+            type.GetField(field, BindingFlags.Instance | BindingFlags.NonPublic)
+                ?? throw new InvalidOperationException(
+                    $"{type.Name} has no field {field}; correct the list of excluded fields"
+                )
+        );
 
     private void Write(object? thing)
     {
         switch (thing)
         {
-            case null: Write(-1L); break;
-            case bool b: Write(b ? 1 : 0L); break;
-            case int i: Write(i); break;
-            case long l: Write(l); break;
-            case ulong u: Write((long)u); break;
-            case TimeSpan t: Write(t.Ticks); break;
-            case Enum e: Write(Convert.ToInt64(e)); break;
-            case Ballot b: Write(b.Round, (long)b.Node.Value); break;
-            case Slot s: Write(s.Number); break;
-            case NodeId n: Write((long)n.Value); break;
-            case ReadOnlyMemory<byte> m: Write(m.Span); break;
-            case string s: Write(System.Text.Encoding.UTF8.GetBytes(s)); break;
-            case Delegate d: throw new InvalidOperationException($"a machine holds a {d.GetType().Name}, which can't be compared");
-            case IEnumerable sequence: WriteAll(sequence); break;
-            default: WriteFields(thing); break;
+            case null:
+                Write(-1L);
+                break;
+            case bool b:
+                Write(b ? 1 : 0L);
+                break;
+            case int i:
+                Write(i);
+                break;
+            case long l:
+                Write(l);
+                break;
+            case ulong u:
+                Write((long)u);
+                break;
+            case TimeSpan t:
+                Write(t.Ticks);
+                break;
+            case Enum e:
+                Write(Convert.ToInt64(e));
+                break;
+            case Ballot b:
+                Write(b.Round, (long)b.Node.Value);
+                break;
+            case Slot s:
+                Write(s.Number);
+                break;
+            case NodeId n:
+                Write((long)n.Value);
+                break;
+            case ReadOnlyMemory<byte> m:
+                Write(m.Span);
+                break;
+            case string s:
+                Write(System.Text.Encoding.UTF8.GetBytes(s));
+                break;
+            case Delegate d:
+                throw new InvalidOperationException($"a machine holds a {d.GetType().Name}, which can't be compared");
+            case IEnumerable sequence:
+                WriteAll(sequence);
+                break;
+            default:
+                WriteFields(thing);
+                break;
         }
     }
 
     private void WriteAll(IEnumerable sequence)
     {
         var type = sequence.GetType();
-        if (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(System.Collections.Immutable.ImmutableArray<>) && IsDefault(sequence))
+        if (
+            type.IsGenericType
+            && type.GetGenericTypeDefinition() == typeof(System.Collections.Immutable.ImmutableArray<>)
+            && IsDefault(sequence)
+        )
         {
             Write(-2L);
             return;
@@ -95,11 +146,16 @@ internal sealed class Fingerprint
         }
 
         // Sets with the same elements are equal in any order.
-        if (ends.Count > 1 && (sequence is IDictionary || IsSet(type))) Sort(start, ends);
+        if (ends.Count > 1 && (sequence is IDictionary || IsSet(type)))
+        {
+            Sort(start, ends);
+        }
+
         Write(ends.Count);
     }
 
-    private static bool IsDefault(IEnumerable array) => (bool)array.GetType().GetProperty("IsDefault")!.GetValue(array)!;
+    private static bool IsDefault(IEnumerable array) =>
+        (bool)array.GetType().GetProperty("IsDefault")!.GetValue(array)!;
 
     private static bool IsSet(Type type) => type.IsGenericType && type.GetGenericTypeDefinition() == typeof(HashSet<>);
 
@@ -125,19 +181,38 @@ internal sealed class Fingerprint
     private void WriteFields(object thing)
     {
         var type = thing.GetType();
-        if (Fixed.Contains(type) || typeof(SafetyRules).IsAssignableFrom(type)) return;
-        if (!_types.TryGetValue(type, out var number)) _types[type] = number = _types.Count;
+        if (Fixed.Contains(type) || typeof(SafetyRules).IsAssignableFrom(type))
+        {
+            return;
+        }
+
+        if (!_types.TryGetValue(type, out var number))
+        {
+            _types[type] = number = _types.Count;
+        }
+
         Write(number);
-        foreach (var field in FieldsOf(type)) Write(field.GetValue(thing));
+        foreach (var field in FieldsOf(type))
+        {
+            Write(field.GetValue(thing));
+        }
     }
 
     private FieldInfo[] FieldsOf(Type type)
     {
-        if (_fields.TryGetValue(type, out var known)) return known;
+        if (_fields.TryGetValue(type, out var known))
+        {
+            return known;
+        }
+
         var fields = new List<FieldInfo>();
         for (var t = type; t is not null && t != typeof(object); t = t.BaseType)
         {
-            fields.AddRange(t.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly));
+            fields.AddRange(
+                t.GetFields(
+                    BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly
+                )
+            );
         }
 
         return _fields[type] = [.. fields.Where(f => !_excluded.Contains(f))];
@@ -167,6 +242,9 @@ internal sealed class Fingerprint
 
     private void Reserve(int bytes)
     {
-        if (_length + bytes > _bytes.Length) Array.Resize(ref _bytes, Math.Max(_bytes.Length * 2, _length + bytes));
+        if (_length + bytes > _bytes.Length)
+        {
+            Array.Resize(ref _bytes, Math.Max(_bytes.Length * 2, _length + bytes));
+        }
     }
 }

@@ -34,9 +34,15 @@ internal sealed class Letters(Fingerprint fingerprint)
     {
         var to = (int)outgoing.To.Value - 1;
         var key = (fingerprint.Of(outgoing.Message), from, sender, to, outgoing.Role);
-        if (_known.TryGetValue(key, out var letter)) return letter;
+        if (_known.TryGetValue(key, out var letter))
+        {
+            return letter;
+        }
+
         var index = _counts[(to, outgoing.Role)] = _counts.GetValueOrDefault((to, outgoing.Role)) + 1;
-        _all.Add(_known[key] = letter = new Letter(_all.Count, index, from, sender, to, outgoing.Role, outgoing.Message));
+        _all.Add(
+            _known[key] = letter = new Letter(_all.Count, index, from, sender, to, outgoing.Role, outgoing.Message)
+        );
         return letter;
     }
 }
@@ -54,7 +60,11 @@ internal sealed class Sequences
     public int Of(ReadOnlySpan<int> content)
     {
         var lookup = _ids.GetAlternateLookup<ReadOnlySpan<int>>();
-        if (lookup.TryGetValue(content, out var id)) return id;
+        if (lookup.TryGetValue(content, out var id))
+        {
+            return id;
+        }
+
         id = _all.Count;
         var copy = content.ToArray();
         _ids[copy] = id;
@@ -73,7 +83,11 @@ internal sealed class Sequences
         public int GetHashCode(ReadOnlySpan<int> alternate)
         {
             var hash = 17;
-            foreach (var number in alternate) hash = unchecked((hash * 0x2C1B3C6D) ^ number);
+            foreach (var number in alternate)
+            {
+                hash = unchecked((hash * 0x2C1B3C6D) ^ number);
+            }
+
             return hash;
         }
 
@@ -82,8 +96,9 @@ internal sealed class Sequences
 }
 
 /// <summary>
-/// Gives each set of letters on the network an id; 0 is the empty set. Letters stay on the network after their delivery, so they may arrive again, in any order,
-/// or never. So loss, repetition and reordering need no steps of their own.
+/// Gives each set of letters on the network an id; 0 is the empty set. Letters stay on the network after their
+/// delivery, so they may arrive again, in any order, or never. So loss, repetition and reordering need no steps of
+/// their own.
 /// </summary>
 internal sealed class Networks
 {
@@ -95,9 +110,17 @@ internal sealed class Networks
 
     public int With(int network, int letter)
     {
-        if (Contains(network, letter)) return network;
+        if (Contains(network, letter))
+        {
+            return network;
+        }
+
         var key = _all[network].Key ^ new UInt128(SplitMix64((ulong)letter * 2), SplitMix64(((ulong)letter * 2) + 1));
-        if (_ids.TryGetValue(key, out var id)) return id;
+        if (_ids.TryGetValue(key, out var id))
+        {
+            return id;
+        }
+
         _ids[key] = id = _all.Count;
         _all.Add((network, letter, key));
         return id;
@@ -108,7 +131,11 @@ internal sealed class Networks
     {
         letters.Sort();
         var network = 0;
-        foreach (var letter in letters) network = With(network, letter);
+        foreach (var letter in letters)
+        {
+            network = With(network, letter);
+        }
+
         return network;
     }
 
@@ -116,7 +143,10 @@ internal sealed class Networks
     {
         for (; network > 0; network = _all[network].Before)
         {
-            if (_all[network].Letter == letter) return true;
+            if (_all[network].Letter == letter)
+            {
+                return true;
+            }
         }
 
         return false;
@@ -125,7 +155,10 @@ internal sealed class Networks
     /// <summary>Appends the letters of a set.</summary>
     public void List(int network, List<int> letters)
     {
-        for (; network > 0; network = _all[network].Before) letters.Add(_all[network].Letter);
+        for (; network > 0; network = _all[network].Before)
+        {
+            letters.Add(_all[network].Letter);
+        }
     }
 
     private static ulong SplitMix64(ulong number) => new SplitMix(number * 0xD1342543DE82EF95).Next();

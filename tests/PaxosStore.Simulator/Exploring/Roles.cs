@@ -69,23 +69,35 @@ internal sealed class RoleState
 
     public ref Outcome? At(int index)
     {
-        if (index >= _letters.Length) Array.Resize(ref _letters, Math.Max(index + 8, _letters.Length * 2));
+        if (index >= _letters.Length)
+        {
+            Array.Resize(ref _letters, Math.Max(index + 8, _letters.Length * 2));
+        }
+
         return ref _letters[index];
     }
 }
 
 /// <summary>The effects of one input on a role.</summary>
-internal sealed record Outcome(RoleState Next, JournalRecord[] Records, Letter[] Now, Letter[] AfterDurable, (Slot Slot, int Value)[] Delivered)
+internal sealed record Outcome(
+    RoleState Next,
+    JournalRecord[] Records,
+    Letter[] Now,
+    Letter[] AfterDurable,
+    (Slot Slot, int Value)[] Delivered
+)
 {
     /// <summary>The message of an invariant of the core that failed; null if none did.</summary>
     public string? Broken { get; init; }
 
-    public bool IsNothing(RoleState before) => Next == before && Records.Length == 0 && Now.Length == 0 && AfterDurable.Length == 0 && Broken is null;
+    public bool IsNothing(RoleState before) =>
+        Next == before && Records.Length == 0 && Now.Length == 0 && AfterDurable.Length == 0 && Broken is null;
 }
 
 /// <summary>
-/// All states of all roles in an exploration. A role sees only its own inputs, so each input needs to be tried only once per state. This class builds the real
-/// machine, replays the inputs that first led to the state, and adds the new one. So a few numbers describe the state of the whole world.
+/// All states of all roles in an exploration. A role sees only its own inputs, so each input needs to be tried only
+/// once per state. This class builds the real machine, replays the inputs that first led to the state, and adds the new
+/// one. So a few numbers describe the state of the whole world.
 /// </summary>
 internal sealed class Roles
 {
@@ -106,9 +118,14 @@ internal sealed class Roles
 
     public Roles(Bounds bounds, SafetyRules rules, Letters letters, Fingerprint fingerprint)
     {
-        (_bounds, _rules, _letters, _fingerprint) = (bounds, rules, letters, fingerprint);
+        _bounds = bounds;
+        _rules = rules;
+        _letters = letters;
+        _fingerprint = fingerprint;
         _options = bounds.Options;
-        _start = LogBase.Initial(new Configuration(Enumerable.Range(1, bounds.Nodes).Select(i => new NodeId((ulong)i))));
+        _start = LogBase.Initial(
+            new Configuration(Enumerable.Range(1, bounds.Nodes).Select(i => new NodeId((ulong)i)))
+        );
     }
 
     public RoleState this[int id] => _all[id];
@@ -120,7 +137,11 @@ internal sealed class Roles
 
     public int ValueOf(Value value)
     {
-        if (!_values.TryGetValue(value, out var number)) _values[value] = number = _values.Count + 1;
+        if (!_values.TryGetValue(value, out var number))
+        {
+            _values[value] = number = _values.Count + 1;
+        }
+
         return number;
     }
 
@@ -128,21 +149,44 @@ internal sealed class Roles
 
     public RoleState Start(int node, Role role, DiskState disk, int clock)
     {
-        if (_starts.TryGetValue((node, role, disk.Id, clock), out var state)) return state;
-        return _starts[(node, role, disk.Id, clock)] = Intern(Make(node, role, disk, clock), node, role, clock, null, Cause.Start, 0, disk);
+        if (_starts.TryGetValue((node, role, disk.Id, clock), out var state))
+        {
+            return state;
+        }
+
+        return _starts[(node, role, disk.Id, clock)] = Intern(
+            Make(node, role, disk, clock),
+            node,
+            role,
+            clock,
+            null,
+            Cause.Start,
+            0,
+            disk
+        );
     }
 
     /// <summary>The messages by which an acceptor tells its learner of the log after a start.</summary>
     public Letter[] RecoveredLog(int node, DiskState disk)
     {
-        if (_recoveredLogs.TryGetValue((node, disk.Id), out var log)) return log;
+        if (_recoveredLogs.TryGetValue((node, disk.Id), out var log))
+        {
+            return log;
+        }
+
         var messages = Recovered(node, disk.Records).RecoveredLog(Slot.Zero);
-        return _recoveredLogs[(node, disk.Id)] = [.. messages.Select(m => _letters.Of(node, Role.Acceptor, new Outgoing(new NodeId((ulong)node + 1), Role.Learner, m)))];
+        return _recoveredLogs[(node, disk.Id)] = [
+            .. messages.Select(m =>
+                _letters.Of(node, Role.Acceptor, new Outgoing(new NodeId((ulong)node + 1), Role.Learner, m))
+            ),
+        ];
     }
 
-    public Outcome Receive(RoleState state, Letter letter) => state.At(letter.Index) ??= Try(state, Cause.Letter, letter.Id);
+    public Outcome Receive(RoleState state, Letter letter) =>
+        state.At(letter.Index) ??= Try(state, Cause.Letter, letter.Id);
 
-    public Outcome Do(RoleState state, Cause cause) => state.Other[(int)cause - (int)Cause.Elect] ??= Try(state, cause, 0);
+    public Outcome Do(RoleState state, Cause cause) =>
+        state.Other[(int)cause - (int)Cause.Elect] ??= Try(state, cause, 0);
 
     private Outcome Try(RoleState state, Cause cause, int argument)
     {
@@ -151,11 +195,26 @@ internal sealed class Roles
         var clock = state.Clock + (cause is Cause.Letter or Cause.Command ? 0 : 1);
         try
         {
-            if (cause == Cause.Time) return new Outcome(Intern(machine, state.Node, state.Role, clock, state, cause, argument, null), [], [], [], []);
+            if (cause == Cause.Time)
+            {
+                return new Outcome(
+                    Intern(machine, state.Node, state.Role, clock, state, cause, argument, null),
+                    [],
+                    [],
+                    [],
+                    []
+                );
+            }
+
             var effects = Feed(machine, state, cause, argument, clock);
             var next = Intern(machine, state.Node, state.Role, clock, state, cause, argument, null);
-            return new Outcome(next, [.. effects.Records], Lettered(state, effects.Now), Lettered(state, effects.AfterDurable),
-                [.. effects.Deliver.Select(d => (d.Slot, ValueOf(d.Value)))]);
+            return new Outcome(
+                next,
+                [.. effects.Records],
+                Lettered(state, effects.Now),
+                Lettered(state, effects.AfterDurable),
+                [.. effects.Deliver.Select(d => (d.Slot, ValueOf(d.Value)))]
+            );
         }
         catch (InvariantViolationException x)
         {
@@ -164,27 +223,40 @@ internal sealed class Roles
     }
 
     private Letter[] Lettered(RoleState state, List<Outgoing> outgoing) =>
-        [.. outgoing.Where(o => o.Role != Role.Client && IsInBounds(o.Message)).Select(o => _letters.Of(state.Node, state.Role, o))];
+        [
+            .. outgoing
+                .Where(o => o.Role != Role.Client && IsInBounds(o.Message))
+                .Select(o => _letters.Of(state.Node, state.Role, o)),
+        ];
 
     /// <summary>
-    /// Whether the exploration delivers a message; others get lost. <see cref="Cause.Elect"/> answers probes itself, and confirmations matter only to reads and
-    /// promotions.
+    /// Whether the exploration delivers a message; others get lost. <see cref="Cause.Elect"/> answers probes itself,
+    /// and confirmations matter only to reads and promotions.
     /// </summary>
-    private bool IsInBounds(Message message) => message switch
-    {
-        Accept m => m.First.Number + m.Values.Length - 1 <= _bounds.Slots,
-        Probe or ProbeAnswer or Confirm => false,
-        _ => true,
-    };
+    private bool IsInBounds(Message message) =>
+        message switch
+        {
+            Accept m => m.First.Number + m.Values.Length - 1 <= _bounds.Slots,
+            Probe or ProbeAnswer or Confirm => false,
+            _ => true,
+        };
 
     // The machines.
 
     private object Make(int node, Role role, DiskState disk, int clock)
     {
         var id = new NodeId((ulong)node + 1);
-        if (role == Role.Learner) return new Learner(id, _start, _options, 0, _rules);
+        if (role == Role.Learner)
+        {
+            return new Learner(id, _start, _options, 0, _rules);
+        }
+
         var acceptor = Recovered(node, disk.Records);
-        if (role == Role.Acceptor) return acceptor;
+        if (role == Role.Acceptor)
+        {
+            return acceptor;
+        }
+
         var proposer = new Proposer(id, _start.Configurations, _options, acceptor.Promised, 1, _rules);
 
         // The first tick only starts its time-out.
@@ -204,9 +276,17 @@ internal sealed class Roles
     {
         var path = new Stack<RoleState>();
         var origin = state;
-        for (; origin.Before is not null; origin = origin.Before) path.Push(origin);
+        for (; origin.Before is not null; origin = origin.Before)
+        {
+            path.Push(origin);
+        }
+
         var machine = Make(origin.Node, origin.Role, origin.Disk!, origin.Clock);
-        foreach (var step in path) Feed(machine, step, step.Cause, step.Argument, step.Clock);
+        foreach (var step in path)
+        {
+            Feed(machine, step, step.Cause, step.Argument, step.Clock);
+        }
+
         return machine;
     }
 
@@ -218,7 +298,11 @@ internal sealed class Roles
         return (machine, cause) switch
         {
             (Proposer p, Cause.Elect) => Elect(p, now),
-            (Proposer p, Cause.Command) => p.Step(new NodeId((ulong)state.Node + 1), new Propose(1, [new byte[] { 1 }]), now),
+            (Proposer p, Cause.Command) => p.Step(
+                new NodeId((ulong)state.Node + 1),
+                new Propose(1, [new byte[] { 1 }]),
+                now
+            ),
             (Proposer p, Cause.Letter) => p.Step(Sender(argument), _letters[argument].Message, now),
             (Acceptor a, Cause.Letter) => a.Step(Sender(argument), _letters[argument].Message, now.Elapsed),
             (Learner l, Cause.Letter) => l.Step(Sender(argument), _letters[argument].Message, now.Elapsed),
@@ -230,8 +314,8 @@ internal sealed class Roles
     private NodeId Sender(int letter) => new((ulong)_letters[letter].From + 1);
 
     /// <summary>
-    /// An election time-out with its round of probes. Safety must not depend on their answers, so the exploration answers for all voters: they follow no leader
-    /// and have seen no ballot.
+    /// An election time-out with its round of probes. Safety must not depend on their answers, so the exploration
+    /// answers for all voters: they follow no leader and have seen no ballot.
     /// </summary>
     private Effects Elect(Proposer proposer, Instant now)
     {
@@ -240,7 +324,10 @@ internal sealed class Roles
         foreach (var voter in _start.Configurations.Voters())
         {
             effects = proposer.Step(voter, new ProbeAnswer(probe.Number, Granted: true, Round: 0), now);
-            if (proposer.Phase == ProposerPhase.Preparing) break;
+            if (proposer.Phase == ProposerPhase.Preparing)
+            {
+                break;
+            }
         }
 
         return effects;
@@ -248,13 +335,33 @@ internal sealed class Roles
 
     // States.
 
-    private RoleState Intern(object machine, int node, Role role, int clock, RoleState? before, Cause cause, int argument, DiskState? disk)
+    private RoleState Intern(
+        object machine,
+        int node,
+        Role role,
+        int clock,
+        RoleState? before,
+        Cause cause,
+        int argument,
+        DiskState? disk
+    )
     {
         var key = (node, role, clock, _fingerprint.Of(machine));
-        if (_known.TryGetValue(key, out var state)) return state;
+        if (_known.TryGetValue(key, out var state))
+        {
+            return state;
+        }
+
         state = new RoleState
         {
-            Id = _all.Count, Node = node, Role = role, Clock = clock, Before = before, Cause = cause, Argument = argument, Disk = disk,
+            Id = _all.Count,
+            Node = node,
+            Role = role,
+            Clock = clock,
+            Before = before,
+            Cause = cause,
+            Argument = argument,
+            Disk = disk,
             Ballot = (machine as Proposer)?.Ballot ?? default,
             Phase = (machine as Proposer)?.Phase ?? default,
             Promised = (machine as Acceptor)?.Promised ?? default,
@@ -271,7 +378,10 @@ internal sealed class Roles
         var votes = new (Ballot, int)[_bounds.Slots];
         for (var slot = 1; slot <= votes.Length; slot++)
         {
-            if (Log(acceptor).TryGet(new Slot(slot), out var ballot, out var value)) votes[slot - 1] = (ballot, ValueOf(value));
+            if (Log(acceptor).TryGet(new Slot(slot), out var ballot, out var value))
+            {
+                votes[slot - 1] = (ballot, ValueOf(value));
+            }
         }
 
         return votes;

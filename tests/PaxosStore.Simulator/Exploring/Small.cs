@@ -3,7 +3,12 @@ namespace PaxosStore.Simulator.Exploring;
 /// <summary>Explorations that take seconds.</summary>
 internal static class Small
 {
-    private static readonly Bounds One = new() { Slots = 1, Commands = 0, Fetches = 0 };
+    private static readonly Bounds One = new()
+    {
+        Slots = 1,
+        Commands = 0,
+        Fetches = 0,
+    };
     private static readonly Bounds Two = new() { Fetches = 0 };
 
     /// <summary>Mutants that small bounds can catch, each with such bounds.</summary>

@@ -10,8 +10,16 @@ internal sealed class Visited
     /// <summary>Adds a state; returns false if it was visited before.</summary>
     public bool Add(ReadOnlySpan<int> state)
     {
-        if (Count * 3 > _slots.LongLength * 2) Grow();
-        if (!Put(_slots, Hash(state))) return false;
+        if (Count * 3 > _slots.LongLength * 2)
+        {
+            Grow();
+        }
+
+        if (!Put(_slots, Hash(state)))
+        {
+            return false;
+        }
+
         Count++;
         return true;
     }
@@ -21,8 +29,16 @@ internal sealed class Visited
         var mask = slots.LongLength - 1;
         for (var i = (long)(ulong)hash & mask; ; i = (i + 1) & mask)
         {
-            if (slots[i] == hash) return false;
-            if (slots[i] != UInt128.Zero) continue;
+            if (slots[i] == hash)
+            {
+                return false;
+            }
+
+            if (slots[i] != UInt128.Zero)
+            {
+                continue;
+            }
+
             slots[i] = hash;
             return true;
         }
@@ -33,7 +49,10 @@ internal sealed class Visited
         var larger = new UInt128[_slots.LongLength * 2];
         foreach (var hash in _slots)
         {
-            if (hash != UInt128.Zero) Put(larger, hash);
+            if (hash != UInt128.Zero)
+            {
+                Put(larger, hash);
+            }
         }
 
         _slots = larger;
@@ -42,7 +61,8 @@ internal sealed class Visited
     /// <summary>Combines two independent hashes of 64 bits. Never 0, which marks a free place.</summary>
     private static UInt128 Hash(ReadOnlySpan<int> state)
     {
-        ulong a = 0x9E3779B97F4A7C15, b = 0xC2B2AE3D27D4EB4F;
+        ulong a = 0x9E3779B97F4A7C15,
+            b = 0xC2B2AE3D27D4EB4F;
         foreach (var number in state)
         {
             a = Mix(a ^ (uint)number, 0xBF58476D1CE4E5B9);
@@ -71,7 +91,11 @@ internal sealed class Chunks<T>(int width)
 
     public void Add(ReadOnlySpan<T> row)
     {
-        if (Count % Rows == 0) _chunks.Add(new T[Rows * width]);
+        if (Count % Rows == 0)
+        {
+            _chunks.Add(new T[Rows * width]);
+        }
+
         row.CopyTo(_chunks[^1].AsSpan((int)(Count % Rows) * width));
         Count++;
     }

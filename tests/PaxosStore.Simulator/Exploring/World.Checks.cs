@@ -2,7 +2,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator.Exploring;
 
-/// <summary>Checks the invariants. A value is chosen when a quorum of disks hold votes for it under one ballot.</summary>
+/// <summary>
+/// Checks the invariants. A value is chosen when a quorum of disks hold votes for it under one ballot.
+/// </summary>
 internal sealed partial class World
 {
     private readonly Dictionary<ulong, (Ballot Ballot, int Value)[]> _chosen = [];
@@ -12,61 +14,134 @@ internal sealed partial class World
 
     private DiskState DiskOf(ReadOnlySpan<int> state, int node) => _disks[state[(node * PerNode) + Disk]];
 
-    /// <summary>The chosen values of slots 1 …, with their first ballots; 0 = none yet. Durable votes stay, so a chosen value stays too.</summary>
+    /// <summary>
+    /// The chosen values of slots 1 …, with their first ballots; 0 = none yet. Durable votes stay, so a chosen value
+    /// stays too.
+    /// </summary>
     private (Ballot Ballot, int Value)[] Chosen(ReadOnlySpan<int> state)
     {
         ulong key = 0;
-        for (var node = 0; node < _bounds.Nodes; node++) key = (key << 21) | (uint)state[(node * PerNode) + Disk];
-        if (_chosen.TryGetValue(key, out var chosen)) return chosen;
+        for (var node = 0; node < _bounds.Nodes; node++)
+        {
+            key = (key << 21) | (uint)state[(node * PerNode) + Disk];
+        }
+
+        if (_chosen.TryGetValue(key, out var chosen))
+        {
+            return chosen;
+        }
+
         chosen = new (Ballot, int)[_bounds.Slots];
         var votes = new List<(Slot Slot, Ballot Ballot, int Value)>();
-        for (var node = 0; node < _bounds.Nodes; node++) votes.AddRange(DiskOf(state, node).Votes);
-        foreach (var quorum in votes.GroupBy(v => v).Where(g => g.Count() >= Quorum).Select(g => g.Key).OrderBy(v => v.Ballot))
+        for (var node = 0; node < _bounds.Nodes; node++)
+        {
+            votes.AddRange(DiskOf(state, node).Votes);
+        }
+
+        foreach (
+            var quorum in votes
+                .GroupBy(v => v)
+                .Where(g => g.Count() >= Quorum)
+                .Select(g => g.Key)
+                .OrderBy(v => v.Ballot)
+        )
         {
             ref var slot = ref chosen[quorum.Slot.Number - 1];
-            if (slot.Value == 0) slot = (quorum.Ballot, quorum.Value);
-            else if (slot.Value != quorum.Value) throw new ViolationException("agreement", $"{quorum.Slot} chosen under {slot.Ballot} and differently under {quorum.Ballot}");
+            if (slot.Value == 0)
+            {
+                slot = (quorum.Ballot, quorum.Value);
+            }
+            else if (slot.Value != quorum.Value)
+            {
+                throw new ViolationException(
+                    "agreement",
+                    $"{quorum.Slot} chosen under {slot.Ballot} and differently under {quorum.Ballot}"
+                );
+            }
         }
 
         return _chosen[key] = chosen;
     }
 
-    /// <summary>Checks that each slot has one chosen value, and that every quorum of acceptors has a member that would report it in a promise.</summary>
+    /// <summary>
+    /// Checks that each slot has one chosen value, and that every quorum of acceptors has a member that would report it
+    /// in a promise.
+    /// </summary>
     private void CheckChosen(ReadOnlySpan<int> state)
     {
         var chosen = Chosen(state);
         for (var slot = 0; slot < chosen.Length; slot++)
         {
-            if (chosen[slot].Value == 0) continue;
+            if (chosen[slot].Value == 0)
+            {
+                continue;
+            }
+
             var ignorant = 0;
             for (var node = 0; node < _bounds.Nodes; node++)
             {
                 var held = _roles[state[(node * PerNode) + (int)Role.Acceptor]].Votes[slot];
-                if (held.Value != chosen[slot].Value || held.Ballot < chosen[slot].Ballot) ignorant++;
+                if (held.Value != chosen[slot].Value || held.Ballot < chosen[slot].Ballot)
+                {
+                    ignorant++;
+                }
             }
 
-            if (ignorant >= Quorum) throw new ViolationException("chosen value lost", $"#{slot + 1} is held by {_bounds.Nodes - ignorant} acceptors");
+            if (ignorant >= Quorum)
+            {
+                throw new ViolationException(
+                    "chosen value lost",
+                    $"#{slot + 1} is held by {_bounds.Nodes - ignorant} acceptors"
+                );
+            }
         }
     }
 
-    /// <summary>Checks that a node uses a ballot once, leads under it once, and has the promises of a quorum on disk when it begins to lead.</summary>
+    /// <summary>
+    /// Checks that a node uses a ballot once, leads under it once, and has the promises of a quorum on disk when it
+    /// begins to lead.
+    /// </summary>
     private void CheckProposer(ReadOnlySpan<int> state, RoleState before, Outcome outcome)
     {
-        var (node, next) = (before.Node, outcome.Next);
-        if (next.Ballot != before.Ballot && IsOnNetwork(state, l => l.From == node && l.Message is Prepare p && p.Ballot == next.Ballot))
+        var node = before.Node;
+        var next = outcome.Next;
+        if (
+            next.Ballot != before.Ballot
+            && IsOnNetwork(state, l => l.From == node && l.Message is Prepare p && p.Ballot == next.Ballot)
+        )
         {
-            throw new ViolationException("ballot used twice", $"n{node + 1} prepares {next.Ballot} again after a restart");
+            throw new ViolationException(
+                "ballot used twice",
+                $"n{node + 1} prepares {next.Ballot} again after a restart"
+            );
         }
 
-        if (next.Phase != ProposerPhase.Leading || (before.Phase == ProposerPhase.Leading && before.Ballot == next.Ballot)) return;
+        if (
+            next.Phase != ProposerPhase.Leading
+            || (before.Phase == ProposerPhase.Leading && before.Ballot == next.Ballot)
+        )
+        {
+            return;
+        }
+
         if (IsOnNetwork(state, l => l.From == node && l.Message is Accept a && a.Ballot == next.Ballot))
         {
             throw new ViolationException("led twice under one ballot", $"n{node + 1} under {next.Ballot}");
         }
 
         var promised = 0;
-        for (var other = 0; other < _bounds.Nodes; other++) promised += DiskOf(state, other).Promised >= next.Ballot ? 1 : 0;
-        if (promised < Quorum) throw new ViolationException("leads without a quorum", $"n{node + 1} under {next.Ballot}, promised on {promised} disks");
+        for (var other = 0; other < _bounds.Nodes; other++)
+        {
+            promised += DiskOf(state, other).Promised >= next.Ballot ? 1 : 0;
+        }
+
+        if (promised < Quorum)
+        {
+            throw new ViolationException(
+                "leads without a quorum",
+                $"n{node + 1} under {next.Ballot}, promised on {promised} disks"
+            );
+        }
     }
 
     private bool IsOnNetwork(ReadOnlySpan<int> state, Func<Letter, bool> condition)
@@ -76,13 +151,18 @@ internal sealed partial class World
         return _found.Exists(l => condition(_letters[l]));
     }
 
-    /// <summary>Checks that a node writes no vote below a ballot that it has promised or accepted in messages.</summary>
+    /// <summary>
+    /// Checks that a node writes no vote below a ballot that it has promised or accepted in messages.
+    /// </summary>
     private void CheckHanded(ReadOnlySpan<int> state, int node, JournalRecord record)
     {
         var said = _ballots[state[(node * PerNode) + Said]];
         if (record is AcceptRecord r && r.Ballot < said)
         {
-            throw new ViolationException("vote below what was promised to others", $"n{node + 1} {r.Ballot} at {r.Slot} after {said}");
+            throw new ViolationException(
+                "vote below what was promised to others",
+                $"n{node + 1} {r.Ballot} at {r.Slot} after {said}"
+            );
         }
     }
 
@@ -111,11 +191,26 @@ internal sealed partial class World
     private void CheckSaid(Span<int> state, Letter letter, Ballot ballot)
     {
         ref var said = ref state[(letter.From * PerNode) + Said];
-        if (ballot < _ballots[said]) throw new ViolationException("promise taken back", $"n{letter.From + 1} says {ballot} after {_ballots[said]}");
+        if (ballot < _ballots[said])
+        {
+            throw new ViolationException(
+                "promise taken back",
+                $"n{letter.From + 1} says {ballot} after {_ballots[said]}"
+            );
+        }
+
         var onDisk = DiskOf(state, letter.From).Promised;
-        if (onDisk < ballot) throw new ViolationException("said before durable", $"{letter}, on disk {onDisk}");
+        if (onDisk < ballot)
+        {
+            throw new ViolationException("said before durable", $"{letter}, on disk {onDisk}");
+        }
+
         said = _ballots.IndexOf(ballot);
-        if (said >= 0) return;
+        if (said >= 0)
+        {
+            return;
+        }
+
         said = _ballots.Count;
         _ballots.Add(ballot);
     }
@@ -127,15 +222,27 @@ internal sealed partial class World
         for (var slot = m.First; slot < m.First + m.Count; slot = slot.Next)
         {
             var index = (int)slot.Number - 1;
-            var kept = disk.Votes.Any(v => v.Slot == slot && v.Ballot == m.Ballot) || (chosen[index].Value != 0 && disk.Held[index].Value == chosen[index].Value);
-            if (!kept) throw new ViolationException("said before durable", $"n{node + 1} accepted {slot} under {m.Ballot}, which is not on its disk");
+            var kept =
+                disk.Votes.Any(v => v.Slot == slot && v.Ballot == m.Ballot)
+                || (chosen[index].Value != 0 && disk.Held[index].Value == chosen[index].Value);
+            if (!kept)
+            {
+                throw new ViolationException(
+                    "said before durable",
+                    $"n{node + 1} accepted {slot} under {m.Ballot}, which is not on its disk"
+                );
+            }
         }
     }
 
     /// <summary>Checks that a leader proposes one value per slot and ballot.</summary>
     private void CheckProposed(ReadOnlySpan<int> state, Letter letter, Accept m)
     {
-        if (!IsOnNetwork(state, l => l.Message is Accept other && other.Ballot == m.Ballot && Differ(m, other))) return;
+        if (!IsOnNetwork(state, l => l.Message is Accept other && other.Ballot == m.Ballot && Differ(m, other)))
+        {
+            return;
+        }
+
         throw new ViolationException("two values under one ballot", letter.ToString());
     }
 
@@ -144,7 +251,10 @@ internal sealed partial class World
         for (var i = 0; i < a.Values.Length; i++)
         {
             var j = a.First + i - b.First;
-            if (j >= 0 && j < b.Values.Length && !a.Values[i].Equals(b.Values[(int)j])) return true;
+            if (j >= 0 && j < b.Values.Length && !a.Values[i].Equals(b.Values[(int)j]))
+            {
+                return true;
+            }
         }
 
         return false;
@@ -152,11 +262,18 @@ internal sealed partial class World
 
     private void CheckAnnounced(ReadOnlySpan<int> state, Letter letter, Slot through)
     {
-        if (through == Slot.Zero) return;
+        if (through == Slot.Zero)
+        {
+            return;
+        }
+
         var chosen = Chosen(state);
         for (var slot = 0; slot < through.Number; slot++)
         {
-            if (chosen[slot].Value == 0) throw new ViolationException("announced what is not chosen", $"{letter}, but #{slot + 1} is not");
+            if (chosen[slot].Value == 0)
+            {
+                throw new ViolationException("announced what is not chosen", $"{letter}, but #{slot + 1} is not");
+            }
         }
     }
 
@@ -164,9 +281,20 @@ internal sealed partial class World
     private void CheckDelivered(ReadOnlySpan<int> state, RoleState before, Outcome outcome, Slot slot, int value)
     {
         var place = before.Delivered + 1 + Array.FindIndex(outcome.Delivered, d => d == (slot, value));
-        if (slot != place) throw new ViolationException("applied out of order", $"n{before.Node + 1} at {slot} instead of {place}");
+        if (slot != place)
+        {
+            throw new ViolationException("applied out of order", $"n{before.Node + 1} at {slot} instead of {place}");
+        }
+
         var chosen = Chosen(state)[slot.Number - 1].Value;
-        if (chosen == 0) throw new ViolationException("applied what is not chosen", $"n{before.Node + 1} at {slot}");
-        if (chosen != value) throw new ViolationException("applied another value than the chosen", $"n{before.Node + 1} at {slot}");
+        if (chosen == 0)
+        {
+            throw new ViolationException("applied what is not chosen", $"n{before.Node + 1} at {slot}");
+        }
+
+        if (chosen != value)
+        {
+            throw new ViolationException("applied another value than the chosen", $"n{before.Node + 1} at {slot}");
+        }
     }
 }

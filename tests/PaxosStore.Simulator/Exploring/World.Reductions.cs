@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>
-/// Merges states that differ only in parts without any further effect. The arguments rely on the rules of the product, so mutants are explored without these
-/// reductions.
+/// Merges states that differ only in parts without any further effect. The arguments rely on the rules of the product,
+/// so mutants are explored without these reductions.
 /// </summary>
 internal sealed partial class World
 {
@@ -16,25 +16,41 @@ internal sealed partial class World
     /// <summary>Removes everything from a state that can have no further effect.</summary>
     private void Forget(Span<int> state)
     {
-        if (!Reduces) return;
+        if (!Reduces)
+        {
+            return;
+        }
+
         for (var node = 0; node < _bounds.Nodes; node++)
         {
-            if (IsRetired(state, node)) state[node * PerNode] = _idle[node];
+            if (IsRetired(state, node))
+            {
+                state[node * PerNode] = _idle[node];
+            }
         }
 
         _kept.Clear();
         ListNetwork(state[Network]);
         foreach (var id in _onNetwork)
         {
-            if (!IsVain(state, _letters[id]) && !IsVoid(state, _letters[id])) _kept.Add(id);
+            if (!IsVain(state, _letters[id]) && !IsVoid(state, _letters[id]))
+            {
+                _kept.Add(id);
+            }
         }
 
-        if (_kept.Count < _onNetwork.Count) state[Network] = _networks.Of(_kept);
+        if (_kept.Count < _onNetwork.Count)
+        {
+            state[Network] = _networks.Of(_kept);
+        }
     }
 
-    /// <summary>Whether a proposer has no further effect: it neither leads nor prepares, and can't try again within the bounds.</summary>
+    /// <summary>
+    /// Whether a proposer has no further effect: it neither leads nor prepares, and can't try again within the bounds.
+    /// </summary>
     private bool IsRetired(ReadOnlySpan<int> state, int node) =>
-        _roles[state[node * PerNode]].Phase == ProposerPhase.Idle && (node >= _bounds.Candidates || Left(state, Happening.Elects) == 0);
+        _roles[state[node * PerNode]].Phase == ProposerPhase.Idle
+        && (node >= _bounds.Candidates || Left(state, Happening.Elects) == 0);
 
     private bool IsAt(ReadOnlySpan<int> state, Ballot ballot)
     {
@@ -43,14 +59,22 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether a message to a proposer can have no effect. A proposer prepares a ballot once and leads under it once, so promises and votes for any ballot but
-    /// its current one come too late for ever. Their round is not new to it, because its own promise came first. Refusals only report rounds, which matter only
-    /// to a further attempt.
+    /// Whether a message to a proposer can have no effect. A proposer prepares a ballot once and leads under it once,
+    /// so promises and votes for any ballot but its current one come too late for ever. Their round is not new to it,
+    /// because its own promise came first. Refusals only report rounds, which matter only to a further attempt.
     /// </summary>
     private bool IsVain(ReadOnlySpan<int> state, Letter letter)
     {
-        if (!Reduces || letter.Receiver != Role.Proposer) return false;
-        if (IsRetired(state, letter.To)) return true;
+        if (!Reduces || letter.Receiver != Role.Proposer)
+        {
+            return false;
+        }
+
+        if (IsRetired(state, letter.To))
+        {
+            return true;
+        }
+
         var proposer = _roles[state[letter.To * PerNode]];
         var isLast = Left(state, Happening.Elects) == 0;
         return letter.Message switch
@@ -64,13 +88,24 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether a message to an acceptor can have no effect: the acceptor has promised a higher ballot and can't forget that in a crash, so it can only refuse,
-    /// and the proposer has given up that ballot.
+    /// Whether a message to an acceptor can have no effect: the acceptor has promised a higher ballot and can't forget
+    /// that in a crash, so it can only refuse, and the proposer has given up that ballot.
     /// </summary>
     private bool IsVoid(ReadOnlySpan<int> state, Letter letter)
     {
-        if (letter.Receiver != Role.Acceptor || Left(state, Happening.Elects) > 0 || MayCrash(state, letter.To)) return false;
-        var ballot = letter.Message switch { Prepare m => m.Ballot, Accept m => m.Ballot, _ => Ballot.None };
-        return ballot != Ballot.None && _roles[state[(letter.To * PerNode) + (int)Role.Acceptor]].Promised > ballot && !IsAt(state, ballot);
+        if (letter.Receiver != Role.Acceptor || Left(state, Happening.Elects) > 0 || MayCrash(state, letter.To))
+        {
+            return false;
+        }
+
+        var ballot = letter.Message switch
+        {
+            Prepare m => m.Ballot,
+            Accept m => m.Ballot,
+            _ => Ballot.None,
+        };
+        return ballot != Ballot.None
+            && _roles[state[(letter.To * PerNode) + (int)Role.Acceptor]].Promised > ballot
+            && !IsAt(state, ballot);
     }
 }

@@ -15,9 +15,10 @@ internal enum Happening
     Durable,
 
     /// <summary>
-    /// A node dies and starts again, and so many of its pending records survive. A node that is down behaves like one that does nothing, so the explorer needs no
-    /// state for it. This also covers a death between two effects of a step: an unsent message is like one that never arrives, and a record not yet written like
-    /// one that does not survive.
+    /// A node dies and starts again, and so many of its pending records survive. A node that is down behaves like one
+    /// that does nothing, so the explorer needs no state for it. This also covers a death between two effects of a
+    /// step: an unsent message is like one that never arrives, and a record not yet written like one that does not
+    /// survive.
     /// </summary>
     Crashes,
 
@@ -34,13 +35,14 @@ internal readonly record struct Happened(Happening Kind, int Node, int Argument)
 {
     public uint Packed => ((uint)Kind << 28) | ((uint)Node << 24) | (uint)Argument;
 
-    public static Happened Unpack(uint packed) => new((Happening)(packed >> 28), (int)(packed >> 24) & 15, (int)(packed & 0xFFFFFF));
+    public static Happened Unpack(uint packed) =>
+        new((Happening)(packed >> 28), (int)(packed >> 24) & 15, (int)(packed & 0xFFFFFF));
 }
 
 /// <summary>
-/// Some nodes, their disks and the network between them. A state is a row of numbers. For each node: its three roles, its disk, its pending records, the highest
-/// ballot that it has promised or accepted in messages, and the messages between its roles. Then follow the network, the steps taken out of the bounds, and the
-/// nodes that may crash.
+/// Some nodes, their disks and the network between them. A state is a row of numbers. For each node: its three roles,
+/// its disk, its pending records, the highest ballot that it has promised or accepted in messages, and the messages
+/// between its roles. Then follow the network, the steps taken out of the bounds, and the nodes that may crash.
 /// </summary>
 internal sealed partial class World
 {
@@ -63,12 +65,16 @@ internal sealed partial class World
 
     public World(Bounds bounds, SafetyRules rules)
     {
-        (_bounds, _rules) = (bounds, rules);
+        _bounds = bounds;
+        _rules = rules;
         var fingerprint = new Fingerprint(rules);
         _letters = new Letters(fingerprint);
         _roles = new Roles(bounds, rules, _letters, fingerprint);
         _disks = new Disks(fingerprint, _roles);
-        _idle = [.. Enumerable.Range(0, bounds.Nodes).Select(n => _roles.Start(n, Role.Proposer, _disks.First(n), 0).Id)];
+        _idle =
+        [
+            .. Enumerable.Range(0, bounds.Nodes).Select(n => _roles.Start(n, Role.Proposer, _disks.First(n), 0).Id),
+        ];
     }
 
     /// <summary>How many numbers make up a state.</summary>
@@ -77,7 +83,9 @@ internal sealed partial class World
     /// <summary>If set, receives a line for everything that a step does.</summary>
     public Action<string>? Tell { get; set; }
 
-    public string Sizes => $"{_roles.Count:N0} states of roles by {_roles.Tried:N0} steps of the machines, {_networks.Count:N0} states of the network";
+    public string Sizes =>
+        $"{_roles.Count:N0} states of roles by {_roles.Tried:N0} steps of the machines, {_networks.Count:N0} "
+        + "states of the network";
 
     private int Network => _bounds.Nodes * PerNode;
 
@@ -86,35 +94,58 @@ internal sealed partial class World
     private int Doomed => Network + 2;
 
     /// <summary>
-    /// The first states: one for each choice of nodes that may crash. The choice comes first, because the writes of all other nodes may complete at any time
-    /// without a difference (see <see cref="Settle"/>).
+    /// The first states: one for each choice of nodes that may crash. The choice comes first, because the writes of all
+    /// other nodes may complete at any time without a difference (see <see cref="Settle"/>).
     /// </summary>
     public IEnumerable<int[]> Begin()
     {
         for (var doomed = 0; doomed < 1 << _bounds.Nodes; doomed++)
         {
-            if (System.Numerics.BitOperations.PopCount((uint)doomed) != Math.Min(_bounds.Crashes, _bounds.Nodes)) continue;
+            if (System.Numerics.BitOperations.PopCount((uint)doomed) != Math.Min(_bounds.Crashes, _bounds.Nodes))
+            {
+                continue;
+            }
+
             var state = new int[Width];
             state[Doomed] = doomed;
-            for (var node = 0; node < _bounds.Nodes; node++) Start(state, node, _disks.First(node), 0);
+            for (var node = 0; node < _bounds.Nodes; node++)
+            {
+                Start(state, node, _disks.First(node), 0);
+            }
+
             yield return state;
         }
     }
 
-    /// <summary>The part of a state that clients can observe: the chosen values, and how many of them each node has applied.</summary>
+    /// <summary>
+    /// The part of a state that clients can observe: the chosen values, and how many of them each node has applied.
+    /// </summary>
     public string Result(ReadOnlySpan<int> state)
     {
         var result = string.Join(' ', Chosen(state).Select(c => c.Value == 0 ? "-" : $"{c.Ballot}"));
-        for (var node = 0; node < _bounds.Nodes; node++) result += $" n{node + 1} {_roles[state[(node * PerNode) + (int)Role.Learner]].Delivered}";
+        for (var node = 0; node < _bounds.Nodes; node++)
+        {
+            result += $" n{node + 1} {_roles[state[(node * PerNode) + (int)Role.Learner]].Delivered}";
+        }
+
         return result;
     }
 
     private void Start(Span<int> state, int node, DiskState disk, int clock)
     {
         var own = state[(node * PerNode)..];
-        for (var role = Role.Proposer; role <= Role.Learner; role++) own[(int)role] = _roles.Start(node, role, disk, clock).Id;
-        (own[Disk], own[Pending], own[Lanes]) = (disk.Id, 0, 0);
-        foreach (var letter in _roles.RecoveredLog(node, disk)) Enqueue(state, letter);
+        for (var role = Role.Proposer; role <= Role.Learner; role++)
+        {
+            own[(int)role] = _roles.Start(node, role, disk, clock).Id;
+        }
+
+        own[Disk] = disk.Id;
+        own[Pending] = 0;
+        own[Lanes] = 0;
+        foreach (var letter in _roles.RecoveredLog(node, disk))
+        {
+            Enqueue(state, letter);
+        }
     }
 
     // Possible steps.
@@ -127,31 +158,64 @@ internal sealed partial class World
         foreach (var id in _onNetwork)
         {
             var letter = _letters[id];
-            if (IsVain(state, letter)) continue;
+            if (IsVain(state, letter))
+            {
+                continue;
+            }
+
             var receiver = _roles[state[(letter.To * PerNode) + (int)letter.Receiver]];
-            if (!_roles.Receive(receiver, letter).IsNothing(receiver)) happenings.Add(new Happened(Happening.Arrives, letter.To, id));
+            if (!_roles.Receive(receiver, letter).IsNothing(receiver))
+            {
+                happenings.Add(new Happened(Happening.Arrives, letter.To, id));
+            }
         }
 
         for (var node = 0; node < _bounds.Nodes; node++)
         {
             var own = state.Slice(node * PerNode, PerNode);
-            if (own[Pending] != 0) happenings.Add(new Happened(Happening.Durable, node, 0));
-            if (own[Lanes] != 0) AddLanes(node, own[Lanes], happenings);
+            if (own[Pending] != 0)
+            {
+                happenings.Add(new Happened(Happening.Durable, node, 0));
+            }
+
+            if (own[Lanes] != 0)
+            {
+                AddLanes(node, own[Lanes], happenings);
+            }
+
             if (MayCrash(state, node))
             {
-                for (var kept = PendingRecords(own[Pending]); kept >= 0; kept--) happenings.Add(new Happened(Happening.Crashes, node, kept));
+                for (var kept = PendingRecords(own[Pending]); kept >= 0; kept--)
+                {
+                    happenings.Add(new Happened(Happening.Crashes, node, kept));
+                }
             }
 
             var leads = _roles[own[0]].Phase == ProposerPhase.Leading;
-            if (!leads && node < _bounds.Candidates && Left(state, Happening.Elects) > 0) happenings.Add(new Happened(Happening.Elects, node, 0));
-            if (leads && Left(state, Happening.Commands) > 0) happenings.Add(new Happened(Happening.Commands, node, 0));
-            if (Left(state, Happening.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0) happenings.Add(new Happened(Happening.Fetches, node, 0));
+            if (!leads && node < _bounds.Candidates && Left(state, Happening.Elects) > 0)
+            {
+                happenings.Add(new Happened(Happening.Elects, node, 0));
+            }
+
+            if (leads && Left(state, Happening.Commands) > 0)
+            {
+                happenings.Add(new Happened(Happening.Commands, node, 0));
+            }
+
+            if (Left(state, Happening.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0)
+            {
+                happenings.Add(new Happened(Happening.Fetches, node, 0));
+            }
         }
     }
 
     private void ListNetwork(int network)
     {
-        if (network == _listed) return;
+        if (network == _listed)
+        {
+            return;
+        }
+
         _onNetwork.Clear();
         _networks.List(network, _onNetwork);
         _listed = network;
@@ -162,30 +226,40 @@ internal sealed partial class World
         var lane = -1;
         foreach (var id in _sequences[lanes])
         {
-            if (_letters[id].Lane == lane) continue;
+            if (_letters[id].Lane == lane)
+            {
+                continue;
+            }
+
             lane = _letters[id].Lane;
             happenings.Add(new Happened(Happening.Passes, node, id));
         }
     }
 
-    private bool MayCrash(ReadOnlySpan<int> state, int node) => Left(state, Happening.Crashes) > 0 && (state[Doomed] & (1 << node)) != 0;
+    private bool MayCrash(ReadOnlySpan<int> state, int node) =>
+        Left(state, Happening.Crashes) > 0 && (state[Doomed] & (1 << node)) != 0;
 
     private int Left(ReadOnlySpan<int> state, Happening kind) => Most(kind) - ((state[Spent] >> Shift(kind)) & 255);
 
-    private int Most(Happening kind) => kind switch
-    {
-        Happening.Elects => _bounds.Ballots,
-        Happening.Crashes => _bounds.Crashes,
-        Happening.Fetches => _bounds.Fetches,
-        _ => _bounds.Commands,
-    };
+    private int Most(Happening kind) =>
+        kind switch
+        {
+            Happening.Elects => _bounds.Ballots,
+            Happening.Crashes => _bounds.Crashes,
+            Happening.Fetches => _bounds.Fetches,
+            _ => _bounds.Commands,
+        };
 
     private static int Shift(Happening kind) => ((int)kind - (int)Happening.Crashes) * 8;
 
     private int PendingRecords(int pending)
     {
         var count = 0;
-        foreach (var unit in _sequences[pending]) count += _sequences[unit][0];
+        foreach (var unit in _sequences[pending])
+        {
+            count += _sequences[unit][0];
+        }
+
         return count;
     }
 
@@ -194,18 +268,37 @@ internal sealed partial class World
     /// <summary>Carries out a step. Throws <see cref="ViolationException"/> when an invariant fails.</summary>
     public void Do(Span<int> state, Happened happened)
     {
-        var (kind, node) = (happened.Kind, happened.Node);
+        var kind = happened.Kind;
+        var node = happened.Node;
         Tell?.Invoke(Describe(happened));
-        if (kind >= Happening.Crashes) state[Spent] += 1 << Shift(kind);
+        if (kind >= Happening.Crashes)
+        {
+            state[Spent] += 1 << Shift(kind);
+        }
+
         switch (kind)
         {
-            case Happening.Arrives: Receive(state, _letters[happened.Argument]); break;
-            case Happening.Passes: Pass(state, node, happened.Argument); break;
-            case Happening.Durable: MakeDurable(state, node); break;
-            case Happening.Crashes: Crash(state, node, happened.Argument); break;
-            case Happening.Elects: Work(state, node, Role.Proposer, Cause.Elect); break;
-            case Happening.Fetches: Work(state, node, Role.Learner, Cause.Fetch); break;
-            default: Work(state, node, Role.Proposer, Cause.Command); break;
+            case Happening.Arrives:
+                Receive(state, _letters[happened.Argument]);
+                break;
+            case Happening.Passes:
+                Pass(state, node, happened.Argument);
+                break;
+            case Happening.Durable:
+                MakeDurable(state, node);
+                break;
+            case Happening.Crashes:
+                Crash(state, node, happened.Argument);
+                break;
+            case Happening.Elects:
+                Work(state, node, Role.Proposer, Cause.Elect);
+                break;
+            case Happening.Fetches:
+                Work(state, node, Role.Learner, Cause.Fetch);
+                break;
+            default:
+                Work(state, node, Role.Proposer, Cause.Command);
+                break;
         }
 
         Settle(state, node);
@@ -214,16 +307,26 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Does at once what need not wait. If a node will not crash any more, a completed write only adds to its disk and releases messages. Every step that was
-    /// possible before the write is possible after it, with the same result, so the explorer need not try both orders.
+    /// Does at once what need not wait. If a node will not crash any more, a completed write only adds to its disk and
+    /// releases messages. Every step that was possible before the write is possible after it, with the same result, so
+    /// the explorer need not try both orders.
     /// </summary>
     private void Settle(Span<int> state, int node)
     {
         while (true)
         {
-            if (!_bounds.RolesApart && state[(node * PerNode) + Lanes] is var lanes and not 0) Pass(state, node, _sequences[lanes][0]);
-            else if (state[(node * PerNode) + Pending] != 0 && !_bounds.Plain && !MayCrash(state, node)) MakeDurable(state, node);
-            else return;
+            if (!_bounds.RolesApart && state[(node * PerNode) + Lanes] is var lanes and not 0)
+            {
+                Pass(state, node, _sequences[lanes][0]);
+            }
+            else if (state[(node * PerNode) + Pending] != 0 && !_bounds.Plain && !MayCrash(state, node))
+            {
+                MakeDurable(state, node);
+            }
+            else
+            {
+                return;
+            }
         }
     }
 
@@ -252,7 +355,10 @@ internal sealed partial class World
             for (var other = Role.Proposer; other <= Role.Learner; other++)
             {
                 ref var id = ref state[(node * PerNode) + (int)other];
-                if (other != role) id = _roles.Do(_roles[id], Cause.Time).Next.Id;
+                if (other != role)
+                {
+                    id = _roles.Do(_roles[id], Cause.Time).Next.Id;
+                }
             }
         }
 
@@ -260,46 +366,97 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Carries out an outcome as a driver must: first the records, then the messages that may leave at once, then those that wait for the disk.
+    /// Carries out an outcome as a driver must: first the records, then the messages that may leave at once, then those
+    /// that wait for the disk.
     /// </summary>
     private void Perform(Span<int> state, RoleState before, Outcome outcome)
     {
         var node = before.Node;
-        if (outcome.Broken is { } broken) throw new ViolationException("core invariant", $"n{node + 1} {broken}");
+        if (outcome.Broken is { } broken)
+        {
+            throw new ViolationException("core invariant", $"n{node + 1} {broken}");
+        }
+
         state[(node * PerNode) + (int)before.Role] = outcome.Next.Id;
-        if (before.Role == Role.Proposer) CheckProposer(state, before, outcome);
+        if (before.Role == Role.Proposer)
+        {
+            CheckProposer(state, before, outcome);
+        }
+
         HandOver(state, node, outcome);
-        foreach (var letter in outcome.Now) Send(state, letter);
-        foreach (var (slot, value) in outcome.Delivered) CheckDelivered(state, before, outcome, slot, value);
+        foreach (var letter in outcome.Now)
+        {
+            Send(state, letter);
+        }
+
+        foreach (var (slot, value) in outcome.Delivered)
+        {
+            CheckDelivered(state, before, outcome, slot, value);
+        }
     }
 
     private void HandOver(Span<int> state, int node, Outcome outcome)
     {
-        if (outcome.Records.Length == 0 && outcome.AfterDurable.Length == 0) return;
-        foreach (var record in outcome.Records) CheckHanded(state, node, record);
-        ref var pending = ref state[(node * PerNode) + Pending];
-        if (outcome.Records.Length == 0 && pending == 0)
+        if (outcome.Records.Length == 0 && outcome.AfterDurable.Length == 0)
         {
-            foreach (var letter in outcome.AfterDurable) Send(state, letter);
             return;
         }
 
-        if (IsRepeat(state, outcome, _sequences[pending])) return;
-        var unit = _sequences.Of([outcome.Records.Length, .. outcome.Records.Select(_disks.IdOf), .. outcome.AfterDurable.Select(l => l.Id)]);
+        foreach (var record in outcome.Records)
+        {
+            CheckHanded(state, node, record);
+        }
+
+        ref var pending = ref state[(node * PerNode) + Pending];
+        if (outcome.Records.Length == 0 && pending == 0)
+        {
+            foreach (var letter in outcome.AfterDurable)
+            {
+                Send(state, letter);
+            }
+
+            return;
+        }
+
+        if (IsRepeat(state, outcome, _sequences[pending]))
+        {
+            return;
+        }
+
+        var unit = _sequences.Of([
+            outcome.Records.Length,
+            .. outcome.Records.Select(_disks.IdOf),
+            .. outcome.AfterDurable.Select(l => l.Id),
+        ]);
         pending = _sequences.Of([.. _sequences[pending], unit]);
     }
 
     /// <summary>
-    /// Whether an outcome only repeats messages that are on the network or will be. The explorer can skip it, because the network repeats every message anyway.
+    /// Whether an outcome only repeats messages that are on the network or will be. The explorer can skip it, because
+    /// the network repeats every message anyway.
     /// </summary>
     private bool IsRepeat(Span<int> state, Outcome outcome, int[] pending)
     {
-        if (outcome.Records.Length > 0) return false;
+        if (outcome.Records.Length > 0)
+        {
+            return false;
+        }
+
         foreach (var letter in outcome.AfterDurable)
         {
-            if (letter.IsLocal) return false;
-            if (_networks.Contains(state[Network], letter.Id)) CheckSent(state, letter);
-            else if (!Array.Exists(pending, u => _sequences[u].AsSpan(1 + _sequences[u][0]).Contains(letter.Id))) return false;
+            if (letter.IsLocal)
+            {
+                return false;
+            }
+
+            if (_networks.Contains(state[Network], letter.Id))
+            {
+                CheckSent(state, letter);
+            }
+            else if (!Array.Exists(pending, u => _sequences[u].AsSpan(1 + _sequences[u][0]).Contains(letter.Id)))
+            {
+                return false;
+            }
         }
 
         return true;
@@ -311,8 +468,15 @@ internal sealed partial class World
         var units = _sequences[own[Pending]];
         own[Pending] = _sequences.Of(units.AsSpan(1));
         var unit = _sequences[units[0]];
-        for (var i = 1; i <= unit[0]; i++) Write(own, node, unit[i]);
-        foreach (var letter in unit.AsSpan(1 + unit[0])) Send(state, _letters[letter]);
+        for (var i = 1; i <= unit[0]; i++)
+        {
+            Write(own, node, unit[i]);
+        }
+
+        foreach (var letter in unit.AsSpan(1 + unit[0]))
+        {
+            Send(state, _letters[letter]);
+        }
     }
 
     private void Write(Span<int> own, int node, int record)
@@ -328,7 +492,10 @@ internal sealed partial class World
         {
             foreach (var record in _sequences[unit].AsSpan(1, _sequences[unit][0]))
             {
-                if (kept-- > 0) Write(own, node, record);
+                if (kept-- > 0)
+                {
+                    Write(own, node, record);
+                }
             }
         }
 
@@ -339,8 +506,14 @@ internal sealed partial class World
     {
         CheckSent(state, letter);
         Tell?.Invoke($"    {letter}");
-        if (letter.IsLocal) Enqueue(state, letter);
-        else state[Network] = _networks.With(state[Network], letter.Id);
+        if (letter.IsLocal)
+        {
+            Enqueue(state, letter);
+        }
+        else
+        {
+            state[Network] = _networks.With(state[Network], letter.Id);
+        }
     }
 
     private void Enqueue(Span<int> state, Letter letter)
@@ -349,7 +522,11 @@ internal sealed partial class World
         var content = _sequences[lanes];
 
         // Repeats from the network could fill the lane for ever, so only one copy of a message may wait.
-        if (Array.IndexOf(content, letter.Id) >= 0) return;
+        if (Array.IndexOf(content, letter.Id) >= 0)
+        {
+            return;
+        }
+
         var at = Array.FindLastIndex(content, l => _letters[l].Lane <= letter.Lane) + 1;
         lanes = _sequences.Of([.. content[..at], letter.Id, .. content[at..]]);
     }
@@ -361,7 +538,8 @@ internal sealed partial class World
         {
             Happening.Arrives or Happening.Passes => $"arrives: {_letters[happened.Argument]}",
             Happening.Durable => $"{node}'s disk completes a write",
-            Happening.Crashes => $"{node} dies, {happened.Argument} records on their way to the disk survive, and starts again",
+            Happening.Crashes =>
+                $"{node} dies, {happened.Argument} records on their way to the disk survive, and starts again",
             Happening.Elects => $"{node} tries to lead",
             Happening.Fetches => $"{node}'s learner asks a peer for what it misses",
             _ => $"a client's command reaches {node}",

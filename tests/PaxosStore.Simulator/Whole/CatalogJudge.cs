@@ -3,12 +3,15 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Compares what the store holds for Consul's API with the <see cref="ModelCatalog"/>, and demands that each change wakes the queries whose answers it changes.
+/// Compares what the store holds for Consul's API with the <see cref="ModelCatalog"/>, and demands that each change
+/// wakes the queries whose answers it changes.
 /// </summary>
 internal sealed class CatalogJudge(Model model)
 {
     // The part of the store's key space that holds checks, withheld locks and runners.
-    private static readonly RangeOp Timed = new(new KeyRange("c"u8.ToArray(), "s"u8.ToArray()) { Space = KeySpace.Catalog });
+    private static readonly RangeOp Timed = new(
+        new KeyRange("c"u8.ToArray(), "s"u8.ToArray()) { Space = KeySpace.Catalog }
+    );
 
     // The answer of each query at the last look, and the store's revision then.
     private readonly Dictionary<string, (string Answer, long Revision)> _answers = [];
@@ -18,11 +21,18 @@ internal sealed class CatalogJudge(Model model)
     {
         var times = model.Timers.Select(t => t.Until).Order().ToList();
         var next = times.Count == 0 || times[0] == TimeSpan.MaxValue ? (TimeSpan?)null : times[0];
-        HistoryJudge.Check(view.NextLeaseDeadline == next, "next deadline differs from the log",
-            $"at #{view.AppliedSlot}, log time {view.LogTime}, it is {view.NextLeaseDeadline}, not {next}, after\n{Commands()}");
+        HistoryJudge.Check(
+            view.NextLeaseDeadline == next,
+            "next deadline differs from the log",
+            $"at #{view.AppliedSlot}, log time {view.LogTime}, it is {view.NextLeaseDeadline}, not {next}, "
+                + $"after\n{Commands()}"
+        );
 
         // At equal deadlines the store goes by lease ids, which it does not show to clients.
-        if (times.Distinct().Count() < times.Count) model.Catalog.ChosenIds = view.Range(Timed).Kvs.ToDictionary(kv => ReplyText.Text(kv.Key), kv => kv.Lease);
+        if (times.Distinct().Count() < times.Count)
+        {
+            model.Catalog.ChosenIds = view.Range(Timed).Kvs.ToDictionary(kv => ReplyText.Text(kv.Key), kv => kv.Lease);
+        }
     }
 
     private string Commands() => string.Join('\n', model.Last.Outcomes.Select(o => ReplyText.Record(o.Asked.Command)));
@@ -30,49 +40,88 @@ internal sealed class CatalogJudge(Model model)
     /// <summary>Compares everything in a state of the last slot.</summary>
     public void Look(int index, KvView view)
     {
-        var (catalog, held) = (new CatalogView(view), model.Catalog);
-        Compare("keys", catalog.Keys(default).Select(ReplyText.Of), new ModelDraft(model.Keys).Under("").Select(v => held.Entry(v, withValue: true)));
+        var catalog = new CatalogView(view);
+        var held = model.Catalog;
+        Compare(
+            "keys",
+            catalog.Keys(default).Select(ReplyText.Of),
+            new ModelDraft(model.Keys).Under("").Select(v => held.Entry(v, withValue: true))
+        );
         Compare("nodes", catalog.Nodes.Select(Text), held.Nodes.Select(n => n.ToString()));
         Compare("services", catalog.Services.Select(Text), held.Services.Select(s => s.ToString()));
         Compare("checks", catalog.Checks.Select(Text), held.Checks.Select(c => c.ToString()));
         Compare("sessions", catalog.Sessions.Select(Text), held.Sessions.Select(s => s.ToString()));
         Compare("events", catalog.Events.Select(Text), held.Events.Select(e => e.ToString()));
         Compare("runners", catalog.Runners.Select(r => $"{r}"), held.Runners.Select(r => $"{r}"));
-        Compare("doubts", held.Checks.Select(c => $"{catalog.Doubter(c.What.Node, c.What.Id)}"), held.Checks.Select(c => $"{held.Doubter(c.What)}"));
+        Compare(
+            "doubts",
+            held.Checks.Select(c => $"{catalog.Doubter(c.What.Node, c.What.Id)}"),
+            held.Checks.Select(c => $"{held.Doubter(c.What)}")
+        );
         Wakes("events", CatalogTopic.Events, held.Events);
         Wakes("nodes", CatalogTopic.Nodes, held.Nodes);
         Wakes("services", CatalogTopic.Services, held.Services);
         Wakes("checks", CatalogTopic.Checks, held.Checks);
         Wakes("sessions", CatalogTopic.Sessions, held.Sessions);
         foreach (var node in ConsulRequests.NodeNames)
-            Wakes($"node {node}", CatalogTopic.Node(node), [.. held.Nodes.Where(n => Same(n.What.Name, node)), .. held.Services.Where(s => Same(s.What.Node, node))]);
+        {
+            Wakes(
+                $"node {node}",
+                CatalogTopic.Node(node),
+                [
+                    .. held.Nodes.Where(n => Same(n.What.Name, node)),
+                    .. held.Services.Where(s => Same(s.What.Node, node)),
+                ]
+            );
+        }
+
         foreach (var service in ConsulRequests.ServiceNames)
         {
             var instances = held.Services.Where(s => s.What.Name == service).ToList();
             var nodes = held.Nodes.Where(n => instances.Exists(s => Same(s.What.Node, n.What.Name)));
-            var checks = held.Checks.Where(c => instances.Exists(s => Same(s.What.Node, c.What.Node) && (c.What.ServiceId.Length == 0 || Same(c.What.ServiceId, s.What.Id))));
-            Compare($"instances of {service}", catalog.Instances(service).Select(Text), instances.Select(s => s.ToString()));
+            var checks = held.Checks.Where(c =>
+                instances.Exists(s =>
+                    Same(s.What.Node, c.What.Node)
+                    && (c.What.ServiceId.Length == 0 || Same(c.What.ServiceId, s.What.Id))
+                )
+            );
+            Compare(
+                $"instances of {service}",
+                catalog.Instances(service).Select(Text),
+                instances.Select(s => s.ToString())
+            );
             Wakes($"instances of {service}", CatalogTopic.Instances(service), [.. instances, .. nodes]);
             Wakes($"health of {service}", CatalogTopic.Health(service), [.. instances, .. nodes, .. checks]);
         }
 
         void Compare(string what, IEnumerable<string> holds, IEnumerable<string> should)
         {
-            var (text, expected) = (string.Join('\n', holds), string.Join('\n', should));
-            HistoryJudge.Check(text == expected, "catalog differs from the log", $"n{index + 1} at #{view.AppliedSlot} holds these {what}:\n{text}\nand not\n{expected}");
+            var text = string.Join('\n', holds);
+            var expected = string.Join('\n', should);
+            HistoryJudge.Check(
+                text == expected,
+                "catalog differs from the log",
+                $"n{index + 1} at #{view.AppliedSlot} holds these {what}:\n{text}\nand not\n{expected}"
+            );
         }
 
         void Wakes(string query, CatalogTopic topic, IEnumerable<object> rows)
         {
             var answer = string.Join('\n', rows);
             var (before, revision) = _answers.GetValueOrDefault(query, ("", 1));
-            HistoryJudge.Check(answer == before || catalog.LastChange(topic) > revision, "query sleeps on",
-                $"the answer to a query for {query} has changed between revisions {revision} and {view.Revision}, but nothing wakes it. It was:\n{before}\nand is\n{answer}");
+            HistoryJudge.Check(
+                answer == before || catalog.LastChange(topic) > revision,
+                "query sleeps on",
+                $"the answer to a query for {query} has changed between revisions {revision} and "
+                    + $"{view.Revision}, but nothing wakes it. It was:\n{before}\nand is\n{answer}"
+            );
             _answers[query] = (answer, view.Revision);
         }
     }
 
-    private static string Text<T>(Recorded<T> row) => ReplyText.Recorded(ReplyText.Record(row.Record!), row.CreateRevision, row.ModRevision);
+    private static string Text<T>(Recorded<T> row) =>
+        ReplyText.Recorded(ReplyText.Record(row.Record!), row.CreateRevision, row.ModRevision);
 
-    private static bool Same(string name, string other) => string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
+    private static bool Same(string name, string other) =>
+        string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
 }

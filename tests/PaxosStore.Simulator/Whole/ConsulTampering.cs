@@ -4,60 +4,105 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Makes the mistakes around Consul's API: changes commands on their way into the state machine, and an answer where it alone would give the mistake away.
+/// Makes the mistakes around Consul's API: changes commands on their way into the state machine, and an answer where it
+/// alone would give the mistake away.
 /// </summary>
 internal static class ConsulTampering
 {
     /// <summary>The command that is applied in place of another.</summary>
-    public static KvCommand Command(WholeDefect defect, KvCommand command, KvView before) => (defect, command) switch
-    {
-        (WholeDefect.EndedSessionKeepsLocks, SessionDestroyCommand c) => c with { Id = 0 },
-        (WholeDefect.SessionForgetsChecks, SessionCreateCommand c) when MayBegin(before, c.Session) => c with { Session = c.Session with { NodeChecks = [], ServiceChecks = [] } },
-        (WholeDefect.RenewalChangesNothing, SessionRenewCommand c) when Session(before, c.Id) is not null => new SessionDestroyCommand(0) { Caller = c.Caller },
-        (WholeDefect.LateProbeCounts, CheckStatusCommand c) => c with { Definition = 0 },
-        (WholeDefect.LapsedRunnerCounts, ProbeCommand c) =>
-            c with { Runner = new CatalogView(before).Runners.FirstOrDefault(r => r.Member == c.Runner.Member && r.Since > c.Runner.Since, c.Runner) },
-        (WholeDefect.PassDoesNotExtend, CheckStatusCommand c) when IsSaidAlready(before, c) => c with { Definition = -1 },
-        (WholeDefect.RegistrationForgetsStatus, CatalogRegisterCommand c) => c with { KeepsStatus = false },
-        (WholeDefect.TransactionInParts, ConsulTxnCommand c) when c.Ops.Skip(1).Any(op => MustFail(before, op)) =>
-            new SequenceCommand([c with { Ops = c.Ops[..1] }, c with { Ops = c.Ops[1..] }]) { Caller = c.Caller },
-        (_, ConsulTxnCommand c) => c with { Ops = [.. c.Ops.Select(op => Operation(defect, op, c.Ops.Length, before))] },
-        _ => command,
-    };
+    public static KvCommand Command(WholeDefect defect, KvCommand command, KvView before) =>
+        (defect, command) switch
+        {
+            (WholeDefect.EndedSessionKeepsLocks, SessionDestroyCommand c) => c with { Id = 0 },
+            (WholeDefect.SessionForgetsChecks, SessionCreateCommand c) when MayBegin(before, c.Session) => c with
+            {
+                Session = c.Session with { NodeChecks = [], ServiceChecks = [] },
+            },
+            (WholeDefect.RenewalChangesNothing, SessionRenewCommand c) when Session(before, c.Id) is not null =>
+                new SessionDestroyCommand(0) { Caller = c.Caller },
+            (WholeDefect.LateProbeCounts, CheckStatusCommand c) => c with { Definition = 0 },
+            (WholeDefect.LapsedRunnerCounts, ProbeCommand c) => c with
+            {
+                Runner = new CatalogView(before).Runners.FirstOrDefault(
+                    r => r.Member == c.Runner.Member && r.Since > c.Runner.Since,
+                    c.Runner
+                ),
+            },
+            (WholeDefect.PassDoesNotExtend, CheckStatusCommand c) when IsSaidAlready(before, c) => c with
+            {
+                Definition = -1,
+            },
+            (WholeDefect.RegistrationForgetsStatus, CatalogRegisterCommand c) => c with { KeepsStatus = false },
+            (WholeDefect.TransactionInParts, ConsulTxnCommand c) when c.Ops.Skip(1).Any(op => MustFail(before, op)) =>
+                new SequenceCommand([c with { Ops = c.Ops[..1] }, c with { Ops = c.Ops[1..] }]) { Caller = c.Caller },
+            (_, ConsulTxnCommand c) => c with
+            {
+                Ops = [.. c.Ops.Select(op => Operation(defect, op, c.Ops.Length, before))],
+            },
+            _ => command,
+        };
 
-    private static ConsulKvOp Operation(WholeDefect defect, ConsulKvOp op, int ops, KvView before) => (defect, op.Verb) switch
-    {
-        (WholeDefect.LockGivenInDelay, ConsulVerb.Lock) when Session(before, op.Session) is not null && IsWithheld(before, op.Key) => op with { Verb = ConsulVerb.Set },
-        (WholeDefect.WriteTakesLock, ConsulVerb.Set) when new CatalogView(before).Key(op.Key) is { Session: not 0 and var holder } => op with { Verb = ConsulVerb.Unlock, Session = holder },
-        (WholeDefect.StaleWriteWins, ConsulVerb.Cas) => op with { Verb = ConsulVerb.Set },
-        (WholeDefect.TransactionLosesFlags, _) when ops > 1 => op with { Flags = 0 },
-        _ => op,
-    };
+    private static ConsulKvOp Operation(WholeDefect defect, ConsulKvOp op, int ops, KvView before) =>
+        (defect, op.Verb) switch
+        {
+            (WholeDefect.LockGivenInDelay, ConsulVerb.Lock)
+                when Session(before, op.Session) is not null && IsWithheld(before, op.Key) => op with
+            {
+                Verb = ConsulVerb.Set,
+            },
+            (WholeDefect.WriteTakesLock, ConsulVerb.Set)
+                when new CatalogView(before).Key(op.Key) is { Session: not 0 and var holder } => op with
+            {
+                Verb = ConsulVerb.Unlock,
+                Session = holder,
+            },
+            (WholeDefect.StaleWriteWins, ConsulVerb.Cas) => op with { Verb = ConsulVerb.Set },
+            (WholeDefect.TransactionLosesFlags, _) when ops > 1 => op with { Flags = 0 },
+            _ => op,
+        };
 
     /// <summary>The answer to a command, as the store without the mistake would give it.</summary>
-    public static KvResult Result(WholeDefect defect, KvCommand asked, KvView before, KvResult result) => (defect, asked, result) switch
-    {
-        (WholeDefect.SessionForgetsChecks, SessionCreateCommand c, SessionResult r) =>
-            r with { Session = r.Session with { NodeChecks = c.Session.NodeChecks, ServiceChecks = c.Session.ServiceChecks } },
-        (WholeDefect.RenewalChangesNothing, SessionRenewCommand c, DoneResult r) when Session(before, c.Id) is { } session => new SessionResult(session) { Revision = r.Revision, Term = r.Term },
-        (WholeDefect.TransactionInParts, _, SequenceResult { Results: [ConsulTxnResult first, ConsulTxnResult rest] }) => rest with
+    public static KvResult Result(WholeDefect defect, KvCommand asked, KvView before, KvResult result) =>
+        (defect, asked, result) switch
         {
-            Entries = first.Failures.Length + rest.Failures.Length > 0 ? [] : first.Entries.AddRange(rest.Entries),
-            Failures = first.Failures.AddRange(rest.Failures.Select(f => f with { Op = f.Op + 1 })),
-        },
-        _ => result,
-    };
+            (WholeDefect.SessionForgetsChecks, SessionCreateCommand c, SessionResult r) => r with
+            {
+                Session = r.Session with { NodeChecks = c.Session.NodeChecks, ServiceChecks = c.Session.ServiceChecks },
+            },
+            (WholeDefect.RenewalChangesNothing, SessionRenewCommand c, DoneResult r)
+                when Session(before, c.Id) is { } session => new SessionResult(session)
+            {
+                Revision = r.Revision,
+                Term = r.Term,
+            },
+            (
+                WholeDefect.TransactionInParts,
+                _,
+                SequenceResult { Results: [ConsulTxnResult first, ConsulTxnResult rest] }
+            ) => rest with
+            {
+                Entries = first.Failures.Length + rest.Failures.Length > 0 ? [] : first.Entries.AddRange(rest.Entries),
+                Failures = first.Failures.AddRange(rest.Failures.Select(f => f with { Op = f.Op + 1 })),
+            },
+            _ => result,
+        };
 
     private static CatalogSession? Session(KvView view, long id) => new CatalogView(view).Session(id)?.Record;
 
     private static bool MayBegin(KvView view, CatalogSession session) =>
-        session.NodeChecks.Concat(session.ServiceChecks).All(id => new CatalogView(view).Check(session.Node, id) is { Record.Status: not CheckStatus.Critical });
+        session
+            .NodeChecks.Concat(session.ServiceChecks)
+            .All(id => new CatalogView(view).Check(session.Node, id) is { Record.Status: not CheckStatus.Critical });
 
-    private static bool MustFail(KvView view, ConsulKvOp op) => op.Verb is ConsulVerb.Lock or ConsulVerb.Unlock && Session(view, op.Session) is null;
+    private static bool MustFail(KvView view, ConsulKvOp op) =>
+        op.Verb is ConsulVerb.Lock or ConsulVerb.Unlock && Session(view, op.Session) is null;
 
     private static bool IsSaidAlready(KvView view, CheckStatusCommand c) =>
-        new CatalogView(view).Check(c.Node, c.CheckId)?.Record is { } check && (check.Status, check.Output) == (c.Status, c.Output);
+        new CatalogView(view).Check(c.Node, c.CheckId)?.Record is { } check
+        && (check.Status, check.Output) == (c.Status, c.Output);
 
     private static bool IsWithheld(KvView view, ReadOnlyMemory<byte> key) =>
-        view.Range(new RangeOp(KeyRange.SingleKey((byte[])[(byte)'d', .. key.Span]) with { Space = KeySpace.Catalog })).Count > 0;
+        view.Range(
+            new RangeOp(KeyRange.SingleKey((byte[])[(byte)'d', .. key.Span]) with { Space = KeySpace.Catalog })
+        ).Count > 0;
 }

@@ -6,7 +6,9 @@ using PaxosStore.Node.Integrity;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>A message from another part of a node to its client side. It arrives in order, and is lost only with the process.</summary>
+/// <summary>
+/// A message from another part of a node to its client side. It arrives in order, and is lost only with the process.
+/// </summary>
 internal abstract record FacadeInput : Message;
 
 /// <summary>The state machine has applied a slot.</summary>
@@ -25,8 +27,8 @@ internal sealed record InstalledHere(KvView View) : FacadeInput
 internal sealed record LeaderHere(NodeId? Leader) : FacadeInput;
 
 /// <summary>
-/// The client side of one process. It drives the product's <see cref="RequestTracker"/> as the facade actor does, and remembers which client waits for which
-/// request.
+/// The client side of one process. It drives the product's <see cref="RequestTracker"/> as the facade actor does, and
+/// remembers which client waits for which request.
 /// </summary>
 internal sealed class Facade
 {
@@ -39,10 +41,24 @@ internal sealed class Facade
     /// <param name="requestTimeout">Time after which the tracker gives up a request.</param>
     /// <param name="newClientId">Draws the ids of client sessions.</param>
     /// <param name="ask">Called for each command before it leaves, with the request it is for.</param>
-    public Facade(SimNode node, KvReplica replica, TimeSpan requestTimeout, Func<ulong> newClientId, Action<ReadOnlyMemory<byte>, Call?> ask)
+    public Facade(
+        SimNode node,
+        KvReplica replica,
+        TimeSpan requestTimeout,
+        Func<ulong> newClientId,
+        Action<ReadOnlyMemory<byte>, Call?> ask
+    )
     {
-        (Node, Replica, Incarnation, _ask) = (node, replica, node.Incarnation, ask);
-        _tracker = new RequestTracker(replica.Machine.View, requestTimeout, TimeSpan.FromMicroseconds(Plan.ElectionTimeout), newClientId);
+        Node = node;
+        Replica = replica;
+        Incarnation = node.Incarnation;
+        _ask = ask;
+        _tracker = new RequestTracker(
+            replica.Machine.View,
+            requestTimeout,
+            TimeSpan.FromMicroseconds(Plan.ElectionTimeout),
+            newClientId
+        );
     }
 
     public SimNode Node { get; }
@@ -57,7 +73,11 @@ internal sealed class Facade
     /// <summary>Whether the leader has changed since the last call.</summary>
     public bool IsNews(NodeId? leader)
     {
-        if (_leader == leader) return false;
+        if (_leader == leader)
+        {
+            return false;
+        }
+
         _leader = leader;
         return true;
     }
@@ -88,10 +108,18 @@ internal sealed class Facade
     {
         switch (message)
         {
-            case AppliedHere m: _tracker.Applied(m.View, m.Commands, now); break;
-            case InstalledHere m: _tracker.Installed(m.View, now); break;
-            case LeaderHere m: _tracker.LeaderChanged(m.Leader, now); break;
-            default: _tracker.Step(message, now); break;
+            case AppliedHere m:
+                _tracker.Applied(m.View, m.Commands, now);
+                break;
+            case InstalledHere m:
+                _tracker.Installed(m.View, now);
+                break;
+            case LeaderHere m:
+                _tracker.LeaderChanged(m.Leader, now);
+                break;
+            default:
+                _tracker.Step(message, now);
+                break;
         }
     }
 
@@ -101,13 +129,24 @@ internal sealed class Facade
     public IReadOnlyList<Outgoing> Flush(TimeSpan now)
     {
         _tracker.Flush(now);
-        if (_tracker.Outbox.Count == 0) return [];
+        if (_tracker.Outbox.Count == 0)
+        {
+            return [];
+        }
+
         var outbox = _tracker.Outbox.ToArray();
         _tracker.Outbox.Clear();
         foreach (var message in outbox)
         {
-            if (message.Message is not Propose propose) continue;
-            foreach (var command in propose.Commands) _ask(command, Calls.Find(c => c.Write is { } write && write.Encoded.Equals(command)));
+            if (message.Message is not Propose propose)
+            {
+                continue;
+            }
+
+            foreach (var command in propose.Commands)
+            {
+                _ask(command, Calls.Find(c => c.Write is { } write && write.Encoded.Equals(command)));
+            }
         }
 
         return outbox;
@@ -144,7 +183,8 @@ internal sealed class Call(Step step, int client)
     public bool IsAnswered => Write?.Completion.Task.IsCompleted ?? Read!.Completion.Task.IsCompleted;
 
     /// <summary>The failure; null when there is none.</summary>
-    public KvException? Failure => (KvException?)(Write?.Completion.Task.Exception ?? Read?.Completion.Task.Exception)?.InnerException;
+    public KvException? Failure =>
+        (KvException?)(Write?.Completion.Task.Exception ?? Read?.Completion.Task.Exception)?.InnerException;
 
     /// <summary>Whether the client heard that the request did not happen and never will.</summary>
     public bool Denied { get; set; }

@@ -5,8 +5,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Compares everything that nodes apply and clients see with the <see cref="Model"/>'s replay of the chosen log: writes take effect once, answers fit their
-/// slots, reads show real states that are new enough, leases last their time, and nobody gets more than permissions allow.
+/// Compares everything that nodes apply and clients see with the <see cref="Model"/>'s replay of the chosen log: writes
+/// take effect once, answers fit their slots, reads show real states that are new enough, leases last their time, and
+/// nobody gets more than permissions allow.
 /// </summary>
 internal sealed class HistoryJudge
 {
@@ -51,10 +52,19 @@ internal sealed class HistoryJudge
 
     private void TakesEffect(Asked asked, long slot, string reply)
     {
-        if (asked.Call is not { } call) return;
+        if (asked.Call is not { } call)
+        {
+            return;
+        }
+
         Check(call.Slot == 0, "applied twice", $"{call} at #{call.Slot} and #{slot}");
-        Check(!call.Denied, "happened though denied", $"{call} took effect at #{slot} after its client was told that it never will");
-        (call.Slot, call.Expected) = (slot, reply);
+        Check(
+            !call.Denied,
+            "happened though denied",
+            $"{call} took effect at #{slot} after its client was told that it never will"
+        );
+        call.Slot = slot;
+        call.Expected = reply;
     }
 
     // Applied slots.
@@ -67,68 +77,144 @@ internal sealed class HistoryJudge
         {
             var before = Model.Last;
             Model.Apply(chosen.Value, bytes => _asked[bytes], i => ChosenId(applied[i].Result));
-            foreach (var outcome in Model.Last.Outcomes) NoteGrant(slot, outcome);
+            foreach (var outcome in Model.Last.Outcomes)
+            {
+                NoteGrant(slot, outcome);
+            }
+
             CheckLeases(before, Model.Last, view);
             _catalog.Applied(view);
             Model.Znodes.ChosenIds = ZnodeJudge.TimerIds(view);
         }
 
         var expected = Model[slot];
-        for (var i = 0; i < expected.Outcomes.Length; i++) CheckReply(node, slot, expected.Outcomes[i], applied[i]);
-        Check(view.Revision == expected.Revision && view.CompactRevision == expected.Compacted && view.LogTime == expected.LogTime, "revision differs from the log",
-            $"n{node + 1} at #{slot} stands at {view.Revision}, {view.CompactRevision}, {view.LogTime}, not {expected.Revision}, {expected.Compacted}, {expected.LogTime}");
+        for (var i = 0; i < expected.Outcomes.Length; i++)
+        {
+            CheckReply(node, slot, expected.Outcomes[i], applied[i]);
+        }
+
+        Check(
+            view.Revision == expected.Revision
+                && view.CompactRevision == expected.Compacted
+                && view.LogTime == expected.LogTime,
+            "revision differs from the log",
+            $"n{node + 1} at #{slot} stands at {view.Revision}, {view.CompactRevision}, {view.LogTime}, not "
+                + $"{expected.Revision}, {expected.Compacted}, {expected.LogTime}"
+        );
         ZnodeJudge.CheckEvents(node, view, Model[slot - 1].Revision, Model.Znodes);
-        if (slot != Model.Last.Slot || slot % LookEvery != 0) return;
-        var (keys, should) = (ReplyText.Of(view.Range(Everything)), Model.Keys.Range(Everything, expected.Revision));
+        if (slot != Model.Last.Slot || slot % LookEvery != 0)
+        {
+            return;
+        }
+
+        var keys = ReplyText.Of(view.Range(Everything));
+        var should = Model.Keys.Range(Everything, expected.Revision);
         Check(keys == should, "state differs from the log", $"n{node + 1} at #{slot} holds {keys}, not {should}");
-        if (slot % (2 * LookEvery) == 0) _catalog.Look(node, view);
-        else ZnodeJudge.Look(node, view, Model.Znodes);
-        Check(view.Auth.Enabled == expected.Auth.Enabled && view.Auth.Revision == expected.Auth.Revision, "permission", $"n{node + 1} at #{slot} has other users and roles");
+        if (slot % (2 * LookEvery) == 0)
+        {
+            _catalog.Look(node, view);
+        }
+        else
+        {
+            ZnodeJudge.Look(node, view, Model.Znodes);
+        }
+
+        Check(
+            view.Auth.Enabled == expected.Auth.Enabled && view.Auth.Revision == expected.Auth.Revision,
+            "permission",
+            $"n{node + 1} at #{slot} has other users and roles"
+        );
     }
 
-    private static long ChosenId(KvResult result) => result switch
-    {
-        LeaseGrantResult granted => granted.Id,
-        SessionResult begun => begun.Session.Id,
-        ZnodeConnectResult connected => connected.Session.Id,
-        _ => 0,
-    };
+    private static long ChosenId(KvResult result) =>
+        result switch
+        {
+            LeaseGrantResult granted => granted.Id,
+            SessionResult begun => begun.Session.Id,
+            ZnodeConnectResult connected => connected.Session.Id,
+            _ => 0,
+        };
 
     private static void CheckReply(int node, long slot, ModelOutcome expected, AppliedCommand applied)
     {
         var said = ReplyText.Of(applied.Result);
-        Check(applied.Repeat == expected.Repeat, "applied twice", $"n{node + 1} at #{slot} takes {expected.Asked.Command} for {(applied.Repeat ? "a repeat" : "new")}");
-        Check(IsDenial(said) == IsDenial(expected.Reply), "permission", $"n{node + 1} at #{slot}: {ReplyText.Record(expected.Asked.Command)} is answered {said}, not {expected.Reply}");
-        Check(said == expected.Reply, "reply differs from the log", $"n{node + 1} at #{slot}: {ReplyText.Record(expected.Asked.Command)} is answered {said}, not {expected.Reply}");
+        Check(
+            applied.Repeat == expected.Repeat,
+            "applied twice",
+            $"n{node + 1} at #{slot} takes {expected.Asked.Command} for {(applied.Repeat ? "a repeat" : "new")}"
+        );
+        Check(
+            IsDenial(said) == IsDenial(expected.Reply),
+            "permission",
+            $"n{node + 1} at #{slot}: {ReplyText.Record(expected.Asked.Command)} is answered {said}, not "
+                + $"{expected.Reply}"
+        );
+        Check(
+            said == expected.Reply,
+            "reply differs from the log",
+            $"n{node + 1} at #{slot}: {ReplyText.Record(expected.Asked.Command)} is answered {said}, not "
+                + $"{expected.Reply}"
+        );
     }
 
     private static bool IsDenial(string reply) =>
-        new[] { KvErrorCode.PermissionDenied, KvErrorCode.UserEmpty, KvErrorCode.AuthOldRevision }.Any(c => reply.StartsWith(ReplyText.Refused(c), StringComparison.Ordinal));
+        new[] { KvErrorCode.PermissionDenied, KvErrorCode.UserEmpty, KvErrorCode.AuthOldRevision }.Any(c =>
+            reply.StartsWith(ReplyText.Refused(c), StringComparison.Ordinal)
+        );
 
     private void NoteGrant(long slot, ModelOutcome outcome)
     {
-        if (outcome is not { Repeat: false, Asked: { Command: LeaseGrantCommand grant, Call: var call } } || outcome.Reply.StartsWith("refused", StringComparison.Ordinal)) return;
+        if (
+            outcome is not { Repeat: false, Asked: { Command: LeaseGrantCommand grant, Call: var call } }
+            || outcome.Reply.StartsWith("refused", StringComparison.Ordinal)
+        )
+        {
+            return;
+        }
+
         _granted[grant.Id] = (slot, call);
         _promised.Remove(grant.Id);
     }
 
-    private static ImmutableArray<KvCommand> Single(KvCommand command) => command is SequenceCommand sequence ? sequence.Commands : [command];
+    private static ImmutableArray<KvCommand> Single(KvCommand command) =>
+        command is SequenceCommand sequence ? sequence.Commands : [command];
 
     private void CheckLeases(ModelSlot before, ModelSlot now, KvView view)
     {
         var held = view.LeaseIds().ToHashSet();
         foreach (var id in before.Leases.Keys.Where(id => !held.Contains(id)))
         {
-            Check(!now.Leases.ContainsKey(id), "lease ended early",
-                $"{id} at #{now.Slot}, log time {now.LogTime}; it lasts until {now.Leases.GetValueOrDefault(id)?.Deadline}");
-            var revoked = now.Outcomes.SelectMany(o => Single(o.Asked.Command)).Any(c => c is LeaseRevokeCommand r && r.Id == id);
-            Check(revoked || !_promised.TryGetValue(id, out var promise) || now.LogTime >= promise.Until, "lease ended early",
-                $"{id} at #{now.Slot}, log time {now.LogTime}, was promised until {_promised.GetValueOrDefault(id).Until}");
+            Check(
+                !now.Leases.ContainsKey(id),
+                "lease ended early",
+                $"{id} at #{now.Slot}, log time {now.LogTime}; it lasts until "
+                    + $"{now.Leases.GetValueOrDefault(id)?.Deadline}"
+            );
+            var revoked = now
+                .Outcomes.SelectMany(o => Single(o.Asked.Command))
+                .Any(c => c is LeaseRevokeCommand r && r.Id == id);
+            Check(
+                revoked || !_promised.TryGetValue(id, out var promise) || now.LogTime >= promise.Until,
+                "lease ended early",
+                $"{id} at #{now.Slot}, log time {now.LogTime}, was promised until "
+                    + $"{_promised.GetValueOrDefault(id).Until}"
+            );
             _promised.Remove(id);
         }
 
-        foreach (var id in held) Check(now.Leases.ContainsKey(id), "lease outlives its time", $"{id} at #{now.Slot}, log time {now.LogTime}");
-        foreach (var id in now.Leases.Keys) Check(held.Contains(id), "lease ended early", $"{id} at #{now.Slot}, log time {now.LogTime}");
+        foreach (var id in held)
+        {
+            Check(
+                now.Leases.ContainsKey(id),
+                "lease outlives its time",
+                $"{id} at #{now.Slot}, log time {now.LogTime}"
+            );
+        }
+
+        foreach (var id in now.Leases.Keys)
+        {
+            Check(held.Contains(id), "lease ended early", $"{id} at #{now.Slot}, log time {now.LogTime}");
+        }
     }
 
     // Answers.
@@ -137,57 +223,113 @@ internal sealed class HistoryJudge
     public void Answered(Call call, string reply, long revision)
     {
         Check(call.Slot != 0, "acknowledged before it is in the log", $"{call}: {reply}");
-        Check(call.Expected == reply, "reply differs from the log", $"{call} at #{call.Slot} is answered {reply}, not {call.Expected}");
-        Check(call.Slot > call.FloorSlot, "write before its past", $"{call} at #{call.Slot}, but #{call.FloorSlot} was known before it was asked");
-        Check(revision >= call.FloorRevision, "revision goes back", $"{call} at {revision}, but {call.FloorRevision} was known before it was asked");
+        Check(
+            call.Expected == reply,
+            "reply differs from the log",
+            $"{call} at #{call.Slot} is answered {reply}, not {call.Expected}"
+        );
+        Check(
+            call.Slot > call.FloorSlot,
+            "write before its past",
+            $"{call} at #{call.Slot}, but #{call.FloorSlot} was known before it was asked"
+        );
+        Check(
+            revision >= call.FloorRevision,
+            "revision goes back",
+            $"{call} at {revision}, but {call.FloorRevision} was known before it was asked"
+        );
         Saw(call.Slot, revision);
-        if (call.Command is LeaseGrantCommand grant && !reply.StartsWith("refused", StringComparison.Ordinal)) Promise(grant.Id, grant.TtlSeconds, call);
+        if (call.Command is LeaseGrantCommand grant && !reply.StartsWith("refused", StringComparison.Ordinal))
+        {
+            Promise(grant.Id, grant.TtlSeconds, call);
+        }
         else if (call.Command is LeaseKeepAliveCommand kept)
         {
             var text = reply[..reply.IndexOf(" at ", StringComparison.Ordinal)].Split(' ').Skip(1).ToArray();
             for (var i = 0; i < text.Length && i < kept.Ids.Length; i++)
             {
-                if (long.TryParse(text[i], out var ttl) && ttl > 0) Promise(kept.Ids[i], ttl, call);
+                if (long.TryParse(text[i], out var ttl) && ttl > 0)
+                {
+                    Promise(kept.Ids[i], ttl, call);
+                }
             }
         }
     }
 
     private void Promise(long id, long ttl, Call call)
     {
-        var isOfAnEarlierOne = _granted.TryGetValue(id, out var granted) && (call.Slot < granted.Slot || (call.Slot == granted.Slot && call != granted.Call));
-        if (id == 0 || isOfAnEarlierOne || !Model.Last.Leases.ContainsKey(id)) return;
+        var isOfAnEarlierOne =
+            _granted.TryGetValue(id, out var granted)
+            && (call.Slot < granted.Slot || (call.Slot == granted.Slot && call != granted.Call));
+        if (id == 0 || isOfAnEarlierOne || !Model.Last.Leases.ContainsKey(id))
+        {
+            return;
+        }
+
         var until = Model[call.Slot].LogTime + TimeSpan.FromSeconds(ttl);
-        if (!_promised.TryGetValue(id, out var known) || known.Slot < call.Slot) _promised[id] = (until, call.Slot);
+        if (!_promised.TryGetValue(id, out var known) || known.Slot < call.Slot)
+        {
+            _promised[id] = (until, call.Slot);
+        }
     }
 
     /// <summary>Notes that a client heard that its request did not happen and never will.</summary>
     public static void Denied(Call call)
     {
         call.Denied = true;
-        Check(call.Slot == 0, "happened though denied", $"{call} took effect at #{call.Slot}, its client was told that it never will");
+        Check(
+            call.Slot == 0,
+            "happened though denied",
+            $"{call} took effect at #{call.Slot}, its client was told that it never will"
+        );
     }
 
     /// <summary>Checks the answer to a read.</summary>
     /// <param name="call">The request.</param>
     /// <param name="slot">The slot of the state that was read.</param>
     /// <param name="said">The answer.</param>
-    /// <param name="compacted">The serving node's compacted revision: an old state may lack the history below it.</param>
-    /// <param name="fresh">Whether the read is linearizable, so that its state must be as new as anything known when it began.</param>
+    /// <param name="compacted">
+    /// The serving node's compacted revision: an old state may lack the history below it.
+    /// </param>
+    /// <param name="fresh">
+    /// Whether the read is linearizable, so that its state must be as new as anything known when it began.
+    /// </param>
     public void ReadAnswered(Call call, long slot, string said, long compacted, bool fresh)
     {
         var state = Model[slot];
         if (fresh)
         {
-            Check(slot >= call.FloorSlot, "stale read", $"{call} saw #{slot}, but #{call.FloorSlot} was known before it was asked");
-            Check(state.Revision >= call.FloorRevision, "stale read", $"{call} saw {state.Revision}, but {call.FloorRevision} was known before it was asked");
+            Check(
+                slot >= call.FloorSlot,
+                "stale read",
+                $"{call} saw #{slot}, but #{call.FloorSlot} was known before it was asked"
+            );
+            Check(
+                state.Revision >= call.FloorRevision,
+                "stale read",
+                $"{call} saw {state.Revision}, but {call.FloorRevision} was known before it was asked"
+            );
             Saw(slot, state.Revision);
         }
 
         var forbidden = state.Auth.May(call.Caller, call.Question!, state.KeysOf);
-        var expected = forbidden != KvErrorCode.None ? ReplyText.Refused(forbidden) : Read(call.Question!, state, state.Compacted);
-        if (said != expected && forbidden == KvErrorCode.None && said == ReplyText.Refused(KvErrorCode.Compacted)) expected = Read(call.Question!, state, compacted);
-        Check(IsDenial(said) == IsDenial(expected), "permission", $"{call} of {call.Caller} at #{slot} is shown {said}, not {expected}");
-        Check(said == expected, "read differs from the log", $"{call} at #{slot}: {call.Question} shows {said}, not {expected}");
+        var expected =
+            forbidden != KvErrorCode.None ? ReplyText.Refused(forbidden) : Read(call.Question!, state, state.Compacted);
+        if (said != expected && forbidden == KvErrorCode.None && said == ReplyText.Refused(KvErrorCode.Compacted))
+        {
+            expected = Read(call.Question!, state, compacted);
+        }
+
+        Check(
+            IsDenial(said) == IsDenial(expected),
+            "permission",
+            $"{call} of {call.Caller} at #{slot} is shown {said}, not {expected}"
+        );
+        Check(
+            said == expected,
+            "read differs from the log",
+            $"{call} at #{slot}: {call.Question} shows {said}, not {expected}"
+        );
     }
 
     private string Read(KvOp op, ModelSlot state, long compacted)
@@ -204,11 +346,22 @@ internal sealed class HistoryJudge
         return replies.Find(r => r.StartsWith("refused", StringComparison.Ordinal)) ?? ReplyText.Txn(holds, replies);
     }
 
-    private void Saw(long slot, long revision) => (KnownSlot, KnownRevision) = (Math.Max(KnownSlot, slot), Math.Max(KnownRevision, revision));
-
-    public static void Check(bool holds, string invariant, [System.Runtime.CompilerServices.InterpolatedStringHandlerArgument(nameof(holds))] Detail detail)
+    private void Saw(long slot, long revision)
     {
-        if (!holds) throw new ViolationException(invariant, detail.ToString());
+        KnownSlot = Math.Max(KnownSlot, slot);
+        KnownRevision = Math.Max(KnownRevision, revision);
+    }
+
+    public static void Check(
+        bool holds,
+        string invariant,
+        [System.Runtime.CompilerServices.InterpolatedStringHandlerArgument(nameof(holds))] Detail detail
+    )
+    {
+        if (!holds)
+        {
+            throw new ViolationException(invariant, detail.ToString());
+        }
     }
 
     private sealed class ByContent : IEqualityComparer<ReadOnlyMemory<byte>>

@@ -5,8 +5,8 @@ using PaxosStore.Node.Actors;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// The real state machine of one node, driven as the node's learner drives it: it applies batches, writes snapshots at the same time, and installs states under
-/// open watches.
+/// The real state machine of one node, driven as the node's learner drives it: it applies batches, writes snapshots at
+/// the same time, and installs states under open watches.
 /// </summary>
 internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INodeState
 {
@@ -14,7 +14,8 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     private const int ChunkBytes = 512;
     private const int MinLogBytes = 2_000;
 
-    // A digest of the whole state costs more than everything else. So there is one only every few slots, and snapshots are taken only there.
+    // A digest of the whole state costs more than everything else. So there is one only every few slots, and snapshots
+    // are taken only there.
     private const int DigestEvery = 4;
 
     private SnapshotTrigger _trigger = null!;
@@ -32,20 +33,31 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
     public ulong Chain => (ulong)Machine.View.Checksum;
 
-    public ulong Digest => _digest ??= Applied % DigestEvery == 0 ? BitConverter.ToUInt64(Machine.View.ComputeDigest()) : Chain;
+    public ulong Digest =>
+        _digest ??= Applied % DigestEvery == 0 ? BitConverter.ToUInt64(Machine.View.ComputeDigest()) : Chain;
 
     public void Reset()
     {
-        (Machine, _trigger) = (new KvStateMachine(), new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, MinLogBytes));
-        (_writing, _written, _digest, _term, LastApplied) = (null, null, null, 0, []);
+        Machine = new KvStateMachine();
+        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, MinLogBytes);
+        _writing = null;
+        _written = null;
+        _digest = null;
+        _term = 0;
+        LastApplied = [];
     }
 
     public void Apply(ChosenValue chosen, Judge judge)
     {
         var (slot, value, _) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
-        var (asked, before) = (batch, Machine.View);
-        if (defects.Whole != WholeDefect.None) batch = Tampering.WithBatch(defects.Whole, batch, before, node.Index, ref _term);
+        var asked = batch;
+        var before = Machine.View;
+        if (defects.Whole != WholeDefect.None)
+        {
+            batch = Tampering.WithBatch(defects.Whole, batch, before, node.Index, ref _term);
+        }
+
         try
         {
             LastApplied = Tampering.WithResults(defects.Whole, asked, before, Machine.Apply(batch));
@@ -68,11 +80,17 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     {
         _trigger.Begun();
         var pin = Machine.PinView();
-        var (writing, written) = (KvSnapshot.Write(pin.View, ChunkBytes).GetEnumerator(), new List<byte>());
-        (_writing, _written) = (writing, written);
+        var writing = KvSnapshot.Write(pin.View, ChunkBytes).GetEnumerator();
+        var written = new List<byte>();
+        _writing = writing;
+        _written = written;
         return () =>
         {
-            while (writing.MoveNext()) written.AddRange(writing.Current.Span);
+            while (writing.MoveNext())
+            {
+                written.AddRange(writing.Current.Span);
+            }
+
             pin.Dispose();
             _writing = null;
             _trigger.Taken(written.Count);
@@ -83,19 +101,30 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     /// <summary>Writes the next piece of a snapshot under way.</summary>
     private void WriteOn()
     {
-        if (_writing is { } writing && writing.MoveNext()) _written!.AddRange(writing.Current.Span);
+        if (_writing is { } writing && writing.MoveNext())
+        {
+            _written!.AddRange(writing.Current.Span);
+        }
     }
 
     public void Load(byte[] saved)
     {
-        (Machine, _digest) = (StateIn(saved), null);
+        Machine = StateIn(saved);
+        _digest = null;
         _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, saved.Length, MinLogBytes);
     }
 
     public void Install(byte[] saved)
     {
-        if (defects.Whole == WholeDefect.InstallLeavesWatchesBehind) Machine = StateIn(saved);
-        else Machine.Install(StateIn(saved));
+        if (defects.Whole == WholeDefect.InstallLeavesWatchesBehind)
+        {
+            Machine = StateIn(saved);
+        }
+        else
+        {
+            Machine.Install(StateIn(saved));
+        }
+
         _digest = null;
         _trigger.Taken(saved.Length);
     }

@@ -20,14 +20,23 @@ internal readonly record struct ModelOutcome(Asked Asked, string Reply, bool Rep
 
 /// <summary>The model's state after a slot, and the results of the slot's commands.</summary>
 internal sealed record ModelSlot(
-    long Slot, long Revision, long Compacted, TimeSpan LogTime, ModelAuth Auth, ImmutableSortedDictionary<long, ModelLease> Leases, int Events, ModelOutcome[] Outcomes)
+    long Slot,
+    long Revision,
+    long Compacted,
+    TimeSpan LogTime,
+    ModelAuth Auth,
+    ImmutableSortedDictionary<long, ModelLease> Leases,
+    int Events,
+    ModelOutcome[] Outcomes
+)
 {
     public IEnumerable<string> KeysOf(long lease) => Leases.TryGetValue(lease, out var found) ? found.Keys : [];
 }
 
 /// <summary>
-/// Replays the chosen log to derive what each command must answer, what each read at any slot must show, and what each watch must deliver. The model shares only
-/// the names of errors with the store. It takes commands as clients sent them, not as they were encoded.
+/// Replays the chosen log to derive what each command must answer, what each read at any slot must show, and what each
+/// watch must deliver. The model shares only the names of errors with the store. It takes commands as clients sent
+/// them, not as they were encoded.
 /// </summary>
 internal sealed class Model
 {
@@ -56,7 +65,10 @@ internal sealed class Model
 
     /// <summary>All that happens at a certain log time.</summary>
     public IEnumerable<ModelTimer> Timers =>
-        _leases.Values.Select(lease => new ModelTimer(lease.Deadline, lease.Id, () => End(lease))).Concat(Catalog.Timers).Concat(Znodes.Timers);
+        _leases
+            .Values.Select(lease => new ModelTimer(lease.Deadline, lease.Id, () => End(lease)))
+            .Concat(Catalog.Timers)
+            .Concat(Znodes.Timers);
 
     public ModelSlot Last => _slots[^1];
 
@@ -68,18 +80,37 @@ internal sealed class Model
     /// <summary>Applies the next slot of the log.</summary>
     /// <param name="value">The chosen value.</param>
     /// <param name="find">Finds the command behind encoded bytes.</param>
-    /// <param name="chosenId">The id that the store chose for a lease without one or a session, by the command's place in the batch.</param>
+    /// <param name="chosenId">
+    /// The id that the store chose for a lease without one or a session, by the command's place in the batch.
+    /// </param>
     public ModelSlot Apply(Value value, Func<ReadOnlyMemory<byte>, Asked> find, Func<int, long> chosenId)
     {
         var slot = Last.Slot + 1;
         _term = Math.Max(_term, (ulong)value.Round);
-        if (value.LogTime > _logTime) _logTime = value.LogTime;
+        if (value.LogTime > _logTime)
+        {
+            _logTime = value.LogTime;
+        }
+
         Catalog.Time = _logTime;
         Znodes.SetClocks(_logTime, value.WallClock);
-        while (Timers.Where(t => t.Until <= _logTime).OrderBy(t => t.Until).ThenBy(t => t.Id).FirstOrDefault() is { End: { } end }) end();
+        while (
+            Timers.Where(t => t.Until <= _logTime).OrderBy(t => t.Until).ThenBy(t => t.Id).FirstOrDefault()
+                is { End: { } end }
+        )
+        {
+            end();
+        }
+
         var outcomes = new ModelOutcome[value.Commands.Length];
-        for (var i = 0; i < outcomes.Length; i++) outcomes[i] = ApplyOnce(find(value.Commands[i]), slot, i, chosenId);
-        _slots.Add(new ModelSlot(slot, Keys.Revision, Keys.Compacted, _logTime, _auth, _leases, Keys.Events.Count, outcomes));
+        for (var i = 0; i < outcomes.Length; i++)
+        {
+            outcomes[i] = ApplyOnce(find(value.Commands[i]), slot, i, chosenId);
+        }
+
+        _slots.Add(
+            new ModelSlot(slot, Keys.Revision, Keys.Compacted, _logTime, _auth, _leases, Keys.Events.Count, outcomes)
+        );
         return Last;
     }
 
@@ -88,15 +119,24 @@ internal sealed class Model
         var known = _sessions.TryGetValue(asked.Client, out var session);
         if (asked.Command is OpenClientSessionCommand)
         {
-            if (!known) session = (Math.Max(0, asked.AcknowledgedBelow), []);
+            if (!known)
+            {
+                session = (Math.Max(0, asked.AcknowledgedBelow), []);
+            }
+
             _sessions[asked.Client] = Acknowledge(session, asked.AcknowledgedBelow);
             return new ModelOutcome(asked, Text(ReplyText.Done), false);
         }
 
-        if (!known) return new ModelOutcome(asked, Text(ReplyText.Refused(KvErrorCode.ClientSessionExpired)), false);
+        if (!known)
+        {
+            return new ModelOutcome(asked, Text(ReplyText.Refused(KvErrorCode.ClientSessionExpired)), false);
+        }
+
         if (asked.Number < session.Below || session.Replies.ContainsKey(asked.Number))
         {
-            var said = session.Replies.GetValueOrDefault(asked.Number) ?? Text(ReplyText.Refused(KvErrorCode.ClientSessionExpired));
+            var said = session.Replies.GetValueOrDefault(asked.Number)
+                ?? Text(ReplyText.Refused(KvErrorCode.ClientSessionExpired));
             _sessions[asked.Client] = Acknowledge(session, asked.AcknowledgedBelow);
             return new ModelOutcome(asked, said, true);
         }
@@ -109,10 +149,21 @@ internal sealed class Model
         return new ModelOutcome(asked, reply, false);
     }
 
-    private static (long, Dictionary<long, string>) Acknowledge((long Below, Dictionary<long, string> Replies) session, long below)
+    private static (long, Dictionary<long, string>) Acknowledge(
+        (long Below, Dictionary<long, string> Replies) session,
+        long below
+    )
     {
-        if (below <= session.Below) return session;
-        foreach (var number in session.Replies.Keys.Where(n => n < below).ToArray()) session.Replies.Remove(number);
+        if (below <= session.Below)
+        {
+            return session;
+        }
+
+        foreach (var number in session.Replies.Keys.Where(n => n < below).ToArray())
+        {
+            session.Replies.Remove(number);
+        }
+
         return (below, session.Replies);
     }
 
@@ -121,7 +172,11 @@ internal sealed class Model
     private string Run(KvCommand command, Func<long> chosenId)
     {
         var forbidden = _auth.May(command, KeysOf);
-        if (forbidden != KvErrorCode.None) return ReplyText.Refused(forbidden);
+        if (forbidden != KvErrorCode.None)
+        {
+            return ReplyText.Refused(forbidden);
+        }
+
         switch (command)
         {
             case WriteCommand c:
@@ -132,13 +187,19 @@ internal sealed class Model
             case LeaseGrantCommand c:
                 return Grant(c, chosenId);
             case LeaseRevokeCommand c:
-                if (!_leases.TryGetValue(c.Id, out var lease)) return ReplyText.Refused(KvErrorCode.LeaseNotFound);
+                if (!_leases.TryGetValue(c.Id, out var lease))
+                {
+                    return ReplyText.Refused(KvErrorCode.LeaseNotFound);
+                }
+
                 End(lease);
                 return ReplyText.Revoked(lease.Keys.Count);
             case LeaseKeepAliveCommand c:
                 return ReplyText.Kept(c.Ids.Select(id => KeepAlive(id, c.Caller)));
             case SequenceCommand c:
-                return ReplyText.InTurn([.. c.Commands.Select(inner => Text(Run(inner with { Caller = c.Caller }, chosenId)))]);
+                return ReplyText.InTurn([
+                    .. c.Commands.Select(inner => Text(Run(inner with { Caller = c.Caller }, chosenId))),
+                ]);
             case ConsulTxnCommand c:
                 return Catalog.Run(c.Ops, c.Caller, _auth);
             case CatalogTxnCommand c:
@@ -155,24 +216,43 @@ internal sealed class Model
         }
     }
 
-    private static string DoneUnless(KvErrorCode code) => code == KvErrorCode.None ? ReplyText.Done : ReplyText.Refused(code);
+    private static string DoneUnless(KvErrorCode code) =>
+        code == KvErrorCode.None ? ReplyText.Done : ReplyText.Refused(code);
 
     private string Grant(LeaseGrantCommand c, Func<long> chosenId)
     {
-        if (c.Id != 0 && (_leases.ContainsKey(c.Id) || Catalog.HasSession(c.Id))) return ReplyText.Refused(KvErrorCode.LeaseExists);
+        if (c.Id != 0 && (_leases.ContainsKey(c.Id) || Catalog.HasSession(c.Id)))
+        {
+            return ReplyText.Refused(KvErrorCode.LeaseExists);
+        }
 
         // The store may choose any positive id that is free.
         var id = c.Id != 0 ? c.Id : chosenId();
-        if (id <= 0 || _leases.ContainsKey(id)) return "a free id";
+        if (id <= 0 || _leases.ContainsKey(id))
+        {
+            return "a free id";
+        }
+
         var keys = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
-        _leases = _leases.Add(id, new ModelLease(id, c.TtlSeconds, _logTime + TimeSpan.FromSeconds(c.TtlSeconds), keys));
+        _leases = _leases.Add(
+            id,
+            new ModelLease(id, c.TtlSeconds, _logTime + TimeSpan.FromSeconds(c.TtlSeconds), keys)
+        );
         return ReplyText.Granted(id, c.TtlSeconds);
     }
 
     private long KeepAlive(long id, Caller? caller)
     {
-        if (_auth.Enabled && _auth.MayLease(caller, id, KeysOf) != KvErrorCode.None) return LeaseKeepAliveResult.Denied;
-        if (!_leases.TryGetValue(id, out var lease)) return 0;
+        if (_auth.Enabled && _auth.MayLease(caller, id, KeysOf) != KvErrorCode.None)
+        {
+            return LeaseKeepAliveResult.Denied;
+        }
+
+        if (!_leases.TryGetValue(id, out var lease))
+        {
+            return 0;
+        }
+
         _leases = _leases.SetItem(id, lease with { Deadline = _logTime + TimeSpan.FromSeconds(lease.Ttl) });
         return lease.Ttl;
     }
@@ -187,8 +267,19 @@ internal sealed class Model
 
     private void Move(long from, long to, string key)
     {
-        if (from == to) return;
-        if (_leases.TryGetValue(from, out var left)) _leases = _leases.SetItem(from, left with { Keys = left.Keys.Remove(key) });
-        if (_leases.TryGetValue(to, out var joined)) _leases = _leases.SetItem(to, joined with { Keys = joined.Keys.Add(key) });
+        if (from == to)
+        {
+            return;
+        }
+
+        if (_leases.TryGetValue(from, out var left))
+        {
+            _leases = _leases.SetItem(from, left with { Keys = left.Keys.Remove(key) });
+        }
+
+        if (_leases.TryGetValue(to, out var joined))
+        {
+            _leases = _leases.SetItem(to, joined with { Keys = joined.Keys.Add(key) });
+        }
     }
 }

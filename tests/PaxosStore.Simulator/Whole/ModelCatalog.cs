@@ -22,7 +22,8 @@ internal sealed record ModelRow<T>(T What, long Create, long Mod, TimeSpan Until
 internal readonly record struct ModelTimer(TimeSpan Until, long Id, Action End);
 
 /// <summary>
-/// Nodes, services, checks, sessions and withheld locks of the model. It follows Consul's documentation and shares only the records that commands carry with the store.
+/// Nodes, services, checks, sessions and withheld locks of the model. It follows Consul's documentation and shares only
+/// the records that commands carry with the store.
 /// </summary>
 internal sealed class ModelCatalog(ModelKeys keys)
 {
@@ -38,7 +39,10 @@ internal sealed class ModelCatalog(ModelKeys keys)
     /// <summary>Log time.</summary>
     public TimeSpan Time { get; set; }
 
-    /// <summary>Ids of the leases that the store has chosen for checks (<c>c</c>) and withheld locks (<c>d</c>). They decide the order at equal deadlines.</summary>
+    /// <summary>
+    /// Ids of the leases that the store has chosen for checks (<c>c</c>) and withheld locks (<c>d</c>). They decide the
+    /// order at equal deadlines.
+    /// </summary>
     public Dictionary<string, long> ChosenIds { get; set; } = [];
 
     public IEnumerable<ModelRow<CatalogNode>> Nodes => _tables.Nodes.Values;
@@ -51,13 +55,29 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     public IEnumerable<ModelRow<CatalogEvent>> Events => _tables.Events.Values;
 
-    public IEnumerable<CatalogRunner> Runners => _tables.Runners.Values.Select(r => new CatalogRunner(r.What, r.Create));
+    public IEnumerable<CatalogRunner> Runners =>
+        _tables.Runners.Values.Select(r => new CatalogRunner(r.What, r.Create));
 
     public IEnumerable<ModelTimer> Timers =>
-        Sessions.Select(s => new ModelTimer(s.Until, s.What.Id, () => Change(() => End(s.What))))
-            .Concat(_tables.Checks.Select(c => new ModelTimer(c.Value.Until, ChosenIds.GetValueOrDefault("c" + c.Key), () => Change(() => Lapse(c.Value.What)))))
-            .Concat(_tables.Withheld.Select(w => new ModelTimer(w.Until, ChosenIds.GetValueOrDefault("d" + w.Keys[0]), () => Change(() => Release(w)))))
-            .Concat(_tables.Runners.Select(r => new ModelTimer(r.Value.Until, ChosenIds.GetValueOrDefault("r" + r.Key), () => Change(() => Retire(r.Key)))))
+        Sessions
+            .Select(s => new ModelTimer(s.Until, s.What.Id, () => Change(() => End(s.What))))
+            .Concat(
+                _tables.Checks.Select(c => new ModelTimer(c.Value.Until, ChosenIds.GetValueOrDefault("c" + c.Key), () =>
+                    Change(() => Lapse(c.Value.What))
+                ))
+            )
+            .Concat(
+                _tables.Withheld.Select(w => new ModelTimer(w.Until, ChosenIds.GetValueOrDefault("d" + w.Keys[0]), () =>
+                    Change(() => Release(w))
+                ))
+            )
+            .Concat(
+                _tables.Runners.Select(r => new ModelTimer(
+                    r.Value.Until,
+                    ChosenIds.GetValueOrDefault("r" + r.Key),
+                    () => Change(() => Retire(r.Key))
+                ))
+            )
             .Where(t => t.Until < Never);
 
     // Locks.
@@ -70,35 +90,58 @@ internal sealed class ModelCatalog(ModelKeys keys)
     public bool IsWithheld(string key) => _tables.Withheld.Any(w => w.Keys.Contains(key));
 
     /// <summary>A key as Consul's API shows it.</summary>
-    public string Entry(ModelVersion v, bool withValue) => ReplyText.Entry(v.Key, withValue ? v.Value : null, v.Flags, v.LockIndex, HolderOf(v), v.Create, v.Mod);
+    public string Entry(ModelVersion v, bool withValue) =>
+        ReplyText.Entry(v.Key, withValue ? v.Value : null, v.Flags, v.LockIndex, HolderOf(v), v.Create, v.Mod);
 
     // Commands.
 
     public string Run(IReadOnlyList<ConsulOp> ops, Caller? caller, ModelAuth auth)
     {
         var before = _tables;
-        (_draft, _changed) = (new ModelDraft(keys), false);
-        var (reply, succeeds) = new ModelTxn(_draft, this, (access, range) => auth.May(caller, access, range) == KvErrorCode.None).Run(ops);
-        if (succeeds) keys.Take(_draft, _changed);
-        else _tables = before;
+        _draft = new ModelDraft(keys);
+        _changed = false;
+        var (reply, succeeds) = new ModelTxn(_draft, this, (access, range) =>
+            auth.May(caller, access, range) == KvErrorCode.None
+        ).Run(ops);
+        if (succeeds)
+        {
+            keys.Take(_draft, _changed);
+        }
+        else
+        {
+            _tables = before;
+        }
+
         return reply;
     }
 
     public string Run(CatalogCommand command, ModelAuth auth, Func<long> chosenId)
     {
         if (auth.May(command.Caller, Access.Write, Everything) != KvErrorCode.None && NeedsRights(command))
+        {
             return ReplyText.Refused(KvErrorCode.PermissionDenied);
+        }
+
         var before = _tables;
-        (_draft, _changed) = (new ModelDraft(keys), false);
+        _draft = new ModelDraft(keys);
+        _changed = false;
         var (reply, refusal) = Change(command, chosenId);
-        if (refusal == KvErrorCode.None) keys.Take(_draft, _changed);
-        else _tables = before;
+        if (refusal == KvErrorCode.None)
+        {
+            keys.Take(_draft, _changed);
+        }
+        else
+        {
+            _tables = before;
+        }
+
         return refusal == KvErrorCode.None ? reply : ReplyText.Refused(refusal);
     }
 
     private void Change(Action change)
     {
-        (_draft, _changed) = (new ModelDraft(keys), false);
+        _draft = new ModelDraft(keys);
+        _changed = false;
         change();
         keys.Take(_draft, _changed);
     }
@@ -110,16 +153,37 @@ internal sealed class ModelCatalog(ModelKeys keys)
             case CatalogRegisterCommand c:
                 return (ReplyText.Done, Register(c));
             case CatalogDeregisterCommand c:
-                if (c.CheckId.Length > 0) RemoveCheck(Name(c.Node, c.CheckId));
-                else if (c.ServiceId.Length > 0) RemoveService(Name(c.Node, c.ServiceId));
-                else RemoveNode(Name(c.Node));
+                if (c.CheckId.Length > 0)
+                {
+                    RemoveCheck(Name(c.Node, c.CheckId));
+                }
+                else if (c.ServiceId.Length > 0)
+                {
+                    RemoveService(Name(c.Node, c.ServiceId));
+                }
+                else
+                {
+                    RemoveNode(Name(c.Node));
+                }
+
                 break;
             case CheckStatusCommand c:
-                if (!_tables.Checks.TryGetValue(Name(c.Node, c.CheckId), out var known)) return ("", KvErrorCode.CheckNotFound);
-                if (c.Definition == 0 || c.Definition == known.Mod) Put(known.What with { Status = c.Status, Output = c.Output });
+                if (!_tables.Checks.TryGetValue(Name(c.Node, c.CheckId), out var known))
+                {
+                    return ("", KvErrorCode.CheckNotFound);
+                }
+
+                if (c.Definition == 0 || c.Definition == known.Mod)
+                {
+                    Put(known.What with { Status = c.Status, Output = c.Output });
+                }
+
                 break;
             case RunnerAliveCommand c:
-                _tables = _tables with { Runners = With(_tables.Runners, $"{(char)c.Member}".PadLeft(8, '\0'), c.Member, Time + c.Lifetime) };
+                _tables = _tables with
+                {
+                    Runners = With(_tables.Runners, $"{(char)c.Member}".PadLeft(8, '\0'), c.Member, Time + c.Lifetime),
+                };
                 break;
             case ProbeCommand c:
                 Probe(c);
@@ -127,11 +191,28 @@ internal sealed class ModelCatalog(ModelKeys keys)
             case SessionCreateCommand c:
                 return Begin(c.Session, chosenId);
             case SessionRenewCommand c:
-                if (!_tables.Sessions.TryGetValue(IdText(c.Id), out var session)) return ("", KvErrorCode.SessionNotFound);
-                _tables = _tables with { Sessions = _tables.Sessions.SetItem(IdText(c.Id), session with { Until = After(session.What.Lifetime) }) };
+                if (!_tables.Sessions.TryGetValue(IdText(c.Id), out var session))
+                {
+                    return ("", KvErrorCode.SessionNotFound);
+                }
+
+                _tables = _tables with
+                {
+                    Sessions = _tables.Sessions.SetItem(
+                        IdText(c.Id),
+                        session with
+                        {
+                            Until = After(session.What.Lifetime),
+                        }
+                    ),
+                };
                 return (ReplyText.Session(session.What), KvErrorCode.None);
             case SessionDestroyCommand c:
-                if (_tables.Sessions.TryGetValue(IdText(c.Id), out var doomed)) End(doomed.What);
+                if (_tables.Sessions.TryGetValue(IdText(c.Id), out var doomed))
+                {
+                    End(doomed.What);
+                }
+
                 break;
             case FireEventCommand c:
                 _tables = _tables with { Events = With(_tables.Events, IdText(_draft.Revision), c.Event, Never) };
@@ -144,58 +225,115 @@ internal sealed class ModelCatalog(ModelKeys keys)
     }
 
     /// <summary>A command that finds nothing to change needs no rights.</summary>
-    private bool NeedsRights(CatalogCommand command) => command switch
-    {
-        CatalogRegisterCommand c => c.Service is not null || c.Checks.Any(NeedsRights) || !((c.KeepsNode && c.KeepsStatus && c.Checks.Length > 0)
-            || (_tables.Nodes.TryGetValue(Name(c.Node.Name), out var node) && (c.KeepsNode || node.Text == ReplyText.Record(c.Node)))),
-        CatalogDeregisterCommand { CheckId.Length: > 0 } c => _tables.Checks.ContainsKey(Name(c.Node, c.CheckId)),
-        CatalogDeregisterCommand { ServiceId.Length: > 0 } c => _tables.Services.ContainsKey(Name(c.Node, c.ServiceId)),
-        CheckStatusCommand c => _tables.Checks.ContainsKey(Name(c.Node, c.CheckId)),
-        SessionRenewCommand c => HasSession(c.Id),
-        SessionDestroyCommand c => HasSession(c.Id),
-        _ => true,
-    };
+    private bool NeedsRights(CatalogCommand command) =>
+        command switch
+        {
+            CatalogRegisterCommand c => c.Service is not null
+                || c.Checks.Any(NeedsRights)
+                || !(
+                    (c.KeepsNode && c.KeepsStatus && c.Checks.Length > 0)
+                    || (
+                        _tables.Nodes.TryGetValue(Name(c.Node.Name), out var node)
+                        && (c.KeepsNode || node.Text == ReplyText.Record(c.Node))
+                    )
+                ),
+            CatalogDeregisterCommand { CheckId.Length: > 0 } c => _tables.Checks.ContainsKey(Name(c.Node, c.CheckId)),
+            CatalogDeregisterCommand { ServiceId.Length: > 0 } c => _tables.Services.ContainsKey(
+                Name(c.Node, c.ServiceId)
+            ),
+            CheckStatusCommand c => _tables.Checks.ContainsKey(Name(c.Node, c.CheckId)),
+            SessionRenewCommand c => HasSession(c.Id),
+            SessionDestroyCommand c => HasSession(c.Id),
+            _ => true,
+        };
 
-    private bool NeedsRights(CatalogCheck c) => c.ServiceId.Length == 0 || Name(c.Id) == Name("serfHealth")
-        || _tables.Services.ContainsKey(Name(c.Node, c.ServiceId)) || Row(c) is not null;
+    private bool NeedsRights(CatalogCheck c) =>
+        c.ServiceId.Length == 0
+        || Name(c.Id) == Name("serfHealth")
+        || _tables.Services.ContainsKey(Name(c.Node, c.ServiceId))
+        || Row(c) is not null;
 
     // Operations of transactions.
 
     /// <summary>Runs an operation and adds its answer, or says why it fails.</summary>
     public ConsulError? Run(CatalogOp op, bool hasRights, List<string> entries)
     {
-        var (now, puts, deletes) = (Row(op.Item), op.Verb <= ConsulVerb.Cas, op.Verb >= ConsulVerb.Delete);
-        var needsRights = puts ? op.Item is not CatalogCheck check || NeedsRights(check) : deletes && (op.Item is CatalogNode || now is not null);
-        if (needsRights && !hasRights) return ConsulError.PermissionDenied;
-        if ((op.Verb == ConsulVerb.Cas && op.Index != (now?.Mod ?? 0)) || (op.Verb == ConsulVerb.DeleteCas && op.Index != now?.Mod))
+        var now = Row(op.Item);
+        var puts = op.Verb <= ConsulVerb.Cas;
+        var deletes = op.Verb >= ConsulVerb.Delete;
+        var needsRights = puts
+            ? op.Item is not CatalogCheck check || NeedsRights(check)
+            : deletes && (op.Item is CatalogNode || now is not null);
+        if (needsRights && !hasRights)
+        {
+            return ConsulError.PermissionDenied;
+        }
+
+        if (
+            (op.Verb == ConsulVerb.Cas && op.Index != (now?.Mod ?? 0))
+            || (op.Verb == ConsulVerb.DeleteCas && op.Index != now?.Mod)
+        )
+        {
             return ConsulError.StaleIndex;
+        }
+
         switch (op.Item)
         {
-            case CatalogNode n when deletes: RemoveNode(Name(n.Name)); return null;
-            case CatalogService s when deletes: RemoveService(Name(s.Node, s.Id)); return null;
-            case CatalogCheck c when deletes: RemoveCheck(Name(c.Node, c.Id)); return null;
+            case CatalogNode n when deletes:
+                RemoveNode(Name(n.Name));
+                return null;
+            case CatalogService s when deletes:
+                RemoveService(Name(s.Node, s.Id));
+                return null;
+            case CatalogCheck c when deletes:
+                RemoveCheck(Name(c.Node, c.Id));
+                return null;
         }
 
         if (puts)
         {
-            var (service, given) = (op.Item as CatalogService, op.Item as CatalogCheck);
-            var node = op.Item as CatalogNode ?? _tables.Nodes.GetValueOrDefault(Name(service?.Node ?? given!.Node))?.What;
-            if (node is null) return ConsulError.NodeMissing;
-            if (Register(new(node, false, service, given is null ? [] : [given], false, false)) != KvErrorCode.None) return ConsulError.ServiceMissing;
+            var service = op.Item as CatalogService;
+            var given = op.Item as CatalogCheck;
+            var node =
+                op.Item as CatalogNode ?? _tables.Nodes.GetValueOrDefault(Name(service?.Node ?? given!.Node))?.What;
+            if (node is null)
+            {
+                return ConsulError.NodeMissing;
+            }
+
+            if (Register(new(node, false, service, given is null ? [] : [given], false, false)) != KvErrorCode.None)
+            {
+                return ConsulError.ServiceMissing;
+            }
         }
 
-        if (Row(op.Item) is not { } row) return ConsulError.KeyMissing;
-        if (hasRights) entries.Add(row.Text);
+        if (Row(op.Item) is not { } row)
+        {
+            return ConsulError.KeyMissing;
+        }
+
+        if (hasRights)
+        {
+            entries.Add(row.Text);
+        }
+
         return null;
     }
 
-    private (string Text, long Mod)? Row(CatalogItem item) => item switch
-    {
-        CatalogNode n when _tables.Nodes.TryGetValue(Name(n.Name), out var row) => (row.ToString(), row.Mod),
-        CatalogService s when _tables.Services.TryGetValue(Name(s.Node, s.Id), out var row) => (row.ToString(), row.Mod),
-        CatalogCheck c when _tables.Checks.TryGetValue(Name(c.Node, c.Id), out var row) => (row.ToString(), row.Mod),
-        _ => null,
-    };
+    private (string Text, long Mod)? Row(CatalogItem item) =>
+        item switch
+        {
+            CatalogNode n when _tables.Nodes.TryGetValue(Name(n.Name), out var row) => (row.ToString(), row.Mod),
+            CatalogService s when _tables.Services.TryGetValue(Name(s.Node, s.Id), out var row) => (
+                row.ToString(),
+                row.Mod
+            ),
+            CatalogCheck c when _tables.Checks.TryGetValue(Name(c.Node, c.Id), out var row) => (
+                row.ToString(),
+                row.Mod
+            ),
+            _ => null,
+        };
 
     // Servers that run checks.
 
@@ -204,37 +342,93 @@ internal sealed class ModelCatalog(ModelKeys keys)
     private void Probe(ProbeCommand c)
     {
         var name = Name(c.Result.Node, c.Result.CheckId);
-        if (!Runners.Contains(c.Runner) || !_tables.Checks.TryGetValue(name, out var check) || check.Mod != c.Result.Definition) return;
-        var doubter = c.Verdict switch { ProbeVerdict.Sure => 0UL, ProbeVerdict.Doubt => c.Runner.Member, _ => Doubter(check.What) };
-        if (c.Verdict == ProbeVerdict.Second && doubter == 0) return;
+        if (
+            !Runners.Contains(c.Runner)
+            || !_tables.Checks.TryGetValue(name, out var check)
+            || check.Mod != c.Result.Definition
+        )
+        {
+            return;
+        }
+
+        var doubter = c.Verdict switch
+        {
+            ProbeVerdict.Sure => 0UL,
+            ProbeVerdict.Doubt => c.Runner.Member,
+            _ => Doubter(check.What),
+        };
+        if (c.Verdict == ProbeVerdict.Second && doubter == 0)
+        {
+            return;
+        }
+
         _changed |= doubter != Doubter(check.What);
         _tables = _tables with { Doubts = _tables.Doubts.SetItem(name, doubter) };
         Put(check.What with { Status = c.Result.Status, Output = c.Result.Output });
     }
 
-    private void Retire(string runner) => (_tables, _changed) = (_tables with { Runners = _tables.Runners.Remove(runner) }, true);
+    private void Retire(string runner)
+    {
+        _tables = _tables with { Runners = _tables.Runners.Remove(runner) };
+        _changed = true;
+    }
 
     // Nodes and services.
 
     private KvErrorCode Register(CatalogRegisterCommand c)
     {
-        if (!c.KeepsNode || !_tables.Nodes.ContainsKey(Name(c.Node.Name))) _tables = _tables with { Nodes = With(_tables.Nodes, Name(c.Node.Name), c.Node, Never) };
+        if (!c.KeepsNode || !_tables.Nodes.ContainsKey(Name(c.Node.Name)))
+        {
+            _tables = _tables with { Nodes = With(_tables.Nodes, Name(c.Node.Name), c.Node, Never) };
+        }
+
         if (c.Service is { } service)
         {
-            _tables = _tables with { Services = With(_tables.Services, Name(service.Node, service.Id), service, Never) };
+            _tables = _tables with
+            {
+                Services = With(_tables.Services, Name(service.Node, service.Id), service, Never),
+            };
             foreach (var (name, check) in ChecksOf(service.Node, service.Id))
             {
-                if (c.ReplacesChecks && !c.Checks.Any(other => Same(other.Id, check.What.Id))) RemoveCheck(name);
-                else _tables = _tables with { Checks = With(_tables.Checks, name, check.What with { ServiceName = service.Name }, check.Until) };
+                if (c.ReplacesChecks && !c.Checks.Any(other => Same(other.Id, check.What.Id)))
+                {
+                    RemoveCheck(name);
+                }
+                else
+                {
+                    _tables = _tables with
+                    {
+                        Checks = With(
+                            _tables.Checks,
+                            name,
+                            check.What with
+                            {
+                                ServiceName = service.Name,
+                            },
+                            check.Until
+                        ),
+                    };
+                }
             }
         }
 
         foreach (var check in c.Checks)
         {
             var of = _tables.Services.GetValueOrDefault(Name(check.Node, check.ServiceId));
-            if (of is null && check.ServiceId.Length > 0) return KvErrorCode.ServiceNotFound;
+            if (of is null && check.ServiceId.Length > 0)
+            {
+                return KvErrorCode.ServiceNotFound;
+            }
+
             var known = c.KeepsStatus ? _tables.Checks.GetValueOrDefault(Name(check.Node, check.Id))?.What : null;
-            Put(check with { ServiceName = of?.What.Name ?? "", Status = known?.Status ?? check.Status, Output = known?.Output ?? check.Output });
+            Put(
+                check with
+                {
+                    ServiceName = of?.What.Name ?? "",
+                    Status = known?.Status ?? check.Status,
+                    Output = known?.Output ?? check.Output,
+                }
+            );
         }
 
         return KvErrorCode.None;
@@ -242,18 +436,41 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     private void RemoveNode(string node)
     {
-        if (!_tables.Nodes.ContainsKey(node)) return;
+        if (!_tables.Nodes.ContainsKey(node))
+        {
+            return;
+        }
+
         _tables = _tables with { Nodes = _tables.Nodes.Remove(node) };
         _changed = true;
-        foreach (var service in _tables.Services.Keys.Where(k => k.StartsWith(node, StringComparison.Ordinal))) RemoveService(service);
-        foreach (var check in _tables.Checks.Keys.Where(k => k.StartsWith(node, StringComparison.Ordinal))) RemoveCheck(check);
-        foreach (var session in Sessions.Where(s => Name(s.What.Node) == node).ToArray()) End(session.What);
+        foreach (var service in _tables.Services.Keys.Where(k => k.StartsWith(node, StringComparison.Ordinal)))
+        {
+            RemoveService(service);
+        }
+
+        foreach (var check in _tables.Checks.Keys.Where(k => k.StartsWith(node, StringComparison.Ordinal)))
+        {
+            RemoveCheck(check);
+        }
+
+        foreach (var session in Sessions.Where(s => Name(s.What.Node) == node).ToArray())
+        {
+            End(session.What);
+        }
     }
 
     private void RemoveService(string name)
     {
-        if (!_tables.Services.TryGetValue(name, out var service)) return;
-        foreach (var (check, _) in ChecksOf(service.What.Node, service.What.Id)) RemoveCheck(check);
+        if (!_tables.Services.TryGetValue(name, out var service))
+        {
+            return;
+        }
+
+        foreach (var (check, _) in ChecksOf(service.What.Node, service.What.Id))
+        {
+            RemoveCheck(check);
+        }
+
         _tables = _tables with { Services = _tables.Services.Remove(name) };
         _changed = true;
         Tidy(service.What.Node);
@@ -262,14 +479,24 @@ internal sealed class ModelCatalog(ModelKeys keys)
     /// <summary>Removes a node that the store has made for a client's address, once nothing is left on it.</summary>
     private void Tidy(string node)
     {
-        var isUsed = Services.Any(s => Same(s.What.Node, node)) || Checks.Any(c => Same(c.What.Node, node)) || Sessions.Any(s => Same(s.What.Node, node));
-        if (!isUsed && _tables.Nodes.GetValueOrDefault(Name(node)) is { What.IsImplied: true }) RemoveNode(Name(node));
+        var isUsed =
+            Services.Any(s => Same(s.What.Node, node))
+            || Checks.Any(c => Same(c.What.Node, node))
+            || Sessions.Any(s => Same(s.What.Node, node));
+        if (!isUsed && _tables.Nodes.GetValueOrDefault(Name(node)) is { What.IsImplied: true })
+        {
+            RemoveNode(Name(node));
+        }
     }
 
     // Checks.
 
     private (string Name, ModelRow<CatalogCheck> Check)[] ChecksOf(string node, string service) =>
-        [.. _tables.Checks.Where(c => Same(c.Value.What.Node, node) && Same(c.Value.What.ServiceId, service)).Select(c => (c.Key, c.Value))];
+        [
+            .. _tables
+                .Checks.Where(c => Same(c.Value.What.Node, node) && Same(c.Value.What.ServiceId, service))
+                .Select(c => (c.Key, c.Value)),
+        ];
 
     /// <summary>Enters what a client or a probe says of a check.</summary>
     private void Put(CatalogCheck check)
@@ -278,21 +505,47 @@ internal sealed class ModelCatalog(ModelKeys keys)
         var staysCritical = before?.What.Status == CheckStatus.Critical && check.Status == CheckStatus.Critical;
         var until = staysCritical && Limit(before!.What) == Limit(check) ? before.Until : After(Limit(check));
         _tables = _tables with { Checks = With(_tables.Checks, Name(check.Node, check.Id), check, until) };
-        if (check.Status == CheckStatus.Critical && !staysCritical) EndBound(check.Node, check.Id);
+        if (check.Status == CheckStatus.Critical && !staysCritical)
+        {
+            EndBound(check.Node, check.Id);
+        }
     }
 
-    /// <summary>How long a check may stay as it is; zero for ever. Only services are removed for being critical, nodes are not.</summary>
-    private static TimeSpan Limit(CatalogCheck check) => check.Status != CheckStatus.Critical ? check.Ttl : check.ServiceId.Length > 0 ? check.DeregisterAfter : TimeSpan.Zero;
+    /// <summary>
+    /// How long a check may stay as it is; zero for ever. Only services are removed for being critical, nodes are not.
+    /// </summary>
+    private static TimeSpan Limit(CatalogCheck check) =>
+        check.Status != CheckStatus.Critical ? check.Ttl
+        : check.ServiceId.Length > 0 ? check.DeregisterAfter
+        : TimeSpan.Zero;
 
     private void Lapse(CatalogCheck check)
     {
-        if (check.Status == CheckStatus.Critical) RemoveService(Name(check.Node, check.ServiceId));
-        else Put(check with { Status = CheckStatus.Critical, Output = "TTL expired" + (check.Output.Length > 0 ? $" (last output before timeout follows): {check.Output}" : "") });
+        if (check.Status == CheckStatus.Critical)
+        {
+            RemoveService(Name(check.Node, check.ServiceId));
+        }
+        else
+        {
+            Put(
+                check with
+                {
+                    Status = CheckStatus.Critical,
+                    Output =
+                        "TTL expired"
+                        + (check.Output.Length > 0 ? $" (last output before timeout follows): {check.Output}" : ""),
+                }
+            );
+        }
     }
 
     private void RemoveCheck(string name)
     {
-        if (!_tables.Checks.TryGetValue(name, out var check)) return;
+        if (!_tables.Checks.TryGetValue(name, out var check))
+        {
+            return;
+        }
+
         _tables = _tables with { Checks = _tables.Checks.Remove(name), Doubts = _tables.Doubts.Remove(name) };
         _changed = true;
         EndBound(check.What.Node, check.What.Id);
@@ -303,25 +556,48 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     private (string Reply, KvErrorCode Refusal) Begin(CatalogSession asked, Func<long> chosenId)
     {
-        if (!_tables.Nodes.ContainsKey(Name(asked.Node))) return ("", KvErrorCode.NodeNotFound);
+        if (!_tables.Nodes.ContainsKey(Name(asked.Node)))
+        {
+            return ("", KvErrorCode.NodeNotFound);
+        }
+
         foreach (var id in asked.NodeChecks.Concat(asked.ServiceChecks))
         {
             var check = _tables.Checks.GetValueOrDefault(Name(asked.Node, id));
-            if (check is null && id != CatalogCheck.NodeAlive) return ("", KvErrorCode.CheckNotFound);
-            if (check?.What.Status == CheckStatus.Critical) return ("", KvErrorCode.CheckCritical);
+            if (check is null && id != CatalogCheck.NodeAlive)
+            {
+                return ("", KvErrorCode.CheckNotFound);
+            }
+
+            if (check?.What.Status == CheckStatus.Critical)
+            {
+                return ("", KvErrorCode.CheckCritical);
+            }
         }
 
         var session = asked with { Id = chosenId() };
-        if (session.Id <= 0 || HasSession(session.Id)) return ("a free id", KvErrorCode.None);
-        _tables = _tables with { Sessions = With(_tables.Sessions, IdText(session.Id), session, After(session.Lifetime)) };
+        if (session.Id <= 0 || HasSession(session.Id))
+        {
+            return ("a free id", KvErrorCode.None);
+        }
+
+        _tables = _tables with
+        {
+            Sessions = With(_tables.Sessions, IdText(session.Id), session, After(session.Lifetime)),
+        };
         return (ReplyText.Session(session), KvErrorCode.None);
     }
 
     /// <summary>Ends the sessions that are bound to a check.</summary>
     private void EndBound(string node, string check)
     {
-        var bound = Sessions.Where(s => Same(s.What.Node, node) && s.What.NodeChecks.Concat(s.What.ServiceChecks).Any(id => Same(id, check)));
-        foreach (var session in bound.ToArray()) End(session.What);
+        var bound = Sessions.Where(s =>
+            Same(s.What.Node, node) && s.What.NodeChecks.Concat(s.What.ServiceChecks).Any(id => Same(id, check))
+        );
+        foreach (var session in bound.ToArray())
+        {
+            End(session.What);
+        }
     }
 
     private void End(CatalogSession session)
@@ -329,11 +605,20 @@ internal sealed class ModelCatalog(ModelKeys keys)
         var held = _draft.Under("").Where(v => v.Lease == session.Id).ToArray();
         foreach (var key in held)
         {
-            if (session.DeletesKeys) _draft.Delete(key.Key);
-            else _draft.Put(key.Key, key.Value, 0, key.Flags, key.LockIndex);
+            if (session.DeletesKeys)
+            {
+                _draft.Delete(key.Key);
+            }
+            else
+            {
+                _draft.Put(key.Key, key.Value, 0, key.Flags, key.LockIndex);
+            }
         }
 
-        var withheld = held.Length > 0 && session.LockDelay > TimeSpan.Zero ? _tables.Withheld.Add(new([.. held.Select(v => v.Key)], After(session.LockDelay))) : _tables.Withheld;
+        var withheld =
+            held.Length > 0 && session.LockDelay > TimeSpan.Zero
+                ? _tables.Withheld.Add(new([.. held.Select(v => v.Key)], After(session.LockDelay)))
+                : _tables.Withheld;
         _tables = _tables with { Sessions = _tables.Sessions.Remove(IdText(session.Id)), Withheld = withheld };
         _changed = true;
         Tidy(session.Node);
@@ -350,10 +635,19 @@ internal sealed class ModelCatalog(ModelKeys keys)
     private TimeSpan After(TimeSpan limit) => limit > TimeSpan.Zero ? Time + limit : Never;
 
     /// <summary>A table with a record in it. Its revision moves only if the record is another than before.</summary>
-    private ImmutableSortedDictionary<string, ModelRow<T>> With<T>(ImmutableSortedDictionary<string, ModelRow<T>> table, string name, T what, TimeSpan until)
+    private ImmutableSortedDictionary<string, ModelRow<T>> With<T>(
+        ImmutableSortedDictionary<string, ModelRow<T>> table,
+        string name,
+        T what,
+        TimeSpan until
+    )
     {
         var now = table.GetValueOrDefault(name);
-        if (now?.Text == ReplyText.Record(what!)) return table.SetItem(name, now! with { Until = until });
+        if (now?.Text == ReplyText.Record(what!))
+        {
+            return table.SetItem(name, now! with { Until = until });
+        }
+
         _changed = true;
         return table.SetItem(name, new ModelRow<T>(what, now?.Create ?? _draft.Revision, _draft.Revision, until));
     }
@@ -372,11 +666,13 @@ internal sealed class ModelCatalog(ModelKeys keys)
     {
         public ImmutableSortedDictionary<string, ModelRow<CatalogNode>> Nodes { get; init; } = Empty<CatalogNode>();
 
-        public ImmutableSortedDictionary<string, ModelRow<CatalogService>> Services { get; init; } = Empty<CatalogService>();
+        public ImmutableSortedDictionary<string, ModelRow<CatalogService>> Services { get; init; } =
+            Empty<CatalogService>();
 
         public ImmutableSortedDictionary<string, ModelRow<CatalogCheck>> Checks { get; init; } = Empty<CatalogCheck>();
 
-        public ImmutableSortedDictionary<string, ModelRow<CatalogSession>> Sessions { get; init; } = Empty<CatalogSession>();
+        public ImmutableSortedDictionary<string, ModelRow<CatalogSession>> Sessions { get; init; } =
+            Empty<CatalogSession>();
 
         public ImmutableSortedDictionary<string, ModelRow<CatalogEvent>> Events { get; init; } = Empty<CatalogEvent>();
 
@@ -386,6 +682,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
         public ImmutableList<Withheld> Withheld { get; init; } = [];
 
-        private static ImmutableSortedDictionary<string, ModelRow<T>> Empty<T>() => ImmutableSortedDictionary.Create<string, ModelRow<T>>(StringComparer.Ordinal);
+        private static ImmutableSortedDictionary<string, ModelRow<T>> Empty<T>() =>
+            ImmutableSortedDictionary.Create<string, ModelRow<T>>(StringComparer.Ordinal);
     }
 }

@@ -1,6 +1,9 @@
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>User keys as one command of Consul's API changes them. Steps of the command see the changes of earlier steps; the model's keys change at the end, or never.</summary>
+/// <summary>
+/// User keys as one command of Consul's API changes them. Steps of the command see the changes of earlier steps; the
+/// model's keys change at the end, or never.
+/// </summary>
 internal sealed class ModelDraft(ModelKeys keys)
 {
     private readonly SortedDictionary<string, ModelVersion> _changed = new(StringComparer.Ordinal);
@@ -12,23 +15,54 @@ internal sealed class ModelDraft(ModelKeys keys)
     public long Revision => keys.Revision + 1;
 
     public ModelVersion? Find(string key) =>
-        !_changed.TryGetValue(key, out var changed) ? keys.Find(key, keys.Revision) : changed.Deleted ? null : changed;
+        !_changed.TryGetValue(key, out var changed) ? keys.Find(key, keys.Revision)
+        : changed.Deleted ? null
+        : changed;
 
     /// <summary>The keys that begin with a prefix, in their order.</summary>
     public List<ModelVersion> Under(string prefix) =>
-        [.. keys.UserKeys.Union(_changed.Keys).Where(k => k.StartsWith(prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal).Select(Find).OfType<ModelVersion>()];
+        [
+            .. keys
+                .UserKeys.Union(_changed.Keys)
+                .Where(k => k.StartsWith(prefix, StringComparison.Ordinal))
+                .Order(StringComparer.Ordinal)
+                .Select(Find)
+                .OfType<ModelVersion>(),
+        ];
 
     /// <summary>Writes a key, unless it holds the same already. Returns it as it is then.</summary>
     public ModelVersion Put(string key, string value, long lease, ulong flags, long lockIndex)
     {
         var now = Find(key);
-        if (now is not null && (now.Value, now.Lease, now.Flags, now.LockIndex) == (value, lease, flags, lockIndex)) return now;
-        var version = now is null ? 1 : now.Mod == Revision ? now.Version : now.Version + 1;
-        return _changed[key] = new ModelVersion(key, value, now?.Create ?? Revision, Revision, version, lease, Deleted: false) { Flags = flags, LockIndex = lockIndex };
+        if (now is not null && (now.Value, now.Lease, now.Flags, now.LockIndex) == (value, lease, flags, lockIndex))
+        {
+            return now;
+        }
+
+        var version =
+            now is null ? 1
+            : now.Mod == Revision ? now.Version
+            : now.Version + 1;
+        return _changed[key] = new ModelVersion(
+            key,
+            value,
+            now?.Create ?? Revision,
+            Revision,
+            version,
+            lease,
+            Deleted: false
+        )
+        {
+            Flags = flags,
+            LockIndex = lockIndex,
+        };
     }
 
     public void Delete(string key)
     {
-        if (Find(key) is not null) _changed[key] = new ModelVersion(key, "", 0, Revision, 0, 0, Deleted: true);
+        if (Find(key) is not null)
+        {
+            _changed[key] = new ModelVersion(key, "", 0, Revision, 0, 0, Deleted: true);
+        }
     }
 }

@@ -4,23 +4,34 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>One version of one key in the model. A deletion is a version without a value.</summary>
-internal sealed record ModelVersion(string Key, string Value, long Create, long Mod, long Version, long Lease, bool Deleted)
+internal sealed record ModelVersion(
+    string Key,
+    string Value,
+    long Create,
+    long Mod,
+    long Version,
+    long Lease,
+    bool Deleted
+)
 {
-    /// <summary>A number that clients of Consul's API keep beside the value. Writes through etcd's API leave it as it is.</summary>
+    /// <summary>
+    /// A number that clients of Consul's API keep beside the value. Writes through etcd's API leave it as it is.
+    /// </summary>
     public ulong Flags { get; init; }
 
     /// <summary>How often Consul's API says that the key was locked.</summary>
     public long LockIndex { get; init; }
 
-    public override string ToString() => Deleted ? $"{Key} gone@{Mod}" : ReplyText.KeyValue(Key, Value, Create, Mod, Version, Lease);
+    public override string ToString() =>
+        Deleted ? $"{Key} gone@{Mod}" : ReplyText.KeyValue(Key, Value, Create, Mod, Version, Lease);
 }
 
 /// <summary>A change of a key, and the key before the revision of the change; null if it did not exist.</summary>
 internal sealed record ModelEvent(ModelVersion After, ModelVersion? Before);
 
 /// <summary>
-/// The keys of the model: every version of every key, for ever, in a plain sorted dictionary. It follows etcd's description of its API and shares no code with
-/// the store.
+/// The keys of the model: every version of every key, for ever, in a plain sorted dictionary. It follows etcd's
+/// description of its API and shares no code with the store.
 /// </summary>
 internal sealed class ModelKeys
 {
@@ -45,10 +56,17 @@ internal sealed class ModelKeys
     /// <summary>The key at a revision; null if it did not exist.</summary>
     public ModelVersion? Find(string key, long revision)
     {
-        if (!_keys.TryGetValue(key, out var versions)) return null;
+        if (!_keys.TryGetValue(key, out var versions))
+        {
+            return null;
+        }
+
         for (var i = versions.Count - 1; i >= 0; i--)
         {
-            if (versions[i].Mod <= revision) return versions[i].Deleted ? null : versions[i];
+            if (versions[i].Mod <= revision)
+            {
+                return versions[i].Deleted ? null : versions[i];
+            }
         }
 
         return null;
@@ -63,47 +81,80 @@ internal sealed class ModelKeys
 
     /// <summary>Whether a read at a revision is allowed, given the newest and the compacted revision.</summary>
     public static KvErrorCode MayRead(long asked, long revision, long compacted) =>
-        asked > revision ? KvErrorCode.FutureRevision : asked > 0 && asked < compacted ? KvErrorCode.Compacted : KvErrorCode.None;
+        asked > revision ? KvErrorCode.FutureRevision
+        : asked > 0 && asked < compacted ? KvErrorCode.Compacted
+        : KvErrorCode.None;
 
     /// <summary>The answer to a range request, at <paramref name="newest"/> unless it names a revision.</summary>
     public string Range(RangeOp op, long newest)
     {
         var found = Live(op.Range, op.Revision > 0 ? op.Revision : newest).ToList();
         var count = found.Count;
-        if (op.CountOnly) return ReplyText.Range([], false, count);
-        found.RemoveAll(v => (op.MinModRevision != 0 && v.Mod < op.MinModRevision) || (op.MaxModRevision != 0 && v.Mod > op.MaxModRevision)
-            || (op.MinCreateRevision != 0 && v.Create < op.MinCreateRevision) || (op.MaxCreateRevision != 0 && v.Create > op.MaxCreateRevision));
+        if (op.CountOnly)
+        {
+            return ReplyText.Range([], false, count);
+        }
+
+        found.RemoveAll(v =>
+            (op.MinModRevision != 0 && v.Mod < op.MinModRevision)
+            || (op.MaxModRevision != 0 && v.Mod > op.MaxModRevision)
+            || (op.MinCreateRevision != 0 && v.Create < op.MinCreateRevision)
+            || (op.MaxCreateRevision != 0 && v.Create > op.MaxCreateRevision)
+        );
         IEnumerable<ModelVersion> sorted = op.Target switch
         {
             SortTarget.Version => Sort(found, v => v.Version, op.Order),
             SortTarget.Create => Sort(found, v => v.Create, op.Order),
             SortTarget.Mod => Sort(found, v => v.Mod, op.Order),
-            SortTarget.Value when op.Order == SortOrder.Descend => found.OrderByDescending(v => v.Value, StringComparer.Ordinal),
+            SortTarget.Value when op.Order == SortOrder.Descend => found.OrderByDescending(
+                v => v.Value,
+                StringComparer.Ordinal
+            ),
             SortTarget.Value => found.OrderBy(v => v.Value, StringComparer.Ordinal),
             _ => op.Order == SortOrder.Descend ? Enumerable.Reverse(found) : found,
         };
         var most = op.Limit > 0 ? (int)op.Limit : int.MaxValue;
-        return ReplyText.Range(sorted.Take(most).Select(v => (op.KeysOnly ? v with { Value = "" } : v).ToString()), found.Count > most, count);
+        return ReplyText.Range(
+            sorted.Take(most).Select(v => (op.KeysOnly ? v with { Value = "" } : v).ToString()),
+            found.Count > most,
+            count
+        );
     }
 
-    private static IEnumerable<ModelVersion> Sort(List<ModelVersion> found, Func<ModelVersion, long> by, SortOrder order) =>
-        order == SortOrder.Descend ? found.OrderByDescending(by) : found.OrderBy(by);
+    private static IEnumerable<ModelVersion> Sort(
+        List<ModelVersion> found,
+        Func<ModelVersion, long> by,
+        SortOrder order
+    ) => order == SortOrder.Descend ? found.OrderByDescending(by) : found.OrderBy(by);
 
     public static KeyRange RangeOf(string key) => KeyRange.SingleKey(ReplyText.Bytes(key));
 
     public static bool Within(KeyRange range, string key)
     {
         var start = ReplyText.Text(range.Start);
-        if (range.End is not { } end) return key == start;
-        return string.CompareOrdinal(key, start) >= 0 && (end.IsEmpty || string.CompareOrdinal(key, ReplyText.Text(end)) < 0);
+        if (range.End is not { } end)
+        {
+            return key == start;
+        }
+
+        return string.CompareOrdinal(key, start) >= 0
+            && (end.IsEmpty || string.CompareOrdinal(key, ReplyText.Text(end)) < 0);
     }
 
     // Writing.
 
     public KvErrorCode Compact(long revision)
     {
-        if (revision <= Compacted) return KvErrorCode.Compacted;
-        if (revision > Revision) return KvErrorCode.FutureRevision;
+        if (revision <= Compacted)
+        {
+            return KvErrorCode.Compacted;
+        }
+
+        if (revision > Revision)
+        {
+            return KvErrorCode.FutureRevision;
+        }
+
         Compacted = revision;
         return KvErrorCode.None;
     }
@@ -112,15 +163,27 @@ internal sealed class ModelKeys
     public void DeleteAll(IEnumerable<string> keys)
     {
         _writing = Revision + 1;
-        foreach (var key in keys) Delete(Find(key, _writing)!);
+        foreach (var key in keys)
+        {
+            Delete(Find(key, _writing)!);
+        }
+
         Commit();
     }
 
     /// <summary>What becomes of a request: the answer, or why it is refused.</summary>
     public (string? Reply, KvErrorCode Refusal) Write(KvOp op)
     {
-        var refusal = op is TxnOp txn ? Refusal(txn, Refuses.Puts) is var error && error != KvErrorCode.None ? error : Refusal(txn, Refuses.Ranges) : RefusalOfOne(op);
-        if (refusal != KvErrorCode.None) return (null, refusal);
+        var refusal = op is TxnOp txn
+            ? Refusal(txn, Refuses.Puts) is var error && error != KvErrorCode.None
+                ? error
+                : Refusal(txn, Refuses.Ranges)
+            : RefusalOfOne(op);
+        if (refusal != KvErrorCode.None)
+        {
+            return (null, refusal);
+        }
+
         _writing = Revision + 1;
         var reply = Run(op, Revision);
         Commit();
@@ -137,15 +200,30 @@ internal sealed class ModelKeys
             var isNew = after.Deleted || after.Create == _writing;
 
             // The revision of a key that was written and deleted again has been told, so the key leaves a trace.
-            if (before is null && after.Deleted) Add(before = new ModelVersion(after.Key, "", _writing, _writing, 1, 0, Deleted: false));
-            if (before is not null && isNew) Delete(before);
-            if (after.Deleted) continue;
+            if (before is null && after.Deleted)
+            {
+                Add(before = new ModelVersion(after.Key, "", _writing, _writing, 1, 0, Deleted: false));
+            }
+
+            if (before is not null && isNew)
+            {
+                Delete(before);
+            }
+
+            if (after.Deleted)
+            {
+                continue;
+            }
+
             Add(after);
             Moved(isNew ? 0 : before!.Lease, after.Lease, after.Key);
         }
 
         Commit();
-        if (changedElsewhere) Revision = _writing;
+        if (changedElsewhere)
+        {
+            Revision = _writing;
+        }
     }
 
     /// <summary>Uses up a revision for a change outside these keys.</summary>
@@ -153,16 +231,21 @@ internal sealed class ModelKeys
 
     private void Commit()
     {
-        if (Events.Count > 0 && Events[^1].After.Mod == _writing) Revision = _writing;
+        if (Events.Count > 0 && Events[^1].After.Mod == _writing)
+        {
+            Revision = _writing;
+        }
     }
 
-    private KvErrorCode RefusalOfOne(KvOp op) => op switch
-    {
-        PutOp { Lease: not 0 } put when !HasLease(put.Lease) => KvErrorCode.LeaseNotFound,
-        PutOp put when (put.IgnoreValue || put.IgnoreLease) && Find(Key(put), Revision) is null => KvErrorCode.KeyNotFound,
-        RangeOp range => MayRead(range.Revision, Revision, Compacted),
-        _ => KvErrorCode.None,
-    };
+    private KvErrorCode RefusalOfOne(KvOp op) =>
+        op switch
+        {
+            PutOp { Lease: not 0 } put when !HasLease(put.Lease) => KvErrorCode.LeaseNotFound,
+            PutOp put when (put.IgnoreValue || put.IgnoreLease) && Find(Key(put), Revision) is null =>
+                KvErrorCode.KeyNotFound,
+            RangeOp range => MayRead(range.Revision, Revision, Compacted),
+            _ => KvErrorCode.None,
+        };
 
     private enum Refuses
     {
@@ -170,7 +253,9 @@ internal sealed class ModelKeys
         Ranges,
     }
 
-    /// <summary>The error of a transaction. Errors of puts, at any depth of the executed branches, come before those of ranges.</summary>
+    /// <summary>
+    /// The error of a transaction. Errors of puts, at any depth of the executed branches, come before those of ranges.
+    /// </summary>
     private KvErrorCode Refusal(TxnOp txn, Refuses what)
     {
         foreach (var op in Taken(txn, Revision))
@@ -178,17 +263,23 @@ internal sealed class ModelKeys
             var refusal = (op, what) switch
             {
                 (TxnOp inner, _) => Refusal(inner, what),
-                (PutOp put, Refuses.Puts) when (put.IgnoreValue || put.IgnoreLease) && Find(Key(put), Revision) is null => KvErrorCode.KeyNotFound,
+                (PutOp put, Refuses.Puts)
+                    when (put.IgnoreValue || put.IgnoreLease) && Find(Key(put), Revision) is null =>
+                    KvErrorCode.KeyNotFound,
                 (PutOp or RangeOp, _) when op is RangeOp == (what == Refuses.Ranges) => RefusalOfOne(op),
                 _ => KvErrorCode.None,
             };
-            if (refusal != KvErrorCode.None) return refusal;
+            if (refusal != KvErrorCode.None)
+            {
+                return refusal;
+            }
         }
 
         return KvErrorCode.None;
     }
 
-    private ImmutableArray<KvOp> Taken(TxnOp txn, long revision) => txn.Compare.All(c => Holds(c, revision)) ? txn.Success : txn.Failure;
+    private ImmutableArray<KvOp> Taken(TxnOp txn, long revision) =>
+        txn.Compare.All(c => Holds(c, revision)) ? txn.Success : txn.Failure;
 
     private string Run(KvOp op, long before)
     {
@@ -201,7 +292,11 @@ internal sealed class ModelKeys
                 return Range(range, _writing);
             case DeleteRangeOp delete:
                 var gone = Live(delete.Range, _writing).ToList();
-                foreach (var version in gone) Delete(version);
+                foreach (var version in gone)
+                {
+                    Delete(version);
+                }
+
                 return ReplyText.Delete(gone.Count, delete.PreviousKvs ? gone.Select(v => v.ToString()) : []);
             case TxnOp txn:
                 // All comparisons, also nested ones, use the state before the transaction.
@@ -218,7 +313,21 @@ internal sealed class ModelKeys
         var now = Find(key, _writing);
         var value = put.IgnoreValue ? now?.Value ?? "" : ReplyText.Text(put.Value);
         var lease = put.IgnoreLease ? now?.Lease ?? 0 : put.Lease;
-        Add(new ModelVersion(key, value, now?.Create ?? _writing, _writing, (now?.Version ?? 0) + 1, lease, Deleted: false) { Flags = now?.Flags ?? 0, LockIndex = now?.LockIndex ?? 0 });
+        Add(
+            new ModelVersion(
+                key,
+                value,
+                now?.Create ?? _writing,
+                _writing,
+                (now?.Version ?? 0) + 1,
+                lease,
+                Deleted: false
+            )
+            {
+                Flags = now?.Flags ?? 0,
+                LockIndex = now?.LockIndex ?? 0,
+            }
+        );
         Moved(now?.Lease ?? 0, lease, key);
         return now;
     }
@@ -231,33 +340,49 @@ internal sealed class ModelKeys
 
     private void Add(ModelVersion version)
     {
-        if (!_keys.TryGetValue(version.Key, out var versions)) _keys.Add(version.Key, versions = []);
+        if (!_keys.TryGetValue(version.Key, out var versions))
+        {
+            _keys.Add(version.Key, versions = []);
+        }
+
         Events.Add(new ModelEvent(version, Find(version.Key, _writing - 1)));
         versions.Add(version);
     }
 
-    /// <summary>Whether a comparison holds for all keys in its range. A missing key counts as zeros and has no value.</summary>
+    /// <summary>
+    /// Whether a comparison holds for all keys in its range. A missing key counts as zeros and has no value.
+    /// </summary>
     public bool Holds(Comparison c, long revision)
     {
         var found = Live(c.Range, revision).ToList();
-        if (found.Count == 0) return c.Target != CompareTarget.Value && Satisfies(c.Result, 0L.CompareTo(c.Number));
-        return found.All(v => Satisfies(c.Result, c.Target switch
+        if (found.Count == 0)
         {
-            CompareTarget.Version => v.Version.CompareTo(c.Number),
-            CompareTarget.Create => v.Create.CompareTo(c.Number),
-            CompareTarget.Mod => v.Mod.CompareTo(c.Number),
-            CompareTarget.Lease => v.Lease.CompareTo(c.Number),
-            _ => string.CompareOrdinal(v.Value, ReplyText.Text(c.Value)),
-        }));
+            return c.Target != CompareTarget.Value && Satisfies(c.Result, 0L.CompareTo(c.Number));
+        }
+
+        return found.All(v =>
+            Satisfies(
+                c.Result,
+                c.Target switch
+                {
+                    CompareTarget.Version => v.Version.CompareTo(c.Number),
+                    CompareTarget.Create => v.Create.CompareTo(c.Number),
+                    CompareTarget.Mod => v.Mod.CompareTo(c.Number),
+                    CompareTarget.Lease => v.Lease.CompareTo(c.Number),
+                    _ => string.CompareOrdinal(v.Value, ReplyText.Text(c.Value)),
+                }
+            )
+        );
     }
 
-    private static bool Satisfies(CompareResult wanted, int order) => wanted switch
-    {
-        CompareResult.Equal => order == 0,
-        CompareResult.NotEqual => order != 0,
-        CompareResult.Greater => order > 0,
-        _ => order < 0,
-    };
+    private static bool Satisfies(CompareResult wanted, int order) =>
+        wanted switch
+        {
+            CompareResult.Equal => order == 0,
+            CompareResult.NotEqual => order != 0,
+            CompareResult.Greater => order > 0,
+            _ => order < 0,
+        };
 
     private static string Key(PutOp put) => ReplyText.Text(put.Key);
 }

@@ -16,54 +16,103 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
         var failures = new List<string>();
         for (var i = 0; i < ops.Count; i++)
         {
-            if (Run(ops[i]) is var (error, found)) failures.Add(ReplyText.Failure(i, error, found));
+            if (Run(ops[i]) is var (error, found))
+            {
+                failures.Add(ReplyText.Failure(i, error, found));
+            }
         }
 
         return (ReplyText.Consul(failures.Count == 0 ? _entries : [], failures), failures.Count == 0);
     }
 
-    private (ConsulError Error, long Found)? Run(ConsulOp op) => op is ConsulKvOp key ? Run(key)
-        : catalog.Run((CatalogOp)op, may(Access.Write, ModelCatalog.Everything), _entries) is { } error ? (error, 0) : null;
+    private (ConsulError Error, long Found)? Run(ConsulOp op) =>
+        op is ConsulKvOp key ? Run(key)
+        : catalog.Run((CatalogOp)op, may(Access.Write, ModelCatalog.Everything), _entries) is { } error ? (error, 0)
+        : null;
 
     private (ConsulError Error, long Found)? Run(ConsulKvOp op)
     {
         var key = ReplyText.Text(op.Key);
         if (op.Verb == ConsulVerb.GetTree)
         {
-            foreach (var version in keys.Under(key).Where(v => may(Access.Read, KeyRange.SingleKey(ReplyText.Bytes(v.Key))))) Tell(version, withValue: true);
+            foreach (
+                var version in keys.Under(key).Where(v => may(Access.Read, KeyRange.SingleKey(ReplyText.Bytes(v.Key))))
+            )
+            {
+                Tell(version, withValue: true);
+            }
+
             return null;
         }
 
         var reads = op.Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty;
         var checks = op.Verb is ConsulVerb.CheckIndex or ConsulVerb.CheckSession or ConsulVerb.CheckNotExists;
-        if (!may(reads || checks ? Access.Read : Access.Write, op.Verb == ConsulVerb.DeleteTree ? KeyRange.Prefix(op.Key) : KeyRange.SingleKey(op.Key)))
+        if (
+            !may(
+                reads || checks ? Access.Read : Access.Write,
+                op.Verb == ConsulVerb.DeleteTree ? KeyRange.Prefix(op.Key) : KeyRange.SingleKey(op.Key)
+            )
+        )
+        {
             return reads ? null : (ConsulError.PermissionDenied, 0);
+        }
+
         var now = keys.Find(key);
-        return reads || checks ? Look(op, now) : op.Verb >= ConsulVerb.Delete ? Delete(op, key, now) : Write(op, key, now);
+        return reads || checks ? Look(op, now)
+            : op.Verb >= ConsulVerb.Delete ? Delete(op, key, now)
+            : Write(op, key, now);
     }
 
     private (ConsulError, long)? Look(ConsulKvOp op, ModelVersion? now)
     {
-        if (op.Verb == ConsulVerb.CheckNotExists) return now is null ? null : (ConsulError.KeyExists, 0);
-        if (now is null) return op.Verb == ConsulVerb.GetOrEmpty ? null : (ConsulError.KeyMissing, 0);
-        if (op.Verb == ConsulVerb.CheckIndex && now.Mod != op.Index) return (ConsulError.StaleIndex, now.Mod);
-        if (op.Verb == ConsulVerb.CheckSession && catalog.HolderOf(now) != op.Session) return (ConsulError.OtherSession, catalog.HolderOf(now));
+        if (op.Verb == ConsulVerb.CheckNotExists)
+        {
+            return now is null ? null : (ConsulError.KeyExists, 0);
+        }
+
+        if (now is null)
+        {
+            return op.Verb == ConsulVerb.GetOrEmpty ? null : (ConsulError.KeyMissing, 0);
+        }
+
+        if (op.Verb == ConsulVerb.CheckIndex && now.Mod != op.Index)
+        {
+            return (ConsulError.StaleIndex, now.Mod);
+        }
+
+        if (op.Verb == ConsulVerb.CheckSession && catalog.HolderOf(now) != op.Session)
+        {
+            return (ConsulError.OtherSession, catalog.HolderOf(now));
+        }
+
         Tell(now, withValue: op.Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty);
         return null;
     }
 
     private (ConsulError, long)? Delete(ConsulKvOp op, string key, ModelVersion? now)
     {
-        if (op.Verb == ConsulVerb.DeleteCas && now is not null && now.Mod != op.Index) return (ConsulError.StaleIndex, 0);
-        if (op.Verb == ConsulVerb.DeleteTree) keys.Under(key).ForEach(v => keys.Delete(v.Key));
-        else keys.Delete(key);
+        if (op.Verb == ConsulVerb.DeleteCas && now is not null && now.Mod != op.Index)
+        {
+            return (ConsulError.StaleIndex, 0);
+        }
+
+        if (op.Verb == ConsulVerb.DeleteTree)
+        {
+            keys.Under(key).ForEach(v => keys.Delete(v.Key));
+        }
+        else
+        {
+            keys.Delete(key);
+        }
+
         return null;
     }
 
     private (ConsulError, long)? Write(ConsulKvOp op, string key, ModelVersion? now)
     {
         var holder = now is null ? 0 : catalog.HolderOf(now);
-        var (lease, lockIndex) = (now?.Lease ?? 0, now?.LockIndex ?? 0);
+        var lease = now?.Lease ?? 0;
+        var lockIndex = now?.LockIndex ?? 0;
         switch (op.Verb)
         {
             case ConsulVerb.Cas when op.Index != (now?.Mod ?? 0):
@@ -78,7 +127,11 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
             case ConsulVerb.Lock when holder != op.Session && (lease != 0 || catalog.IsWithheld(key)):
                 return (ConsulError.LockHeld, holder);
             case ConsulVerb.Lock:
-                if (holder != op.Session) lockIndex++;
+                if (holder != op.Session)
+                {
+                    lockIndex++;
+                }
+
                 lease = op.Session;
                 break;
             case ConsulVerb.Unlock when holder == 0 || holder != op.Session:

@@ -4,7 +4,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>Turns steps into requests. Where a request depends on the state, it uses the current view of the asked node.</summary>
+/// <summary>
+/// Turns steps into requests. Where a request depends on the state, it uses the current view of the asked node.
+/// </summary>
 internal static class Requests
 {
     public const int MaxLeases = 6;
@@ -15,7 +17,8 @@ internal static class Requests
     /// <summary>The user of a client, where users are on; null for a client without credentials.</summary>
     public static string? UserOf(int client) => client % 4 == 3 ? null : Names[client % 4];
 
-    public static Caller? CallerOf(int client, KvView view) => view.Auth.Enabled && UserOf(client) is { } user ? new Caller(user, view.Auth.Revision) : null;
+    public static Caller? CallerOf(int client, KvView view) =>
+        view.Auth.Enabled && UserOf(client) is { } user ? new Caller(user, view.Auth.Revision) : null;
 
     /// <summary>The command of a step; null if the step is a read or a watch.</summary>
     public static KvCommand? Command(Step step, KvView view)
@@ -23,58 +26,101 @@ internal static class Requests
         var r = new SplitMix(Plan.Mix((ulong)step.Id, (ulong)step.Arg + 50));
         return step.Kind switch
         {
-            StepKind.Put or StepKind.PutLeased => new WriteCommand(Put(step, step.Key, r, step.Kind == StepKind.PutLeased)),
-            StepKind.Delete => new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Key(step.Key))) { PreviousKvs = step.Arg % 2 == 0 }),
-            StepKind.DeleteRange => new WriteCommand(new DeleteRangeOp(Range(step.Key)) { PreviousKvs = step.Arg % 2 == 0 }),
+            StepKind.Put or StepKind.PutLeased => new WriteCommand(
+                Put(step, step.Key, r, step.Kind == StepKind.PutLeased)
+            ),
+            StepKind.Delete => new WriteCommand(
+                new DeleteRangeOp(KeyRange.SingleKey(Key(step.Key))) { PreviousKvs = step.Arg % 2 == 0 }
+            ),
+            StepKind.DeleteRange => new WriteCommand(
+                new DeleteRangeOp(Range(step.Key)) { PreviousKvs = step.Arg % 2 == 0 }
+            ),
             StepKind.Txn => new WriteCommand(Txn(step, view, r, 0)),
-            StepKind.Compact => new CompactCommand(Math.Max(0, view.Revision - (step.Arg % 8) + (step.Arg % 11 == 0 ? 3 : 0))),
+            StepKind.Compact => new CompactCommand(
+                Math.Max(0, view.Revision - (step.Arg % 8) + (step.Arg % 11 == 0 ? 3 : 0))
+            ),
             StepKind.Grant => new LeaseGrantCommand(step.Key % 5 == 0 ? 0 : Lease(step.Key), Ttl(step.Arg)),
-            StepKind.KeepAlive => new LeaseKeepAliveCommand([.. Enumerable.Range(0, 1 + (step.Arg % 3)).Select(i => Lease(step.Key + i)).Distinct()]),
+            StepKind.KeepAlive => new LeaseKeepAliveCommand([
+                .. Enumerable.Range(0, 1 + (step.Arg % 3)).Select(i => Lease(step.Key + i)).Distinct(),
+            ]),
             StepKind.Revoke => new LeaseRevokeCommand(Lease(step.Key)),
-            StepKind.Sequence => new SequenceCommand([.. Enumerable.Range(0, 2 + (step.Arg % 3)).Select(i => Part(step, view, i))]),
-            _ => AuthCommand(step, view) ?? ConsulRequests.Command(step, view, r) ?? new ZnodeRequests(step, view, r).Command(),
+            StepKind.Sequence => new SequenceCommand([
+                .. Enumerable.Range(0, 2 + (step.Arg % 3)).Select(i => Part(step, view, i)),
+            ]),
+            _ => AuthCommand(step, view)
+                ?? ConsulRequests.Command(step, view, r)
+                ?? new ZnodeRequests(step, view, r).Command(),
         };
     }
 
     /// <summary>One of several writes that a client sends without waiting for answers.</summary>
     private static KvCommand Part(Step step, KvView view, int number)
     {
-        StepKind[] kinds = [StepKind.Put, StepKind.PutLeased, StepKind.Delete, StepKind.Txn, StepKind.KeepAlive, StepKind.Revoke, StepKind.Compact];
-        var part = step with { Kind = kinds[(step.Key + (5 * number)) % kinds.Length], Key = step.Key + number, Arg = step.Arg + number };
+        StepKind[] kinds =
+        [
+            StepKind.Put,
+            StepKind.PutLeased,
+            StepKind.Delete,
+            StepKind.Txn,
+            StepKind.KeepAlive,
+            StepKind.Revoke,
+            StepKind.Compact,
+        ];
+        var part = step with
+        {
+            Kind = kinds[(step.Key + (5 * number)) % kinds.Length],
+            Key = step.Key + number,
+            Arg = step.Arg + number,
+        };
         return Command(part, view)!;
     }
 
-    private static KvCommand? AuthCommand(Step step, KvView view) => step.Kind switch
-    {
-        StepKind.AuthOn => new AuthSwitchCommand(true),
-        StepKind.AuthOff => new AuthSwitchCommand(false),
-        StepKind.AuthSetup => Setup(step.Arg),
-        StepKind.Permit => new RoleGrantCommand(RoleNames[step.Arg % 2], new Permission((Access)(1 + (step.Arg / 2 % 3)), Range(step.Key))),
-        StepKind.Forbid => new RoleRevokeCommand(RoleNames[step.Arg % 2], Permitted(view, RoleNames[step.Arg % 2], step.Key)),
-        StepKind.GiveRole => new UserRoleCommand(Names[1 + (step.Arg % 2)], RoleNames[step.Key % 2], Grant: true),
-        StepKind.TakeRole => new UserRoleCommand(Names[1 + (step.Arg % 2)], RoleNames[step.Key % 2], Grant: false),
-        StepKind.Password => new UserPasswordCommand(Names[step.Arg % 3], $"hash {step.Id}"),
-        StepKind.SignIn => new AuthenticateCommand(Names[step.Arg % 3], view.Auth.Revision - (step.Key % 7 == 0 ? 1 : 0), $"token {step.Id}", 1),
-        _ => null,
-    };
+    private static KvCommand? AuthCommand(Step step, KvView view) =>
+        step.Kind switch
+        {
+            StepKind.AuthOn => new AuthSwitchCommand(true),
+            StepKind.AuthOff => new AuthSwitchCommand(false),
+            StepKind.AuthSetup => Setup(step.Arg),
+            StepKind.Permit => new RoleGrantCommand(
+                RoleNames[step.Arg % 2],
+                new Permission((Access)(1 + (step.Arg / 2 % 3)), Range(step.Key))
+            ),
+            StepKind.Forbid => new RoleRevokeCommand(
+                RoleNames[step.Arg % 2],
+                Permitted(view, RoleNames[step.Arg % 2], step.Key)
+            ),
+            StepKind.GiveRole => new UserRoleCommand(Names[1 + (step.Arg % 2)], RoleNames[step.Key % 2], Grant: true),
+            StepKind.TakeRole => new UserRoleCommand(Names[1 + (step.Arg % 2)], RoleNames[step.Key % 2], Grant: false),
+            StepKind.Password => new UserPasswordCommand(Names[step.Arg % 3], $"hash {step.Id}"),
+            StepKind.SignIn => new AuthenticateCommand(
+                Names[step.Arg % 3],
+                view.Auth.Revision - (step.Key % 7 == 0 ? 1 : 0),
+                $"token {step.Id}",
+                1
+            ),
+            _ => null,
+        };
 
-    private static KvCommand Setup(int number) => number switch
-    {
-        0 => new UserAddCommand("root", "hash"),
-        1 => new UserRoleCommand("root", "root", Grant: true),
-        2 => new UserAddCommand("ann", "hash"),
-        3 => new UserAddCommand("bob", null),
-        4 => new RoleAddCommand("reader"),
-        5 => new RoleAddCommand("writer"),
-        6 => new RoleGrantCommand("reader", new Permission(Access.Read, Range(15))),
-        7 => new RoleGrantCommand("writer", new Permission(Access.ReadWrite, Range(12))),
-        8 => new UserRoleCommand("ann", "writer", Grant: true),
-        _ => new UserRoleCommand("bob", "reader", Grant: true),
-    };
+    private static KvCommand Setup(int number) =>
+        number switch
+        {
+            0 => new UserAddCommand("root", "hash"),
+            1 => new UserRoleCommand("root", "root", Grant: true),
+            2 => new UserAddCommand("ann", "hash"),
+            3 => new UserAddCommand("bob", null),
+            4 => new RoleAddCommand("reader"),
+            5 => new RoleAddCommand("writer"),
+            6 => new RoleGrantCommand("reader", new Permission(Access.Read, Range(15))),
+            7 => new RoleGrantCommand("writer", new Permission(Access.ReadWrite, Range(12))),
+            8 => new UserRoleCommand("ann", "writer", Grant: true),
+            _ => new UserRoleCommand("bob", "reader", Grant: true),
+        };
 
     /// <summary>A range for which a role has a permission, or any range if it has none.</summary>
     private static KeyRange Permitted(KvView view, string role, int key) =>
-        view.Auth.Roles.TryGetValue(role, out var found) && found.Permissions.Length > 0 ? found.Permissions[key % found.Permissions.Length].Range : Range(key);
+        view.Auth.Roles.TryGetValue(role, out var found) && found.Permissions.Length > 0
+            ? found.Permissions[key % found.Permissions.Length].Range
+            : Range(key);
 
     /// <summary>The read of a step; null if the step is no read.</summary>
     public static KvOp? Question(Step step, KvView view)
@@ -83,7 +129,11 @@ internal static class Requests
         return step.Kind switch
         {
             StepKind.Get or StepKind.StaleGet => Range(step.Key, view, r),
-            StepKind.ReadTxn => new TxnOp([Comparison(step.Key, view, r)], [Range(step.Key, view, r), Range(step.Arg, view, r)], [Range(step.Arg, view, r)]),
+            StepKind.ReadTxn => new TxnOp(
+                [Comparison(step.Key, view, r)],
+                [Range(step.Key, view, r), Range(step.Arg, view, r)],
+                [Range(step.Arg, view, r)]
+            ),
             _ => null,
         };
     }
@@ -106,20 +156,24 @@ internal static class Requests
 
     public static byte[] Key(int number) => ReplyText.Bytes($"{(char)('a' + (number % 3))}{number / 3 % 4}");
 
-    /// <summary>A key outside every <see cref="Range(int)"/>, so that no role may write it and no watch shows it.</summary>
+    /// <summary>
+    /// A key outside every <see cref="Range(int)"/>, so that no role may write it and no watch shows it.
+    /// </summary>
     private static byte[] KeyOfRoot(int number) => ReplyText.Bytes($"R{number}");
 
     /// <summary>One key, all keys that begin with a letter, all keys from one on, or all keys between two.</summary>
-    public static KeyRange Range(int number) => (number % 18) switch
-    {
-        < 10 => KeyRange.SingleKey(Key(number)),
-        < 15 => Prefix(number),
-        15 => new KeyRange(ReplyText.Bytes("a"), ReadOnlyMemory<byte>.Empty),
-        16 => new KeyRange(ReplyText.Bytes("b1"), ReadOnlyMemory<byte>.Empty),
-        _ => new KeyRange(ReplyText.Bytes("a2"), ReplyText.Bytes("b2")),
-    };
+    public static KeyRange Range(int number) =>
+        (number % 18) switch
+        {
+            < 10 => KeyRange.SingleKey(Key(number)),
+            < 15 => Prefix(number),
+            15 => new KeyRange(ReplyText.Bytes("a"), ReadOnlyMemory<byte>.Empty),
+            16 => new KeyRange(ReplyText.Bytes("b1"), ReadOnlyMemory<byte>.Empty),
+            _ => new KeyRange(ReplyText.Bytes("a2"), ReplyText.Bytes("b2")),
+        };
 
-    private static KeyRange Prefix(int number) => new(ReplyText.Bytes($"{(char)('a' + (number % 3))}"), ReplyText.Bytes($"{(char)('b' + (number % 3))}"));
+    private static KeyRange Prefix(int number) =>
+        new(ReplyText.Bytes($"{(char)('a' + (number % 3))}"), ReplyText.Bytes($"{(char)('b' + (number % 3))}"));
 
     public static long Lease(int number) => 1001 + (number % MaxLeases);
 
@@ -128,7 +182,10 @@ internal static class Requests
     private static PutOp Put(Step step, int key, SplitMix r, bool leased)
     {
         var keeps = r.Below(12);
-        return new PutOp(Key(key), keeps == 0 ? default(ReadOnlyMemory<byte>) : ReplyText.Bytes($"v{step.Id}.{r.Below(100)}"))
+        return new PutOp(
+            Key(key),
+            keeps == 0 ? default(ReadOnlyMemory<byte>) : ReplyText.Bytes($"v{step.Id}.{r.Below(100)}")
+        )
         {
             Lease = leased && keeps != 1 ? Lease(step.Arg) : 0,
             PreviousKv = r.Below(2) == 0,
@@ -164,15 +221,25 @@ internal static class Requests
         var ops = ImmutableArray.CreateBuilder<KvOp>();
         for (var i = r.Below(4); i > 0; i--)
         {
-            ops.Add(r.Below(10) switch
-            {
-                < 5 => Put(step, r.Below(100), r, r.Below(4) == 0),
-                < 7 => new DeleteRangeOp(r.Below(2) == 0 ? KeyRange.SingleKey(Key(r.Below(100))) : Range(r.Below(100))) { PreviousKvs = r.Below(2) == 0 },
-                7 => new PutOp(KeyOfRoot(r.Below(3)), default),
-                8 => new PutOp(KeyOfRoot(r.Below(3)), ReplyText.Bytes($"v{step.Id}")) { Lease = r.Below(2) * Lease(step.Arg) },
-                9 when depth < 2 => Txn(step, view, r, depth + 1),
-                _ => Range(r.Below(100), view, r),
-            });
+            ops.Add(
+                r.Below(10) switch
+                {
+                    < 5 => Put(step, r.Below(100), r, r.Below(4) == 0),
+                    < 7 => new DeleteRangeOp(
+                        r.Below(2) == 0 ? KeyRange.SingleKey(Key(r.Below(100))) : Range(r.Below(100))
+                    )
+                    {
+                        PreviousKvs = r.Below(2) == 0,
+                    },
+                    7 => new PutOp(KeyOfRoot(r.Below(3)), default),
+                    8 => new PutOp(KeyOfRoot(r.Below(3)), ReplyText.Bytes($"v{step.Id}"))
+                    {
+                        Lease = r.Below(2) * Lease(step.Arg),
+                    },
+                    9 when depth < 2 => Txn(step, view, r, depth + 1),
+                    _ => Range(r.Below(100), view, r),
+                }
+            );
         }
 
         return ops.ToImmutable();
@@ -193,6 +260,12 @@ internal static class Requests
             _ => 0,
         };
         var result = r.Below(3) > 0 ? CompareResult.Equal : (CompareResult)r.Below(4);
-        return new Comparison(range, target, result, target == CompareTarget.Value ? 0 : number, target == CompareTarget.Value ? now?.Value ?? default : default);
+        return new Comparison(
+            range,
+            target,
+            result,
+            target == CompareTarget.Value ? 0 : number,
+            target == CompareTarget.Value ? now?.Value ?? default : default
+        );
     }
 }

@@ -4,7 +4,10 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>Mistakes around the state machine and the client side. They exist only in this world; the product can't switch them on.</summary>
+/// <summary>
+/// Mistakes around the state machine and the client side. They exist only in this world; the product can't switch them
+/// on.
+/// </summary>
 internal enum WholeDefect
 {
     None,
@@ -153,7 +156,13 @@ internal enum WholeDefect
 internal static class Tampering
 {
     // Tags of records in a snapshot.
-    private const byte SessionTag = 6, ResultTag = 7, EndTag = 10, AuthTag = 11, UserTag = 12, RoleTag = 13, TokenTag = 14;
+    private const byte SessionTag = 6,
+        ResultTag = 7,
+        EndTag = 10,
+        AuthTag = 11,
+        UserTag = 12,
+        RoleTag = 13,
+        TokenTag = 14;
 
     /// <summary>The batch that a node applies in place of another.</summary>
     /// <param name="defect">The mistake.</param>
@@ -167,46 +176,105 @@ internal static class Tampering
         term = Math.Max(term, batch.Term);
         return defect switch
         {
-            WholeDefect.LeasesAgeAtTakeover when newTerm => batch with { LogTime = batch.LogTime + TimeSpan.FromMilliseconds(300) },
-            WholeDefect.LeasesByWallClock => batch with { LogTime = TimeSpan.FromMilliseconds(Math.Max(0, batch.WallClockUnixMs)) },
-            WholeDefect.KeepAliveChangesNothing => With(batch, e => e.Command is LeaseKeepAliveCommand k ? e with { Command = k with { Ids = [] } } : e),
-            WholeDefect.CallerForgotten => With(batch, e => e with { Command = e.Command with { Caller = Caller.Node } }),
-            WholeDefect.RepeatGetsNewNumber => With(batch, e => e.Command is OpenClientSessionCommand ? e
-                : e with { RequestNumber = (batch.Slot * 1_000) + e.RequestNumber, AcknowledgedBelow = 0 }),
-            WholeDefect.CompactsAlone when node == 0 => With(batch, e => e.Command is CompactCommand c ? e with { Command = c with { Revision = c.Revision + 1 } } : e),
-            >= WholeDefect.LockGivenInDelay => With(batch, e => e with { Command = ConsulTampering.Command(defect, e.Command, before) }),
-            >= WholeDefect.MovedSessionWrites => With(batch, e => e with { Command = ZnodeTampering.Command(defect, e.Command, before) }),
+            WholeDefect.LeasesAgeAtTakeover when newTerm => batch with
+            {
+                LogTime = batch.LogTime + TimeSpan.FromMilliseconds(300),
+            },
+            WholeDefect.LeasesByWallClock => batch with
+            {
+                LogTime = TimeSpan.FromMilliseconds(Math.Max(0, batch.WallClockUnixMs)),
+            },
+            WholeDefect.KeepAliveChangesNothing => With(batch, e =>
+                e.Command is LeaseKeepAliveCommand k ? e with { Command = k with { Ids = [] } } : e
+            ),
+            WholeDefect.CallerForgotten => With(batch, e =>
+                e with
+                {
+                    Command = e.Command with { Caller = Caller.Node },
+                }
+            ),
+            WholeDefect.RepeatGetsNewNumber => With(batch, e =>
+                e.Command is OpenClientSessionCommand
+                    ? e
+                    : e with
+                    {
+                        RequestNumber = (batch.Slot * 1_000) + e.RequestNumber,
+                        AcknowledgedBelow = 0,
+                    }
+            ),
+            WholeDefect.CompactsAlone when node == 0 => With(batch, e =>
+                e.Command is CompactCommand c ? e with { Command = c with { Revision = c.Revision + 1 } } : e
+            ),
+            >= WholeDefect.LockGivenInDelay => With(batch, e =>
+                e with
+                {
+                    Command = ConsulTampering.Command(defect, e.Command, before),
+                }
+            ),
+            >= WholeDefect.MovedSessionWrites => With(batch, e =>
+                e with
+                {
+                    Command = ZnodeTampering.Command(defect, e.Command, before),
+                }
+            ),
             _ => batch,
         };
     }
 
     /// <summary>The answers that a node gives in place of those of its state machine.</summary>
-    public static IReadOnlyList<AppliedCommand> WithResults(WholeDefect defect, LogBatch asked, KvView before, IReadOnlyList<AppliedCommand> applied) =>
-        defect < WholeDefect.LockGivenInDelay ? applied
-            : [.. applied.Select((a, i) => a with { Result = ConsulTampering.Result(defect, CommandCodec.Decode(asked.Commands[i]).Command, before, a.Result) })];
+    public static IReadOnlyList<AppliedCommand> WithResults(
+        WholeDefect defect,
+        LogBatch asked,
+        KvView before,
+        IReadOnlyList<AppliedCommand> applied
+    ) =>
+        defect < WholeDefect.LockGivenInDelay
+            ? applied
+            :
+            [
+                .. applied.Select(
+                    (a, i) =>
+                        a with
+                        {
+                            Result = ConsulTampering.Result(
+                                defect,
+                                CommandCodec.Decode(asked.Commands[i]).Command,
+                                before,
+                                a.Result
+                            ),
+                        }
+                ),
+            ];
 
-    private static LogBatch With(LogBatch batch, Func<CommandEnvelope, CommandEnvelope> change) => batch with
-    {
-        Commands = [.. batch.Commands.Select(bytes =>
+    private static LogBatch With(LogBatch batch, Func<CommandEnvelope, CommandEnvelope> change) =>
+        batch with
         {
-            var was = CommandCodec.Decode(bytes);
-            var now = change(was);
-            return ReferenceEquals(was, now) ? bytes : CommandCodec.Encode(now.ClientId, now.RequestNumber, now.AcknowledgedBelow, now.Command);
-        })],
-    };
+            Commands =
+            [
+                .. batch.Commands.Select(bytes =>
+                {
+                    var was = CommandCodec.Decode(bytes);
+                    var now = change(was);
+                    return ReferenceEquals(was, now)
+                        ? bytes
+                        : CommandCodec.Encode(now.ClientId, now.RequestNumber, now.AcknowledgedBelow, now.Command);
+                }),
+            ],
+        };
 
     /// <summary>Removes records from a snapshot and corrects its checksum.</summary>
-    public static byte[] WithSnapshot(WholeDefect defect, byte[] snapshot) => defect switch
-    {
-        WholeDefect.SnapshotWithoutSessions => Without(snapshot, SessionTag, ResultTag),
-        WholeDefect.SnapshotWithoutAuth => Without(snapshot, AuthTag, UserTag, RoleTag, TokenTag),
-        _ => snapshot,
-    };
+    public static byte[] WithSnapshot(WholeDefect defect, byte[] snapshot) =>
+        defect switch
+        {
+            WholeDefect.SnapshotWithoutSessions => Without(snapshot, SessionTag, ResultTag),
+            WholeDefect.SnapshotWithoutAuth => Without(snapshot, AuthTag, UserTag, RoleTag, TokenTag),
+            _ => snapshot,
+        };
 
     private static byte[] Without(byte[] snapshot, params byte[] dropped)
     {
         var kept = new List<byte>(snapshot[..KvSnapshotHeader.Length]);
-        for (var at = KvSnapshotHeader.Length; at < snapshot.Length;)
+        for (var at = KvSnapshotHeader.Length; at < snapshot.Length; )
         {
             var length = 4 + (int)BinaryPrimitives.ReadUInt32LittleEndian(snapshot.AsSpan(at));
             if (snapshot[at + 4] == EndTag)
@@ -215,7 +283,11 @@ internal static class Tampering
                 kept.AddRange(snapshot.AsSpan(at, 5));
                 kept.AddRange(digest);
             }
-            else if (!dropped.Contains(snapshot[at + 4])) kept.AddRange(snapshot.AsSpan(at, length));
+            else if (!dropped.Contains(snapshot[at + 4]))
+            {
+                kept.AddRange(snapshot.AsSpan(at, length));
+            }
+
             at += length;
         }
 

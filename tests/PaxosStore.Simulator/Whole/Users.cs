@@ -5,9 +5,9 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// The clients of the whole store. Each does the steps of its plan one after the other, through the client sides of nodes. If a node dies before it answers, the
-/// outcome of the request is unknown, as for real clients. Every third client has its own client session and repeats such requests at other nodes, under their
-/// numbers.
+/// The clients of the whole store. Each does the steps of its plan one after the other, through the client sides of
+/// nodes. If a node dies before it answers, the outcome of the request is unknown, as for real clients. Every third
+/// client has its own client session and repeats such requests at other nodes, under their numbers.
 /// </summary>
 internal sealed class Users : IWorkload
 {
@@ -34,12 +34,27 @@ internal sealed class Users : IWorkload
 
     public Users(Simulation simulation, Plan plan, Defects defects, SimNode[] nodes, Judge protocol)
     {
-        (_simulation, _defect, _nodes, _protocol) = (simulation, defects.Whole, nodes, protocol);
+        _simulation = simulation;
+        _defect = defects.Whole;
+        _nodes = nodes;
+        _protocol = protocol;
         _ids = new SplitMix(Plan.Mix(plan.Seed, 41));
         _facades = new Facade?[nodes.Length];
         var steps = plan.Steps!.ToLookup(s => s.Client);
-        _clients = [.. Enumerable.Range(0, plan.Clients + 1).Select(i => new Client(i, steps[i], i % 3 == 2 && i < plan.Clients ? 0xC0DE00UL + (ulong)i : 0))];
-        _watchers = new Watchers(simulation, nodes, _judge, plan.Clients + 1, defects.Whole, new SplitMix(Plan.Mix(plan.Seed, 42)));
+        _clients =
+        [
+            .. Enumerable
+                .Range(0, plan.Clients + 1)
+                .Select(i => new Client(i, steps[i], i % 3 == 2 && i < plan.Clients ? 0xC0DE00UL + (ulong)i : 0)),
+        ];
+        _watchers = new Watchers(
+            simulation,
+            nodes,
+            _judge,
+            plan.Clients + 1,
+            defects.Whole,
+            new SplitMix(Plan.Mix(plan.Seed, 42))
+        );
         _requestTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout * (plan.Seed % 3 == 0 ? 3 : 10));
         _awaitsContainers = plan.Seed % 25 == 0;
     }
@@ -52,7 +67,10 @@ internal sealed class Users : IWorkload
 
     public void Begin()
     {
-        foreach (var client in _clients[..^1]) Rest(client);
+        foreach (var client in _clients[..^1])
+        {
+            Rest(client);
+        }
     }
 
     public void BeginProbe(int home)
@@ -73,24 +91,38 @@ internal sealed class Users : IWorkload
         }
 
         var client = _clients[index];
-        if (client.Turn != turn) return;
+        if (client.Turn != turn)
+        {
+            return;
+        }
+
         if (client.Call is { } call)
         {
-            if (client.Session != 0) Repeat(client, call);
+            if (client.Session != 0)
+            {
+                Repeat(client, call);
+            }
         }
-        else if (client.Steps.TryPeek(out var step) && (!_probing || client == Probe)) Begin(client, step);
+        else if (client.Steps.TryPeek(out var step) && (!_probing || client == Probe))
+        {
+            Begin(client, step);
+        }
     }
 
     private void Rest(Client client)
     {
         client.Call = null;
-        if (client.Steps.TryPeek(out var next)) Schedule(client, next.Think);
+        if (client.Steps.TryPeek(out var next))
+        {
+            Schedule(client, next.Think);
+        }
     }
 
     private void Schedule(Client client, long delay) =>
         _simulation.After(delay, new Event(EventKind.ClientTurn, client.Index, 0, Role.Client, 0, ++client.Turn, null));
 
-    private SimNode? Pick(int home) => Enumerable.Range(0, _nodes.Length).Select(i => _nodes[(home + i) % _nodes.Length]).FirstOrDefault(n => n.Up);
+    private SimNode? Pick(int home) =>
+        Enumerable.Range(0, _nodes.Length).Select(i => _nodes[(home + i) % _nodes.Length]).FirstOrDefault(n => n.Up);
 
     private void Begin(Client client, Step step)
     {
@@ -102,12 +134,26 @@ internal sealed class Users : IWorkload
 
         var view = _facades[node.Index]!.Replica.Machine.View;
         client.Home = node.Index;
-        if (client.Session != 0 && !client.Opened) step = step with { Kind = StepKind.Put };
-        else client.Steps.Dequeue();
+        if (client.Session != 0 && !client.Opened)
+        {
+            step = step with { Kind = StepKind.Put };
+        }
+        else
+        {
+            client.Steps.Dequeue();
+        }
+
         if (step.Kind is StepKind.Watch or StepKind.EndWatch)
         {
-            if (step.Kind == StepKind.Watch) _watchers.Open(step, node);
-            else _watchers.End(step);
+            if (step.Kind == StepKind.Watch)
+            {
+                _watchers.Open(step, node);
+            }
+            else
+            {
+                _watchers.End(step);
+            }
+
             Rest(client);
             return;
         }
@@ -117,13 +163,24 @@ internal sealed class Users : IWorkload
         {
             Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
             Question = question,
-            Command = question is not null ? null : client.Session != 0 && !client.Opened ? new OpenClientSessionCommand()
-                : Requests.Command(step, view)! with { Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view) },
+            Command =
+                question is not null ? null
+                : client.Session != 0 && !client.Opened ? new OpenClientSessionCommand()
+                : Requests.Command(step, view)! with
+                {
+                    Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
+                },
             FloorSlot = _judge.KnownSlot,
             FloorRevision = _judge.KnownRevision,
         };
-        if (client.Session != 0 && question is null) Number(client, client.Call);
-        else _simulation.SendLocally(node, Role.Client, Role.Client, new RequestHere(client.Call));
+        if (client.Session != 0 && question is null)
+        {
+            Number(client, client.Call);
+        }
+        else
+        {
+            _simulation.SendLocally(node, Role.Client, Role.Client, new RequestHere(client.Call));
+        }
     }
 
     // Clients with their own session.
@@ -131,22 +188,37 @@ internal sealed class Users : IWorkload
     private void Number(Client client, Call call)
     {
         client.Bytes = CommandCodec.Encode(client.Session, ++client.Number, client.Number, call.Command!);
-        _judge.Ask(client.Bytes, new Asked(client.Session, client.Number, client.Number, call.Command!, client.Opened ? call : null));
+        _judge.Ask(
+            client.Bytes,
+            new Asked(client.Session, client.Number, client.Number, call.Command!, client.Opened ? call : null)
+        );
         Attempt(client);
     }
 
     private void Repeat(Client client, Call call)
     {
-        if (call.Question is not null) return;
+        if (call.Question is not null)
+        {
+            return;
+        }
+
         _simulation.Counters.Retries++;
-        if (client.Number % 2 == 0 || !_nodes[client.Home].Up) client.Home = Pick(client.Home + 1)?.Index ?? client.Home;
+        if (client.Number % 2 == 0 || !_nodes[client.Home].Up)
+        {
+            client.Home = Pick(client.Home + 1)?.Index ?? client.Home;
+        }
+
         Attempt(client);
     }
 
     private void Attempt(Client client)
     {
         Schedule(client, MaxWait);
-        if (_facades[client.Home] is not { } facade || facade.Node.Paused || facade.Leader is not { } leader) return;
+        if (_facades[client.Home] is not { } facade || facade.Node.Paused || facade.Leader is not { } leader)
+        {
+            return;
+        }
+
         _simulation.SendFromClient(facade.Node, leader, new Propose(-++_numbers, [client.Bytes]));
     }
 
@@ -154,10 +226,26 @@ internal sealed class Users : IWorkload
     {
         foreach (var command in applied)
         {
-            var client = Array.Find(_clients, c => c.Session != 0 && c.Session == command.ClientId && c.Number == command.RequestNumber && c.Home == facade.Node.Index);
-            if (client?.Call is not { Command: { } asked } call) continue;
-            if (asked is OpenClientSessionCommand) client.Opened = true;
-            else Acknowledge(call, command.Result);
+            var client = Array.Find(_clients, c =>
+                c.Session != 0
+                && c.Session == command.ClientId
+                && c.Number == command.RequestNumber
+                && c.Home == facade.Node.Index
+            );
+            if (client?.Call is not { Command: { } asked } call)
+            {
+                continue;
+            }
+
+            if (asked is OpenClientSessionCommand)
+            {
+                client.Opened = true;
+            }
+            else
+            {
+                Acknowledge(call, command.Result);
+            }
+
             Rest(client);
         }
     }
@@ -168,17 +256,32 @@ internal sealed class Users : IWorkload
     {
         ulong id = 0;
         var replica = (KvReplica)node.State;
-        _facades[node.Index] = new Facade(node, replica, _requestTimeout, () => id = _ids.Next(), (bytes, call) => Ask(id, bytes, call));
+        _facades[node.Index] = new Facade(
+            node,
+            replica,
+            _requestTimeout,
+            () => id = _ids.Next(),
+            (bytes, call) => Ask(id, bytes, call)
+        );
     }
 
-    /// <summary>Registers a command that a node's client side sends: a client's, or the one that opens the node's session.</summary>
+    /// <summary>
+    /// Registers a command that a node's client side sends: a client's, or the one that opens the node's session.
+    /// </summary>
     private void Ask(ulong id, ReadOnlyMemory<byte> bytes, Call? call)
     {
-        if (_judge.WasAsked(bytes)) return;
+        if (_judge.WasAsked(bytes))
+        {
+            return;
+        }
+
         var envelope = CommandCodec.Decode(bytes);
         var command = call?.Command ?? envelope.Command;
-        HistoryJudge.Check(envelope.ClientId == id && (call is not null || command is OpenClientSessionCommand), "validity",
-            $"a node sends {command} that nobody asked for");
+        HistoryJudge.Check(
+            envelope.ClientId == id && (call is not null || command is OpenClientSessionCommand),
+            "validity",
+            $"a node sends {command} that nobody asked for"
+        );
         _judge.Ask(bytes, new Asked(id, envelope.RequestNumber, envelope.AcknowledgedBelow, command, call));
     }
 
@@ -189,9 +292,23 @@ internal sealed class Users : IWorkload
         foreach (var client in _clients)
         {
             // A client with its own session repeats its command at another node.
-            if (client.Call is not { } call || client.Home != node.Index || (client.Session != 0 && call.Question is null)) continue;
-            if (client == Probe) Again(client, call);
-            else Rest(client);
+            if (
+                client.Call is not { } call
+                || client.Home != node.Index
+                || (client.Session != 0 && call.Question is null)
+            )
+            {
+                continue;
+            }
+
+            if (client == Probe)
+            {
+                Again(client, call);
+            }
+            else
+            {
+                Rest(client);
+            }
         }
     }
 
@@ -200,28 +317,45 @@ internal sealed class Users : IWorkload
     public void OnProposer(SimNode node)
     {
         if (_facades[node.Index] is { } facade && facade.IsNews(node.Proposer.Leader))
+        {
             _simulation.SendLocally(node, Role.Proposer, Role.Client, new LeaderHere(node.Proposer.Leader));
+        }
     }
 
     public void OnTick(SimNode node)
     {
-        if (_facades[node.Index] is not { } facade) return;
-        for (var slices = 0; slices < 8 && facade.Replica.Machine.GiveBack(); slices++)
+        if (_facades[node.Index] is not { } facade)
         {
+            return;
         }
+
+        for (var slices = 0; slices < 8 && facade.Replica.Machine.GiveBack(); slices++) { }
 
         facade.Tick(node.Elapsed(_simulation.Now));
         Pump(node);
-        if (_defect != WholeDefect.IdleStoreForgetsLeases && facade.Pace.IsDue(node.Proposer.LogTime(node.Instant(_simulation.Now)), facade.Replica.Machine.View))
+        if (
+            _defect != WholeDefect.IdleStoreForgetsLeases
+            && facade.Pace.IsDue(node.Proposer.LogTime(node.Instant(_simulation.Now)), facade.Replica.Machine.View)
+        )
+        {
             _simulation.ProposeHere(node, new Propose(0, []));
+        }
     }
 
     public void OnApplied(SimNode node, ChosenValue chosen)
     {
         var replica = (KvReplica)node.State;
         _judge.Applied(node.Index, chosen, replica.Machine.View, replica.LastApplied);
-        _simulation.SendLocally(node, Role.Learner, Role.Client, new AppliedHere(replica.Machine.View, replica.LastApplied));
-        if (chosen.Slot.Number % CompareEvery == 0 && _facades[node.Index] is { } facade) TellChecksum(facade, chosen.Slot.Number, replica.Machine.View.Checksum);
+        _simulation.SendLocally(
+            node,
+            Role.Learner,
+            Role.Client,
+            new AppliedHere(replica.Machine.View, replica.LastApplied)
+        );
+        if (chosen.Slot.Number % CompareEvery == 0 && _facades[node.Index] is { } facade)
+        {
+            TellChecksum(facade, chosen.Slot.Number, replica.Machine.View.Checksum);
+        }
     }
 
     /// <summary>Compares the nodes' states as the product does, but far more often.</summary>
@@ -244,11 +378,20 @@ internal sealed class Users : IWorkload
     }
 
     public void OnInstalled(SimNode node) =>
-        _simulation.SendLocally(node, Role.Learner, Role.Client, new InstalledHere(((KvReplica)node.State).Machine.View));
+        _simulation.SendLocally(
+            node,
+            Role.Learner,
+            Role.Client,
+            new InstalledHere(((KvReplica)node.State).Machine.View)
+        );
 
     public void OnMessage(SimNode node, NodeId from, Message message)
     {
-        if (_facades[node.Index] is not { } facade) return;
+        if (_facades[node.Index] is not { } facade)
+        {
+            return;
+        }
+
         if (message is StateChecksum other)
         {
             facade.Checksums.Told(from, other.Slot, other.Checksum);
@@ -257,43 +400,86 @@ internal sealed class Users : IWorkload
         }
 
         var now = node.Elapsed(_simulation.Now);
-        if (message is RequestHere { Call: var call }) Take(facade, call, now);
-        else facade.Step(message, now);
-        if (message is AppliedHere applied) LookForOwn(facade, applied.Commands);
+        if (message is RequestHere { Call: var call })
+        {
+            Take(facade, call, now);
+        }
+        else
+        {
+            facade.Step(message, now);
+        }
+
+        if (message is AppliedHere applied)
+        {
+            LookForOwn(facade, applied.Commands);
+        }
+
         Pump(node);
     }
 
     /// <summary>Handles a request that has reached a node's API.</summary>
     private void Take(Facade facade, Call call, TimeSpan now)
     {
-        var atOnce = call.Step.Kind == StepKind.StaleGet || (_defect == WholeDefect.ReadWithoutBarrier && call.Question is not null);
-        if (atOnce) Show(facade, call, facade.Replica.Machine.View);
-        else if (call.Question is not null) facade.Read(call, now);
-        else if (_defect == WholeDefect.KeepAliveWithoutLog && call.Command is LeaseKeepAliveCommand kept) KeepAlone(facade, call, kept);
-        else facade.Write(call, now);
+        var atOnce =
+            call.Step.Kind == StepKind.StaleGet
+            || (_defect == WholeDefect.ReadWithoutBarrier && call.Question is not null);
+        if (atOnce)
+        {
+            Show(facade, call, facade.Replica.Machine.View);
+        }
+        else if (call.Question is not null)
+        {
+            facade.Read(call, now);
+        }
+        else if (_defect == WholeDefect.KeepAliveWithoutLog && call.Command is LeaseKeepAliveCommand kept)
+        {
+            KeepAlone(facade, call, kept);
+        }
+        else
+        {
+            facade.Write(call, now);
+        }
     }
 
     private void KeepAlone(Facade facade, Call call, LeaseKeepAliveCommand kept)
     {
         var view = facade.Replica.Machine.View;
-        Acknowledge(call, new LeaseKeepAliveResult([.. kept.Ids.Select(id => view.Lease(id)?.GrantedTtlSeconds ?? 0)]) { Revision = view.Revision, Term = view.Term });
+        Acknowledge(
+            call,
+            new LeaseKeepAliveResult([.. kept.Ids.Select(id => view.Lease(id)?.GrantedTtlSeconds ?? 0)])
+            {
+                Revision = view.Revision,
+                Term = view.Term,
+            }
+        );
         Rest(_clients[call.Client]);
     }
 
     /// <summary>Sends the messages of a node's client side, and hands answers to the waiting clients.</summary>
     private void Pump(SimNode node)
     {
-        if (_facades[node.Index] is not { } facade || node.Paused) return;
+        if (_facades[node.Index] is not { } facade || node.Paused)
+        {
+            return;
+        }
+
         foreach (var message in facade.Flush(node.Elapsed(_simulation.Now)))
         {
             _simulation.SendFromClient(node, message.To, message.Message);
-            if (_facades[node.Index] != facade) return;
+            if (_facades[node.Index] != facade)
+            {
+                return;
+            }
         }
 
         for (var i = 0; i < facade.Calls.Count; i++)
         {
             var call = facade.Calls[i];
-            if (!call.IsAnswered) continue;
+            if (!call.IsAnswered)
+            {
+                continue;
+            }
+
             facade.Calls.RemoveAt(i--);
             Finish(facade, call);
         }
@@ -307,16 +493,38 @@ internal sealed class Users : IWorkload
         if (call.Failure is { } failure)
         {
             _simulation.Counters.Refused++;
-            if (call.Command is not null && (failure.Outcome == KvOutcome.DidNotHappen || _defect == WholeDefect.UnknownToldAsDenied)) HistoryJudge.Denied(call);
-            if (client == Probe) Again(client, call);
-            else if (client.Call == call) Rest(client);
+            if (
+                call.Command is not null
+                && (failure.Outcome == KvOutcome.DidNotHappen || _defect == WholeDefect.UnknownToldAsDenied)
+            )
+            {
+                HistoryJudge.Denied(call);
+            }
+
+            if (client == Probe)
+            {
+                Again(client, call);
+            }
+            else if (client.Call == call)
+            {
+                Rest(client);
+            }
         }
-        else if (call.Read is { } read) Show(facade, call, read.Completion.Task.Result);
+        else if (call.Read is { } read)
+        {
+            Show(facade, call, read.Completion.Task.Result);
+        }
         else
         {
             Acknowledge(call, call.Write!.Completion.Task.Result);
-            if (client == Probe) ProbeAnswered();
-            else if (client.Call == call) Rest(client);
+            if (client == Probe)
+            {
+                ProbeAnswered();
+            }
+            else if (client.Call == call)
+            {
+                Rest(client);
+            }
         }
     }
 
@@ -335,26 +543,47 @@ internal sealed class Users : IWorkload
         string said;
         try
         {
-            said = verdict != KvErrorCode.None ? ReplyText.Refused(verdict)
-                : ReplyText.Of(call.Question is RangeOp range ? view.Range(range) : view.Evaluate((TxnOp)call.Question!));
+            said =
+                verdict != KvErrorCode.None
+                    ? ReplyText.Refused(verdict)
+                    : ReplyText.Of(
+                        call.Question is RangeOp range ? view.Range(range) : view.Evaluate((TxnOp)call.Question!)
+                    );
         }
         catch (KvException x)
         {
             said = ReplyText.Refused(x.Code);
         }
 
-        _judge.ReadAnswered(call, view.AppliedSlot, said, facade.Replica.Machine.View.CompactRevision, fresh: call.Step.Kind != StepKind.StaleGet);
+        _judge.ReadAnswered(
+            call,
+            view.AppliedSlot,
+            said,
+            facade.Replica.Machine.View.CompactRevision,
+            fresh: call.Step.Kind != StepKind.StaleGet
+        );
         var client = _clients[call.Client];
-        if (client == Probe) ProbeAnswered();
-        else if (client.Call == call) Rest(client);
+        if (client == Probe)
+        {
+            ProbeAnswered();
+        }
+        else if (client.Call == call)
+        {
+            Rest(client);
+        }
     }
 
     // The end.
 
     private void ProbeAnswered()
     {
-        (ProbeDone, Probe.Call) = (_probeWrote, null);
-        if (_probeWrote) return;
+        ProbeDone = _probeWrote;
+        Probe.Call = null;
+        if (_probeWrote)
+        {
+            return;
+        }
+
         _probeWrote = true;
         Probe.Steps.Enqueue(new Step(0, Probe.Index, 0, StepKind.Get, 0, 0, 0));
         Schedule(Probe, 0);
@@ -372,26 +601,49 @@ internal sealed class Users : IWorkload
         var core = _nodes.Where(n => _simulation.InCore(n.Index) && n.Up).ToArray();
         var began = _simulation.Now;
         var lapsed = _simulation.RunFor(12_000_000, () => !ShortLeases().Any());
-        HistoryJudge.Check(lapsed, "lease outlives its time",
-            $"{string.Join(", ", ShortLeases().Select(l => l.Id))} still there {_simulation.Now - began} us after the last client was done");
-        if (_awaitsContainers) AwaitContainers();
+        HistoryJudge.Check(
+            lapsed,
+            "lease outlives its time",
+            $"{string.Join(", ", ShortLeases().Select(l => l.Id))} still there {_simulation.Now - began} us after the last client was done"
+        );
+        if (_awaitsContainers)
+        {
+            AwaitContainers();
+        }
+
         var goal = _protocol.AppliedAnywhere;
-        HistoryJudge.Check(_simulation.RunFor(40 * Plan.ElectionTimeout, () => _simulation.CoreApplied(goal)), "core not level", $"not all of the core applied #{goal}");
-        _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () => core.All(n => _facades[n.Index] is not { Calls.Count: > 0 }));
+        HistoryJudge.Check(
+            _simulation.RunFor(40 * Plan.ElectionTimeout, () => _simulation.CoreApplied(goal)),
+            "core not level",
+            $"not all of the core applied #{goal}"
+        );
+        _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () =>
+            core.All(n => _facades[n.Index] is not { Calls.Count: > 0 })
+        );
         foreach (var node in core)
         {
-            HistoryJudge.Check(_facades[node.Index] is not { Calls.Count: > 0 }, "request never answered", $"n{node.Index + 1}: {_facades[node.Index]?.Calls[0]}");
+            HistoryJudge.Check(
+                _facades[node.Index] is not { Calls.Count: > 0 },
+                "request never answered",
+                $"n{node.Index + 1}: {_facades[node.Index]?.Calls[0]}"
+            );
         }
 
         _watchers.Settle();
     }
 
-    /// <summary>An empty container stays for a minute, far longer than a run. So only some runs wait for its end.</summary>
+    /// <summary>
+    /// An empty container stays for a minute, far longer than a run. So only some runs wait for its end.
+    /// </summary>
     private void AwaitContainers()
     {
         var last = _judge.Model.Znodes.Timers.Select(t => t.Until).DefaultIfEmpty().Max();
         var ended = _simulation.RunFor(90_000_000, () => _judge.Model.Znodes.Timers.All(t => t.Until > last));
-        HistoryJudge.Check(ended, "lease outlives its time", $"log time stands at {_judge.Model.Last.LogTime}, and a znode waits for {last}");
+        HistoryJudge.Check(
+            ended,
+            "lease outlives its time",
+            $"log time stands at {_judge.Model.Last.LogTime}, and a znode waits for {last}"
+        );
     }
 
     private IEnumerable<ModelLease> ShortLeases() => _judge.Model.Last.Leases.Values.Where(l => l.Ttl < 10);

@@ -4,10 +4,17 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// The watches of a run, read as APIs read them: when the state machine wakes them, and now and then for progress. Readers may be slow. When its node dies, a
-/// watch resumes at another one, right after its last delivery.
+/// The watches of a run, read as APIs read them: when the state machine wakes them, and now and then for progress.
+/// Readers may be slow. When its node dies, a watch resumes at another one, right after its last delivery.
 /// </summary>
-internal sealed class Watchers(Simulation simulation, SimNode[] nodes, HistoryJudge judge, int firstIndex, WholeDefect defect, SplitMix random)
+internal sealed class Watchers(
+    Simulation simulation,
+    SimNode[] nodes,
+    HistoryJudge judge,
+    int firstIndex,
+    WholeDefect defect,
+    SplitMix random
+)
 {
     private const int Most = 8;
     private const long Progress = 150_000;
@@ -16,23 +23,44 @@ internal sealed class Watchers(Simulation simulation, SimNode[] nodes, HistoryJu
 
     public void Open(Step step, SimNode node)
     {
-        if (_all.Count >= Most) return;
+        if (_all.Count >= Most)
+        {
+            return;
+        }
+
         var view = MachineOf(node).View;
         var spec = Requests.Watch(step, view);
         var user = Requests.UserOf(step.Client);
         var caller = Requests.CallerOf(step.Client, view);
         var verdict = view.Auth.Check(caller, Access.Read, spec.Range);
         var expected = judge.Model[view.AppliedSlot].Auth.May(caller, Access.Read, spec.Range);
-        HistoryJudge.Check(verdict == expected, "permission", $"a watch of {caller} on {spec.Range} is answered {verdict}, not {expected}");
-        if (verdict != KvErrorCode.None) return;
-        var watch = new Watching(firstIndex + _all.Count, spec, user, maxBytes: 1 << (step.Arg / 3 % 14), pause: step.Arg % 4 == 0 ? step.Arg : 100);
+        HistoryJudge.Check(
+            verdict == expected,
+            "permission",
+            $"a watch of {caller} on {spec.Range} is answered {verdict}, not {expected}"
+        );
+        if (verdict != KvErrorCode.None)
+        {
+            return;
+        }
+
+        var watch = new Watching(
+            firstIndex + _all.Count,
+            spec,
+            user,
+            maxBytes: 1 << (step.Arg / 3 % 14),
+            pause: step.Arg % 4 == 0 ? step.Arg : 100
+        );
         _all.Add(watch);
         Attach(watch, node, spec);
     }
 
     public void End(Step step)
     {
-        if (_all.Count > 0) End(_all[step.Key % _all.Count]);
+        if (_all.Count > 0)
+        {
+            End(_all[step.Key % _all.Count]);
+        }
     }
 
     private static void End(Watching watch)
@@ -46,14 +74,25 @@ internal sealed class Watchers(Simulation simulation, SimNode[] nodes, HistoryJu
         var machine = MachineOf(node);
         var cursor = machine.Watches.Open(spec);
         watch.Record ??= new WatchRecord(spec.Range, spec.IncludePuts, spec.IncludeDeletes, cursor.DeliveredThrough);
-        (watch.Cursor, watch.Node, watch.Incarnation, watch.CaughtUp, watch.Ready) = (cursor, node, node.Incarnation, false, false);
+        watch.Cursor = cursor;
+        watch.Node = node;
+        watch.Incarnation = node.Incarnation;
+        watch.CaughtUp = false;
+        watch.Ready = false;
         cursor.OnReady(() =>
         {
-            if (watch.Ready || watch.Cursor != cursor) return;
+            if (watch.Ready || watch.Cursor != cursor)
+            {
+                return;
+            }
+
             watch.Ready = true;
             Schedule(watch, 1 + random.Below(1 + watch.Pause));
         });
-        if (!watch.Ready) Schedule(watch, Progress);
+        if (!watch.Ready)
+        {
+            Schedule(watch, Progress);
+        }
     }
 
     private void Schedule(Watching watch, long delay) =>
@@ -71,17 +110,33 @@ internal sealed class Watchers(Simulation simulation, SimNode[] nodes, HistoryJu
     public void Turn(int index, long turn)
     {
         var watch = _all[index - firstIndex];
-        if (watch.Turns != turn || watch.Ended) return;
-        if (watch.Cursor is null || !watch.Node!.Up || watch.Node.Incarnation != watch.Incarnation) Resume(watch);
-        else if (watch.Node.Paused) Schedule(watch, Plan.Heartbeat);
-        else Read(watch);
+        if (watch.Turns != turn || watch.Ended)
+        {
+            return;
+        }
+
+        if (watch.Cursor is null || !watch.Node!.Up || watch.Node.Incarnation != watch.Incarnation)
+        {
+            Resume(watch);
+        }
+        else if (watch.Node.Paused)
+        {
+            Schedule(watch, Plan.Heartbeat);
+        }
+        else
+        {
+            Read(watch);
+        }
     }
 
     /// <summary>Resumes a watch at another node, which may be behind the last delivery.</summary>
     private void Resume(Watching watch)
     {
         var start = 1 + random.Below(nodes.Length);
-        var node = Enumerable.Range(start, nodes.Length).Select(i => nodes[i % nodes.Length]).FirstOrDefault(n => n.Up && !n.Paused);
+        var node = Enumerable
+            .Range(start, nodes.Length)
+            .Select(i => nodes[i % nodes.Length])
+            .FirstOrDefault(n => n.Up && !n.Paused);
         if (node is null)
         {
             Schedule(watch, Plan.Heartbeat);
@@ -100,15 +155,23 @@ internal sealed class Watchers(Simulation simulation, SimNode[] nodes, HistoryJu
 
     private void Read(Watching watch)
     {
-        var (machine, woken) = (MachineOf(watch.Node!), watch.Ready);
+        var machine = MachineOf(watch.Node!);
+        var woken = watch.Ready;
         watch.Ready = false;
         var slot = machine.View.AppliedSlot;
         try
         {
             var batch = Spoil(watch.Cursor!.TryRead(watch.MaxBytes));
-            HistoryJudge.Check(woken || batch.Events.Count == 0 || !watch.CaughtUp, "watch reliable",
-                $"{batch.Events.Count} events up to {batch.Revision} came without waking anybody");
-            if (batch.Events.Count > 0 && !MaySee(watch, batch, slot)) return;
+            HistoryJudge.Check(
+                woken || batch.Events.Count == 0 || !watch.CaughtUp,
+                "watch reliable",
+                $"{batch.Events.Count} events up to {batch.Revision} came without waking anybody"
+            );
+            if (batch.Events.Count > 0 && !MaySee(watch, batch, slot))
+            {
+                return;
+            }
+
             judge.Watches.Brought(watch.Record!, new Frame(batch.Events, Through(watch, batch), batch.Revision, slot));
             watch.CaughtUp = batch.CaughtUp;
             simulation.Counters.WatchEvents += batch.Events.Count;
@@ -122,46 +185,82 @@ internal sealed class Watchers(Simulation simulation, SimNode[] nodes, HistoryJu
             return;
         }
 
-        if (!watch.Ready) Schedule(watch, watch.CaughtUp ? Progress : 1 + random.Below(1 + watch.Pause));
+        if (!watch.Ready)
+        {
+            Schedule(watch, watch.CaughtUp ? Progress : 1 + random.Below(1 + watch.Pause));
+        }
     }
 
-    /// <summary>Whether the user may still watch, by the users and roles that came with the events. If not, the watch ends.</summary>
+    /// <summary>
+    /// Whether the user may still watch, by the users and roles that came with the events. If not, the watch ends.
+    /// </summary>
     private bool MaySee(Watching watch, WatchBatch batch, long slot)
     {
         var auth = batch.Auth!;
         Caller? caller = watch.User is { } user && auth.Enabled ? new Caller(user, auth.Revision) : null;
-        var verdict = defect == WholeDefect.WatchKeepsPermission ? KvErrorCode.None : auth.Check(caller, Access.Read, watch.Spec.Range);
+        var verdict =
+            defect == WholeDefect.WatchKeepsPermission
+                ? KvErrorCode.None
+                : auth.Check(caller, Access.Read, watch.Spec.Range);
         var expected = judge.Model[slot].Auth.May(caller, Access.Read, watch.Spec.Range);
-        HistoryJudge.Check(verdict == expected, "permission", $"a watch of {caller} on {watch.Spec.Range} is answered {verdict}, not {expected}");
-        if (verdict == KvErrorCode.None) return true;
+        HistoryJudge.Check(
+            verdict == expected,
+            "permission",
+            $"a watch of {caller} on {watch.Spec.Range} is answered {verdict}, not {expected}"
+        );
+        if (verdict == KvErrorCode.None)
+        {
+            return true;
+        }
+
         End(watch);
         return false;
     }
 
     private long Through(Watching watch, WatchBatch batch) =>
-        defect == WholeDefect.ProgressAhead ? Math.Max(batch.Revision, watch.Cursor!.DeliveredThrough) : watch.Cursor!.DeliveredThrough;
+        defect == WholeDefect.ProgressAhead
+            ? Math.Max(batch.Revision, watch.Cursor!.DeliveredThrough)
+            : watch.Cursor!.DeliveredThrough;
 
-    private WatchBatch Spoil(WatchBatch batch) => defect switch
-    {
-        WholeDefect.SlowWatchLoses when batch.Events.Count > 2 => batch with { Events = [.. batch.Events.Take(2)] },
-        WholeDefect.WatchTearsRevision when batch.Events.Count > 1 && batch.Events[^1].Kv.ModRevision == batch.Events[^2].Kv.ModRevision =>
-            batch with { Events = [.. batch.Events.SkipLast(1)] },
-        _ => batch,
-    };
+    private WatchBatch Spoil(WatchBatch batch) =>
+        defect switch
+        {
+            WholeDefect.SlowWatchLoses when batch.Events.Count > 2 => batch with { Events = [.. batch.Events.Take(2)] },
+            WholeDefect.WatchTearsRevision
+                when batch.Events.Count > 1 && batch.Events[^1].Kv.ModRevision == batch.Events[^2].Kv.ModRevision =>
+                batch with
+                {
+                    Events = [.. batch.Events.SkipLast(1)],
+                },
+            _ => batch,
+        };
 
     /// <summary>Demands that every watch in the core deliver all events.</summary>
     public void Settle()
     {
-        foreach (var watch in _all.Where(w => !w.Ended)) watch.Pause = 100;
+        foreach (var watch in _all.Where(w => !w.Ended))
+        {
+            watch.Pause = 100;
+        }
+
         simulation.RunFor(20 * Plan.ElectionTimeout, () => Late().FirstOrDefault() is null);
         foreach (var watch in Late())
         {
-            throw new ViolationException("watch reliable", $"stands at {watch.Record!.Bookmark} for good, n{watch.Node!.Index + 1} at {MachineOf(watch.Node).View.Revision}");
+            throw new ViolationException(
+                "watch reliable",
+                $"stands at {watch.Record!.Bookmark} for good, n{watch.Node!.Index + 1} at "
+                    + $"{MachineOf(watch.Node).View.Revision}"
+            );
         }
     }
 
-    private IEnumerable<Watching> Late() => _all.Where(w => !w.Ended && simulation.InCore(w.Node!.Index) && w.Node.Up
-        && w.Record!.Bookmark < MachineOf(w.Node).View.Revision);
+    private IEnumerable<Watching> Late() =>
+        _all.Where(w =>
+            !w.Ended
+            && simulation.InCore(w.Node!.Index)
+            && w.Node.Up
+            && w.Record!.Bookmark < MachineOf(w.Node).View.Revision
+        );
 
     private static KvStateMachine MachineOf(SimNode node) => ((KvReplica)node.State).Machine;
 

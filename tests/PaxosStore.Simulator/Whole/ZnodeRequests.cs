@@ -4,68 +4,133 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>Turns a step into a request of ZooKeeper's protocol. Clients share all sessions, so that their writes race with resumes and ends.</summary>
+/// <summary>
+/// Turns a step into a request of ZooKeeper's protocol. Clients share all sessions, so that their writes race with
+/// resumes and ends.
+/// </summary>
 internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
 {
     // In plain order "a-b" falls between "a" and its children. The last name is one that a sequential create may want.
     private static readonly string[] Names = ["a", "a", "a-b", "é", "a0000000001"];
 
     private static readonly string[] OddPaths =
-        ["", "/", "a", "a/b", "//", "//a", "/a/", "/a//a", "/a/.", "/../a", "/..a", "/a\0a", "/\u0001", "/\U0001F600", "/zookeeper", "/zookeeper/config"];
+    [
+        "",
+        "/",
+        "a",
+        "a/b",
+        "//",
+        "//a",
+        "/a/",
+        "/a//a",
+        "/a/.",
+        "/../a",
+        "/..a",
+        "/a\0a",
+        "/\u0001",
+        "/\U0001F600",
+        "/zookeeper",
+        "/zookeeper/config",
+    ];
 
     private static readonly AclId[] Proved = [new("digest", "ann:x"), new("digest", "bob:y"), new("x509", "CN=ann")];
-    private static readonly AclId[] Named = [.. Proved, AclId.Anyone, new("auth", ""), new("ip", "10.0.0.1"), new("ip", "10.0.0.0/23"), new("ip", "0.0.0.0/0")];
-    private static readonly AclId[] Invalid = [new("world", "ann"), new("ip", "::1"), new("ip", "10.0.0.0/33"), new("digest", "ann"), AclId.Super];
+    private static readonly AclId[] Named =
+    [
+        .. Proved,
+        AclId.Anyone,
+        new("auth", ""),
+        new("ip", "10.0.0.1"),
+        new("ip", "10.0.0.0/23"),
+        new("ip", "0.0.0.0/0"),
+    ];
+    private static readonly AclId[] Invalid =
+    [
+        new("world", "ann"),
+        new("ip", "::1"),
+        new("ip", "10.0.0.0/33"),
+        new("digest", "ann"),
+        AclId.Super,
+    ];
     private static readonly string[] Addresses = ["10.0.0.1", "10.0.1.1", "10.0.2.1", "::1"];
 
     private readonly ZnodeTree _tree = new(view);
-    private readonly List<(ZnodeSession Session, ReadOnlyMemory<byte> Secret)> _connections = ZnodeJudge.Connections(view);
+    private readonly List<(ZnodeSession Session, ReadOnlyMemory<byte> Secret)> _connections = ZnodeJudge.Connections(
+        view
+    );
 
     // The znodes that the client expects after the operations that it has drawn so far.
-    private readonly List<string> _paths = [.. ZnodeJudge.Walk(new ZnodeTree(view)).Where(p => p is not ("/" or "/zookeeper" or "/zookeeper/config"))];
+    private readonly List<string> _paths =
+    [
+        .. ZnodeJudge.Walk(new ZnodeTree(view)).Where(p => p is not ("/" or "/zookeeper" or "/zookeeper/config")),
+    ];
 
     /// <summary>The command of the step; null if it is none of ZooKeeper's.</summary>
-    public KvCommand? Command() => step.Kind is < StepKind.ZnodeWrite or > StepKind.ZnodeClose ? null
-        : Command(_connections.Count == 0 ? StepKind.ZnodeConnect : step.Kind);
+    public KvCommand? Command() =>
+        step.Kind is < StepKind.ZnodeWrite or > StepKind.ZnodeClose
+            ? null
+            : Command(_connections.Count == 0 ? StepKind.ZnodeConnect : step.Kind);
 
-    private KvCommand Command(StepKind kind) => kind switch
-    {
-        StepKind.ZnodeConnect => new ZnodeConnectCommand(0, ReplyText.Bytes($"s{step.Id}"), Time(1_500)),
-        StepKind.ZnodeResume => Resume(),
-        StepKind.ZnodeRenew => new ZnodeRenewCommand(Session(), Time(1_500)),
-        StepKind.ZnodeClose => new ZnodeCloseCommand(Session()),
-        StepKind.ZnodeSequence => new SequenceCommand(Several(2 + r.Below(5), () => Command(PartKind()))),
-        StepKind.ZnodeMulti => new ZnodeWriteCommand(Session(), Ids(), r.Below(6) == 0 ? Replace(Path()) : Several(r.Below(5), Op)),
-        _ => new ZnodeWriteCommand(Session(), Ids(), [r.Below(8) == 0 ? SetAcl(Path()) : r.Below(16) == 0 ? Restore() : Op()]),
-    };
+    private KvCommand Command(StepKind kind) =>
+        kind switch
+        {
+            StepKind.ZnodeConnect => new ZnodeConnectCommand(0, ReplyText.Bytes($"s{step.Id}"), Time(1_500)),
+            StepKind.ZnodeResume => Resume(),
+            StepKind.ZnodeRenew => new ZnodeRenewCommand(Session(), Time(1_500)),
+            StepKind.ZnodeClose => new ZnodeCloseCommand(Session()),
+            StepKind.ZnodeSequence => new SequenceCommand(Several(2 + r.Below(5), () => Command(PartKind()))),
+            StepKind.ZnodeMulti => new ZnodeWriteCommand(
+                Session(),
+                Ids(),
+                r.Below(6) == 0 ? Replace(Path()) : Several(r.Below(5), Op)
+            ),
+            _ => new ZnodeWriteCommand(
+                Session(),
+                Ids(),
+                [
+                    r.Below(8) == 0 ? SetAcl(Path())
+                    : r.Below(16) == 0 ? Restore()
+                    : Op(),
+                ]
+            ),
+        };
 
-    private StepKind PartKind() => r.Below(40) switch
-    {
-        0 => StepKind.ZnodeClose,
-        1 => StepKind.ZnodeResume,
-        < 6 => StepKind.ZnodeRenew,
-        < 14 => StepKind.ZnodeMulti,
-        _ => StepKind.ZnodeWrite,
-    };
+    private StepKind PartKind() =>
+        r.Below(40) switch
+        {
+            0 => StepKind.ZnodeClose,
+            1 => StepKind.ZnodeResume,
+            < 6 => StepKind.ZnodeRenew,
+            < 14 => StepKind.ZnodeMulti,
+            _ => StepKind.ZnodeWrite,
+        };
 
     // Sessions.
 
     /// <summary>A session, or now and then one with an old epoch or with the id of a client's lease.</summary>
-    private ZnodeSession Session() => (r.Below(40), Pick(_connections).Session) switch
-    {
-        (0, var session) => session with { Id = Requests.Lease(step.Key) },
-        (1, var session) => session with { Epoch = session.Epoch - 1 },
-        (_, var session) => session,
-    };
+    private ZnodeSession Session() =>
+        (r.Below(40), Pick(_connections).Session) switch
+        {
+            (0, var session) => session with { Id = Requests.Lease(step.Key) },
+            (1, var session) => session with { Epoch = session.Epoch - 1 },
+            (_, var session) => session,
+        };
 
     private ZnodeConnectCommand Resume()
     {
         var (session, secret) = Pick(_connections);
-        return new ZnodeConnectCommand(r.Below(10) == 0 ? Requests.Lease(step.Key) : session.Id, r.Below(6) == 0 ? secret[1..] : secret, Time(1_500));
+        return new ZnodeConnectCommand(
+            r.Below(10) == 0 ? Requests.Lease(step.Key) : session.Id,
+            r.Below(6) == 0 ? secret[1..] : secret,
+            Time(1_500)
+        );
     }
 
     private ImmutableArray<AclId> Ids() =>
-        [new("ip", Pick(Addresses)), .. Proved.Where(_ => r.Below(2) == 0), .. Several(r.Below(6) / 5, () => AclId.Super)];
+        [
+            new("ip", Pick(Addresses)),
+            .. Proved.Where(_ => r.Below(2) == 0),
+            .. Several(r.Below(6) / 5, () => AclId.Super),
+        ];
 
     // Operations.
 
@@ -89,37 +154,71 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
 
     /// <summary>Deletes a subtree and creates its top again, so that one revision has two znodes at one path.</summary>
     private ImmutableArray<ZnodeOp> Replace(string path) =>
-        [.. _paths.Where(p => $"{p}/".StartsWith($"{path}/", StringComparison.Ordinal)).Reverse().Select(p => new ZnodeDelete(p)), Create(path)];
+        [
+            .. _paths
+                .Where(p => $"{p}/".StartsWith($"{path}/", StringComparison.Ordinal))
+                .Reverse()
+                .Select(p => new ZnodeDelete(p)),
+            Create(path),
+        ];
 
     private ZnodeCreate Create(string path)
     {
         var flags = r.Below(40) == 0 ? Pick([-1, 7]) : Pick([0, 0, 1, 1, 2, 3, 3, 4, 4, 5, 5, 6]);
-        var ttl = r.Below(30) == 0 ? Pick([-1, 0, 1, 1L << 40]) : flags >= 5 ? Time(1_200) : -1;
-        if (flags is 0 or 1 or 4 or 5) _paths.Add(path);
+        var ttl =
+            r.Below(30) == 0 ? Pick([-1, 0, 1, 1L << 40])
+            : flags >= 5 ? Time(1_200)
+            : -1;
+        if (flags is 0 or 1 or 4 or 5)
+        {
+            _paths.Add(path);
+        }
+
         return new ZnodeCreate(path, Data(), r.Below(4) == 0 ? Acl() : ZnodeAcl.Open, (CreateMode)flags, ttl);
     }
 
-    private ZnodeSetAcl SetAcl(string path) => new(path, r.Below(3) == 0 ? ZnodeAcl.Open : Acl(), Version(_tree.Find(path)?.Stat.Aversion));
+    private ZnodeSetAcl SetAcl(string path) =>
+        new(path, r.Below(3) == 0 ? ZnodeAcl.Open : Acl(), Version(_tree.Find(path)?.Stat.Aversion));
 
     /// <summary>The highest version makes the next write wrap.</summary>
-    private ZnodeRestore Restore() => new(
-        Path(), new ZnodeStat { Ctime = step.Key, Mtime = step.Arg, Version = Pick([0, 3, int.MaxValue]), Cversion = 1 + (2 * r.Below(4)), NumChildren = 1 });
+    private ZnodeRestore Restore() =>
+        new(
+            Path(),
+            new ZnodeStat
+            {
+                Ctime = step.Key,
+                Mtime = step.Arg,
+                Version = Pick([0, 3, int.MaxValue]),
+                Cversion = 1 + (2 * r.Below(4)),
+                NumChildren = 1,
+            }
+        );
 
     // Parts.
 
-    private string Path() => _paths.Count == 0 || r.Below(16) == 0 ? Pick(OddPaths) : r.Below(4) == 0 ? _paths[^1] : Pick(_paths);
+    private string Path() =>
+        _paths.Count == 0 || r.Below(16) == 0 ? Pick(OddPaths)
+        : r.Below(4) == 0 ? _paths[^1]
+        : Pick(_paths);
 
-    private int Version(int? now) => r.Below(8) == 0 ? r.Below(5) - 2 : r.Below(2) == 0 ? -1 : now ?? 0;
+    private int Version(int? now) =>
+        r.Below(8) == 0 ? r.Below(5) - 2
+        : r.Below(2) == 0 ? -1
+        : now ?? 0;
 
-    private ReadOnlyMemory<byte>? Data() => r.Below(6) == 0 ? default(ReadOnlyMemory<byte>?) : ReplyText.Bytes(Pick(["", "v", $"v{step.Id}"]));
+    private ReadOnlyMemory<byte>? Data() =>
+        r.Below(6) == 0 ? default(ReadOnlyMemory<byte>?) : ReplyText.Bytes(Pick(["", "v", $"v{step.Id}"]));
 
-    private ImmutableArray<AclEntry> Acl() => Several(
-        r.Below(16) == 0 ? 0 : 1 + r.Below(3), () => new AclEntry((ZnodeRights)(r.Below(2) == 0 ? 31 : r.Below(64)), Pick(r.Below(16) == 0 ? Invalid : Named)));
+    private ImmutableArray<AclEntry> Acl() =>
+        Several(r.Below(16) == 0 ? 0 : 1 + r.Below(3), () =>
+            new AclEntry((ZnodeRights)(r.Below(2) == 0 ? 31 : r.Below(64)), Pick(r.Below(16) == 0 ? Invalid : Named))
+        );
 
     /// <summary>Milliseconds, so coarse that some deadlines are equal.</summary>
     private int Time(int most) => 100 + (100 * r.Below(most / 100));
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[r.Below(choices.Count)];
 
-    private static ImmutableArray<T> Several<T>(int count, Func<T> draw) => [.. Enumerable.Range(0, count).Select(_ => draw())];
+    private static ImmutableArray<T> Several<T>(int count, Func<T> draw) =>
+        [.. Enumerable.Range(0, count).Select(_ => draw())];
 }

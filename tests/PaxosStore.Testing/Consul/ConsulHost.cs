@@ -15,7 +15,12 @@ public sealed class ConsulHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
 
-    private ConsulHost(WebApplication app, InMemoryKvStore store, int port) => (_app, Store, Address) = (app, store, new Uri($"http://127.0.0.1:{port}"));
+    private ConsulHost(WebApplication app, InMemoryKvStore store, int port)
+    {
+        _app = app;
+        Store = store;
+        Address = new Uri($"http://127.0.0.1:{port}");
+    }
 
     /// <summary>What stands behind the API.</summary>
     public InMemoryKvStore Store { get; }
@@ -27,7 +32,10 @@ public sealed class ConsulHost : IAsyncDisposable
     public static async Task<ConsulHost> StartAsync()
     {
         var port = FreePorts.One();
-        var store = new InMemoryKvStore { Members = [new MemberInfo(InMemoryKvStore.Self, "n1", ["http://127.0.0.1:2380"], [], IsNonVoting: false)] };
+        var store = new InMemoryKvStore
+        {
+            Members = [new MemberInfo(InMemoryKvStore.Self, "n1", ["http://127.0.0.1:2380"], [], IsNonVoting: false)],
+        };
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.Services.AddSingleton<IKvStore>(store);

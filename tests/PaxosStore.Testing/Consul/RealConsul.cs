@@ -12,35 +12,79 @@ public sealed class RealConsul : IAsyncDisposable
     private readonly Process _process;
     private readonly string _folder;
 
-    private RealConsul(Process process, string folder, Uri address) => (_process, _folder, Address) = (process, folder, address);
+    private RealConsul(Process process, string folder, Uri address)
+    {
+        _process = process;
+        _folder = folder;
+        Address = address;
+    }
 
     /// <summary>Where it serves HTTP.</summary>
     public Uri Address { get; }
 
-    /// <summary>Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing Consul is a failure instead.</summary>
+    /// <summary>
+    /// Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing
+    /// Consul is a failure instead.
+    /// </summary>
     public static string? Missing()
     {
-        if (RealEtcd.Find("consul") is not null) return null;
-        const string reason = "No consul found on the PATH (nor named by PAXOSSTORE_CONSUL): run scripts/install-test-tools.sh.";
-        return Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1" ? throw new InvalidOperationException(reason) : reason;
+        if (RealEtcd.Find("consul") is not null)
+        {
+            return null;
+        }
+
+        const string reason =
+            "No consul found on the PATH (nor named by PAXOSSTORE_CONSUL): run scripts/install-test-tools.sh.";
+        return Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1"
+            ? throw new InvalidOperationException(reason)
+            : reason;
     }
 
     /// <summary>Starts one and waits until it leads and has entered its own node with all addresses.</summary>
     public static async Task<RealConsul> StartAsync(bool withAcls = false, CancellationToken cancellation = default)
     {
-        var (ports, folder) = (FreePorts.Take(5), Directory.CreateTempSubdirectory("paxosstore-consul-").FullName);
+        var ports = FreePorts.Take(5);
+        var folder = Directory.CreateTempSubdirectory("paxosstore-consul-").FullName;
         var configuration = new Dictionary<string, object>
         {
-            ["server"] = true, ["bootstrap"] = true, ["bind_addr"] = "127.0.0.1", ["client_addr"] = "127.0.0.1", ["data_dir"] = Path.Combine(folder, "data"),
-            ["node_name"] = "n1", ["session_ttl_min"] = "1s", ["disable_update_check"] = true, ["log_level"] = "err",
+            ["server"] = true,
+            ["bootstrap"] = true,
+            ["bind_addr"] = "127.0.0.1",
+            ["client_addr"] = "127.0.0.1",
+            ["data_dir"] = Path.Combine(folder, "data"),
+            ["node_name"] = "n1",
+            ["session_ttl_min"] = "1s",
+            ["disable_update_check"] = true,
+            ["log_level"] = "err",
             ["performance"] = new { raft_multiplier = 1 },
-            ["ports"] = new { http = ports[0], dns = ports[1], server = ports[2], serf_lan = ports[3], serf_wan = ports[4], grpc = -1 },
+            ["ports"] = new
+            {
+                http = ports[0],
+                dns = ports[1],
+                server = ports[2],
+                serf_lan = ports[3],
+                serf_wan = ports[4],
+                grpc = -1,
+            },
         };
         var tokens = new { master = ManagementToken, agent = ManagementToken };
-        if (withAcls) configuration["acl"] = new { enabled = true, default_policy = "deny", tokens };
+        if (withAcls)
+        {
+            configuration["acl"] = new
+            {
+                enabled = true,
+                default_policy = "deny",
+                tokens,
+            };
+        }
+
         var file = Path.Combine(folder, "consul.json");
         await File.WriteAllTextAsync(file, JsonSerializer.Serialize(configuration), cancellation);
-        var start = new ProcessStartInfo(RealEtcd.Find("consul")!, ["agent", "-config-file", file]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(RealEtcd.Find("consul")!, ["agent", "-config-file", file])
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         var process = Process.Start(start) ?? throw new InvalidOperationException("consul did not start.");
         process.OutputDataReceived += (_, _) => { };
         process.ErrorDataReceived += (_, _) => { };
@@ -53,26 +97,44 @@ public sealed class RealConsul : IAsyncDisposable
 
     private async Task WaitUntilReadyAsync(CancellationToken cancellation)
     {
-        using var client = new HttpClient { BaseAddress = Address, DefaultRequestHeaders = { { "X-Consul-Token", ManagementToken } } };
+        using var client = new HttpClient
+        {
+            BaseAddress = Address,
+            DefaultRequestHeaders = { { "X-Consul-Token", ManagementToken } },
+        };
         for (var since = Stopwatch.StartNew(); ; await Task.Delay(100, cancellation))
         {
             try
             {
-                if ((await client.GetStringAsync(new Uri("/v1/catalog/nodes", UriKind.Relative), cancellation)).Contains("lan_ipv4", StringComparison.Ordinal)) return;
+                if (
+                    (
+                        await client.GetStringAsync(new Uri("/v1/catalog/nodes", UriKind.Relative), cancellation)
+                    ).Contains("lan_ipv4", StringComparison.Ordinal)
+                )
+                {
+                    return;
+                }
             }
             catch (HttpRequestException) when (since.Elapsed < TimeSpan.FromSeconds(30) && !_process.HasExited)
             {
                 // Not up yet.
             }
 
-            if (since.Elapsed > TimeSpan.FromSeconds(30)) throw new TimeoutException("consul did not get ready within 30 s.");
+            if (since.Elapsed > TimeSpan.FromSeconds(30))
+            {
+                throw new TimeoutException("consul did not get ready within 30 s.");
+            }
         }
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (!_process.HasExited) _process.Kill();
+        if (!_process.HasExited)
+        {
+            _process.Kill();
+        }
+
         await _process.WaitForExitAsync();
         _process.Dispose();
         Directory.Delete(_folder, recursive: true);

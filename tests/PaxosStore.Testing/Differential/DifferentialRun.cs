@@ -4,14 +4,16 @@ using Google.Protobuf;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>
-/// Sends the same random requests to two empty etcd endpoints, one after the other, and compares replies, errors (code and text), revisions and watch events. The
-/// first endpoint is right by definition. The seed determines all requests.
+/// Sends the same random requests to two empty etcd endpoints, one after the other, and compares replies, errors (code
+/// and text), revisions and watch events. The first endpoint is right by definition. The seed determines all requests.
 /// </summary>
 public sealed class DifferentialRun(string endpointA, string endpointB, int seed, int operations, bool overJson = false)
 {
     private const int MaxDifferences = 10;
 
-    /// <summary>Runs the comparison. It stops after a few differences, because later ones would only follow from them.</summary>
+    /// <summary>
+    /// Runs the comparison. It stops after a few differences, because later ones would only follow from them.
+    /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
         using var reference = new EtcdClient(endpointA, overJson);
@@ -25,7 +27,9 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         await using var watch0 = new WatchPair(reference, tested, random, keys, world, report);
         await using var watch1 = new WatchPair(reference, tested, random, keys, world, report);
         WatchPair[] watches = [watch0, watch1];
-        while (report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null)
+        while (
+            report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null
+        )
         {
             cancellation.ThrowIfCancellationRequested();
             if (random.Next(100) < 4)
@@ -37,27 +41,50 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
 
             var operation = Next(random, world, keys, leases, recipes);
             report.Begin(operation.Service);
-            if (operation.Request is CompactionRequest) await SettleAsync(watches);
+            if (operation.Request is CompactionRequest)
+            {
+                await SettleAsync(watches);
+            }
+
             await RunAsync(operation, reference, tested, world, report);
         }
 
-        if (report.ReferenceLost is null) await SettleAsync(watches);
+        if (report.ReferenceLost is null)
+        {
+            await SettleAsync(watches);
+        }
+
         return report;
     }
 
-    // Before a compaction all watchers must catch up, or the reference would lose previous values that it still has to send.
+    // Before a compaction all watchers must catch up, or the reference would lose previous values that it still has to
+    // send.
     private static async Task SettleAsync(IEnumerable<WatchPair> watches)
     {
-        foreach (var watch in watches) await watch.SettleAsync();
+        foreach (var watch in watches)
+        {
+            await watch.SettleAsync();
+        }
     }
 
-    private static Operation Next(Random random, World world, KvGenerator keys, LeaseOperations leases, RecipeOperations recipes)
+    private static Operation Next(
+        Random random,
+        World world,
+        KvGenerator keys,
+        LeaseOperations leases,
+        RecipeOperations recipes
+    )
     {
         var kind = random.Next(1000);
         if (kind < 290)
         {
             var request = keys.Range();
-            return new Operation("Range", request, async (c, _) => await c.Kv.RangeAsync(request), r => Normaliser.Ties(world, request, (RangeResponse)r));
+            return new Operation(
+                "Range",
+                request,
+                async (c, _) => await c.Kv.RangeAsync(request),
+                r => Normaliser.Ties(world, request, (RangeResponse)r)
+            );
         }
 
         if (kind < 560)
@@ -75,7 +102,12 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         if (kind < 885)
         {
             var request = keys.Txn();
-            return new Operation("Txn", request, async (c, _) => await c.Kv.TxnAsync(request), r => Normaliser.Ties(world, request, (TxnResponse)r));
+            return new Operation(
+                "Txn",
+                request,
+                async (c, _) => await c.Kv.TxnAsync(request),
+                r => Normaliser.Ties(world, request, (TxnResponse)r)
+            );
         }
 
         if (kind < 900)
@@ -87,7 +119,13 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         return kind < 960 ? leases.Next() : recipes.Next();
     }
 
-    private static async Task RunAsync(Operation operation, EtcdClient reference, EtcdClient tested, World world, Report report)
+    private static async Task RunAsync(
+        Operation operation,
+        EtcdClient reference,
+        EtcdClient tested,
+        World world,
+        Report report
+    )
     {
         var expected = await Outcome.OfAsync(operation, reference, Side.Reference);
         if (expected.IsBroken)
@@ -107,11 +145,20 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
             report.Compare(operation.Name, operation.Request, expected.Reply, actual.Reply);
         }
 
-        if (expected.Reply is null) return;
+        if (expected.Reply is null)
+        {
+            return;
+        }
+
         world.Revision = Math.Max(world.Revision, RevisionOf(expected.Reply));
-        if (operation.Request is CompactionRequest compaction) world.CompactRevision = Math.Max(world.CompactRevision, compaction.Revision);
+        if (operation.Request is CompactionRequest compaction)
+        {
+            world.CompactRevision = Math.Max(world.CompactRevision, compaction.Revision);
+        }
     }
 
     private static long RevisionOf(IMessage reply) =>
-        reply.Descriptor.FindFieldByName("header")?.Accessor.GetValue(reply) is ResponseHeader header ? header.Revision : 0;
+        reply.Descriptor.FindFieldByName("header")?.Accessor.GetValue(reply) is ResponseHeader header
+            ? header.Revision
+            : 0;
 }

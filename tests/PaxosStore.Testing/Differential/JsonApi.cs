@@ -15,15 +15,38 @@ public sealed partial class JsonApi(string endpoint)
 {
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(20) };
 
-    /// <summary>Posts a body and reads the whole answer, or the first <paramref name="lines"/> lines of an endless stream.</summary>
-    public async Task<JsonAnswer> PostAsync(string path, string body, int lines = 0, string method = "POST", params (string Name, string Value)[] headers)
+    /// <summary>
+    /// Posts a body and reads the whole answer, or the first <paramref name="lines"/> lines of an endless stream.
+    /// </summary>
+    public async Task<JsonAnswer> PostAsync(
+        string path,
+        string body,
+        int lines = 0,
+        string method = "POST",
+        params (string Name, string Value)[] headers
+    )
     {
-        using var request = new HttpRequestMessage(new HttpMethod(method), endpoint + path) { Content = new ByteArrayContent(Encoding.UTF8.GetBytes(body)) };
+        using var request = new HttpRequestMessage(new HttpMethod(method), endpoint + path)
+        {
+            Content = new ByteArrayContent(Encoding.UTF8.GetBytes(body)),
+        };
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-        foreach (var (name, value) in headers) request.Headers.TryAddWithoutValidation(name, value);
+        foreach (var (name, value) in headers)
+        {
+            request.Headers.TryAddWithoutValidation(name, value);
+        }
+
         using var response = await Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        var answer = new JsonAnswer((int)response.StatusCode, response.Content.Headers.ContentType?.ToString() ?? "", "");
-        if (lines == 0) return answer with { Body = await response.Content.ReadAsStringAsync() };
+        var answer = new JsonAnswer(
+            (int)response.StatusCode,
+            response.Content.Headers.ContentType?.ToString() ?? "",
+            ""
+        );
+        if (lines == 0)
+        {
+            return answer with { Body = await response.Content.ReadAsStringAsync() };
+        }
+
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
         return answer with { Body = await LinesAsync(reader, lines) };
     }
@@ -32,7 +55,11 @@ public sealed partial class JsonApi(string endpoint)
     public async Task<JsonAnswer> GetAsync(string path)
     {
         using var response = await Http.GetAsync(endpoint + path);
-        return new JsonAnswer((int)response.StatusCode, response.Content.Headers.ContentType?.ToString() ?? "", await response.Content.ReadAsStringAsync());
+        return new JsonAnswer(
+            (int)response.StatusCode,
+            response.Content.Headers.ContentType?.ToString() ?? "",
+            await response.Content.ReadAsStringAsync()
+        );
     }
 
     private static async Task<string> LinesAsync(StreamReader reader, int lines)
@@ -41,7 +68,10 @@ public sealed partial class JsonApi(string endpoint)
         var read = new StringBuilder();
         try
         {
-            for (var i = 0; i < lines; i++) read.Append(await reader.ReadLineAsync(limit.Token)).Append('\n');
+            for (var i = 0; i < lines; i++)
+            {
+                read.Append(await reader.ReadLineAsync(limit.Token)).Append('\n');
+            }
         }
         catch (OperationCanceledException)
         {

@@ -3,20 +3,23 @@ using Google.Protobuf;
 
 namespace PaxosStore.Testing.Differential;
 
-/// <summary>Random requests of the Lease service. TTLs are long, so that no lease expires during a comparison.</summary>
+/// <summary>
+/// Random requests of the Lease service. TTLs are long, so that no lease expires during a comparison.
+/// </summary>
 internal sealed class LeaseOperations(Random random, World world)
 {
     private const int MaxLeases = 8;
 
-    internal Operation Next() => random.Next(20) switch
-    {
-        < 5 => Grant(),
-        < 8 => Revoke(),
-        < 13 => KeepAlive(),
-        < 18 => TimeToLive(),
-        18 => GrantAutomatic(),
-        _ => List(),
-    };
+    internal Operation Next() =>
+        random.Next(20) switch
+        {
+            < 5 => Grant(),
+            < 8 => Revoke(),
+            < 13 => KeepAlive(),
+            < 18 => TimeToLive(),
+            18 => GrantAutomatic(),
+            _ => List(),
+        };
 
     private Operation Grant()
     {
@@ -32,7 +35,11 @@ internal sealed class LeaseOperations(Random random, World world)
             case 2:
                 return GrantShort(random.Next(-1, 3));
             default:
-                if (world.Leases.Count >= MaxLeases) return Revoke();
+                if (world.Leases.Count >= MaxLeases)
+                {
+                    return Revoke();
+                }
+
                 world.Leases.Add(request.ID);
                 break;
         }
@@ -81,21 +88,38 @@ internal sealed class LeaseOperations(Random random, World world)
             await call.RequestStream.WriteAsync(request);
             await call.RequestStream.CompleteAsync();
             LeaseKeepAliveResponse? reply = null;
-            while (await call.ResponseStream.MoveNext(CancellationToken.None)) reply = call.ResponseStream.Current;
+            while (await call.ResponseStream.MoveNext(CancellationToken.None))
+            {
+                reply = call.ResponseStream.Current;
+            }
+
             return reply ?? new LeaseKeepAliveResponse();
         });
     }
 
     private Operation TimeToLive()
     {
-        var request = new LeaseTimeToLiveRequest { ID = random.Next(8) == 0 ? 777_777 : Known(), Keys = random.Next(2) == 0 };
-        return new Operation("LeaseTimeToLive", request, async (c, _) => await c.Lease.LeaseTimeToLiveAsync(request), Normalise);
+        var request = new LeaseTimeToLiveRequest
+        {
+            ID = random.Next(8) == 0 ? 777_777 : Known(),
+            Keys = random.Next(2) == 0,
+        };
+        return new Operation(
+            "LeaseTimeToLive",
+            request,
+            async (c, _) => await c.Lease.LeaseTimeToLiveAsync(request),
+            Normalise
+        );
 
         static void Normalise(IMessage message)
         {
             // Time passes between the two requests, and etcd promises no order of the keys.
             var reply = (LeaseTimeToLiveResponse)message;
-            if (reply.TTL > 0 && reply.TTL <= reply.GrantedTTL && reply.TTL >= reply.GrantedTTL - 600) reply.TTL = 1;
+            if (reply.TTL > 0 && reply.TTL <= reply.GrantedTTL && reply.TTL >= reply.GrantedTTL - 600)
+            {
+                reply.TTL = 1;
+            }
+
             var keys = reply.Keys.Order(Normaliser.Bytes.Order).ToList();
             reply.Keys.Clear();
             reply.Keys.AddRange(keys);
@@ -105,13 +129,18 @@ internal sealed class LeaseOperations(Random random, World world)
     private static Operation List()
     {
         var request = new LeaseLeasesRequest();
-        return new Operation("LeaseLeases", request, async (c, _) => await c.Lease.LeaseLeasesAsync(request), message =>
-        {
-            var reply = (LeaseLeasesResponse)message;
-            var leases = reply.Leases.OrderBy(l => l.ID).ToList();
-            reply.Leases.Clear();
-            reply.Leases.AddRange(leases);
-        });
+        return new Operation(
+            "LeaseLeases",
+            request,
+            async (c, _) => await c.Lease.LeaseLeasesAsync(request),
+            message =>
+            {
+                var reply = (LeaseLeasesResponse)message;
+                var leases = reply.Leases.OrderBy(l => l.ID).ToList();
+                reply.Leases.Clear();
+                reply.Leases.AddRange(leases);
+            }
+        );
     }
 
     private long Known() => world.Leases.Count == 0 ? 777_777 : world.Leases[random.Next(world.Leases.Count)];

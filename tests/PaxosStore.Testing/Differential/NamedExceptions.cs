@@ -7,20 +7,26 @@ using SortTarget = Etcdserverpb.RangeRequest.Types.SortTarget;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>
-/// All intended differences from etcd 3.4, with their reasons. Any other difference fails the comparison. The report counts how often each applied; docs/etcd.md
-/// lists them for users.
+/// All intended differences from etcd 3.4, with their reasons. Any other difference fails the comparison. The report
+/// counts how often each applied; docs/etcd.md lists them for users.
 /// </summary>
 internal static class NamedExceptions
 {
-    /// <summary>For a failed precondition the gateway of etcd 3.4 returns the HTTP status 412; PaxosStore returns 400, as later versions do.</summary>
+    /// <summary>
+    /// For a failed precondition the gateway of etcd 3.4 returns the HTTP status 412; PaxosStore returns 400, as later
+    /// versions do.
+    /// </summary>
     internal const string PreconditionStatus = "HTTP status of FailedPrecondition is 400, not 412";
 
-    /// <summary>While users are off, etcd 3.4 still refuses unknown tokens; later versions and PaxosStore ignore them. So the run sends no tokens then.</summary>
+    /// <summary>
+    /// While users are off, etcd 3.4 still refuses unknown tokens; later versions and PaxosStore ignore them. So the
+    /// run sends no tokens then.
+    /// </summary>
     internal const string TokenUnchecked = "no token sent while nobody is checked";
 
     /// <summary>
-    /// Where history is compacted, PaxosStore sends progress notifications every half minute, and etcd every ten minutes. They let a client resume after a lost
-    /// connection.
+    /// Where history is compacted, PaxosStore sends progress notifications every half minute, and etcd every ten
+    /// minutes. They let a client resume after a lost connection.
     /// </summary>
     internal const string Progress = "progress of a watcher without being due in etcd";
 
@@ -29,15 +35,31 @@ internal static class NamedExceptions
         reply is { WatchId: >= 0, Events.Count: 0, Created: false, Canceled: false, CompactRevision: 0 };
 
     /// <summary>
-    /// A put that keeps value or lease, after a delete with an open end in the same transaction. etcd's duplicate-key rule misses it, and every member panics
-    /// when it applies the entry and the key is gone. PaxosStore uses the key as it was before the transaction. The run does not send such puts to etcd.
+    /// A put that keeps value or lease, after a delete with an open end in the same transaction. etcd's duplicate-key
+    /// rule misses it, and every member panics when it applies the entry and the key is gone. PaxosStore uses the key
+    /// as it was before the transaction. The run does not send such puts to etcd.
     /// </summary>
     internal static void DeleteThenKeep(World world, TxnRequest txn)
     {
-        if (!Ops(txn).Any(op => op.RequestDeleteRange is { } delete && delete.RangeEnd.Length == 1 && delete.RangeEnd[0] == 0)) return;
-        foreach (var put in Ops(txn).Select(op => op.RequestPut).OfType<PutRequest>().Where(put => put.IgnoreLease || put.IgnoreValue))
+        if (
+            !Ops(txn)
+                .Any(op =>
+                    op.RequestDeleteRange is { } delete && delete.RangeEnd.Length == 1 && delete.RangeEnd[0] == 0
+                )
+        )
         {
-            (put.IgnoreLease, put.IgnoreValue) = (false, false);
+            return;
+        }
+
+        foreach (
+            var put in Ops(txn)
+                .Select(op => op.RequestPut)
+                .OfType<PutRequest>()
+                .Where(put => put.IgnoreLease || put.IgnoreValue)
+        )
+        {
+            put.IgnoreLease = false;
+            put.IgnoreValue = false;
             world.Exempt("put that keeps what an open-ended delete of its transaction took (etcd panics)");
         }
     }
@@ -46,58 +68,104 @@ internal static class NamedExceptions
         txn.Success.Concat(txn.Failure).SelectMany(op => op.RequestTxn is { } nested ? Ops(nested) : [op]);
 
     /// <summary>
-    /// A range with a limit, sorted by something other than the key, without an order. etcd sorts only the first keys up to the limit and one more; PaxosStore
-    /// sorts the whole range. So the keys may differ, but not their number.
+    /// A range with a limit, sorted by something other than the key, without an order. etcd sorts only the first keys
+    /// up to the limit and one more; PaxosStore sorts the whole range. So the keys may differ, but not their number.
     /// </summary>
     internal static void SortWithoutOrder(World world, RangeRequest request, RangeResponse reply)
     {
-        var filtered = request.MinModRevision | request.MaxModRevision | request.MinCreateRevision | request.MaxCreateRevision;
-        if (request.SortTarget == SortTarget.Key || request.SortOrder != SortOrder.None || !reply.More || filtered != 0) return;
-        for (var i = 0; i < reply.Kvs.Count; i++) reply.Kvs[i] = new KeyValue();
+        var filtered =
+            request.MinModRevision | request.MaxModRevision | request.MinCreateRevision | request.MaxCreateRevision;
+        if (request.SortTarget == SortTarget.Key || request.SortOrder != SortOrder.None || !reply.More || filtered != 0)
+        {
+            return;
+        }
+
+        for (var i = 0; i < reply.Kvs.Count; i++)
+        {
+            reply.Kvs[i] = new KeyValue();
+        }
+
         world.Exempt("sorted without an order, cut by a limit");
     }
 
-    /// <summary>For the role root etcd 3.4 shows the granted permissions; later versions and PaxosStore show that it may do everything.</summary>
+    /// <summary>
+    /// For the role root etcd 3.4 shows the granted permissions; later versions and PaxosStore show that it may do
+    /// everything.
+    /// </summary>
     internal static void RootRole(World world, AuthRoleGetResponse reply)
     {
         reply.Perm.Clear();
         world.Exempt("permissions of the role root");
     }
 
-    /// <summary>For a range that ends before it begins, etcd's permission depends on the shape of its tree. So the run asks for the first key alone.</summary>
+    /// <summary>
+    /// For a range that ends before it begins, etcd's permission depends on the shape of its tree. So the run asks for
+    /// the first key alone.
+    /// </summary>
     internal static ByteString Forward(World world, ByteString key, ByteString end)
     {
         var open = end.Length == 1 && end[0] == 0;
-        if (end.IsEmpty || open || end.Span.SequenceCompareTo(key.Span) > 0) return end;
+        if (end.IsEmpty || open || end.Span.SequenceCompareTo(key.Span) > 0)
+        {
+            return end;
+        }
+
         world.Exempt("permission for a range without keys");
         return ByteString.Empty;
     }
 
-    /// <summary>Changes a put so that it keeps neither value nor lease. Keeping them reads the key, for which etcd 3.4 does not check the permission.</summary>
+    /// <summary>
+    /// Changes a put so that it keeps neither value nor lease. Keeping them reads the key, for which etcd 3.4 does not
+    /// check the permission.
+    /// </summary>
     internal static PutRequest KeepNothing(World world, PutRequest put)
     {
-        if (put.IgnoreValue || put.IgnoreLease) world.Exempt("permission to keep a value or lease");
+        if (put.IgnoreValue || put.IgnoreLease)
+        {
+            world.Exempt("permission to keep a value or lease");
+        }
+
         put.IgnoreValue = put.IgnoreLease = false;
         return put;
     }
 
     /// <summary>
-    /// A transaction without the parts whose permissions etcd 3.4 does not check: nested transactions (CVE-2026-33343), and puts that read the old value or
-    /// attach a lease. It is never empty, because etcd 3.4 checks no caller for an empty transaction.
+    /// A transaction without the parts whose permissions etcd 3.4 does not check: nested transactions (CVE-2026-33343),
+    /// and puts that read the old value or attach a lease. It is never empty, because etcd 3.4 checks no caller for an
+    /// empty transaction.
     /// </summary>
     internal static TxnRequest JudgedByEtcd(World world, KvGenerator keys)
     {
         var txn = keys.Txn(depth: 3);
         world.Exempt("permission for transactions inside transactions (none sent)");
-        foreach (var compare in txn.Compare) compare.RangeEnd = Forward(world, compare.Key, compare.RangeEnd);
-        foreach (var op in txn.Success.Concat(txn.Failure))
+        foreach (var compare in txn.Compare)
         {
-            if (op.RequestPut is { } put) PlainPut(world, put);
-            if (op.RequestRange is { } range) range.RangeEnd = Forward(world, range.Key, range.RangeEnd);
-            if (op.RequestDeleteRange is { } delete) delete.RangeEnd = Forward(world, delete.Key, delete.RangeEnd);
+            compare.RangeEnd = Forward(world, compare.Key, compare.RangeEnd);
         }
 
-        if (txn.Compare.Count + txn.Success.Count + txn.Failure.Count > 0) return txn;
+        foreach (var op in txn.Success.Concat(txn.Failure))
+        {
+            if (op.RequestPut is { } put)
+            {
+                PlainPut(world, put);
+            }
+
+            if (op.RequestRange is { } range)
+            {
+                range.RangeEnd = Forward(world, range.Key, range.RangeEnd);
+            }
+
+            if (op.RequestDeleteRange is { } delete)
+            {
+                delete.RangeEnd = Forward(world, delete.Key, delete.RangeEnd);
+            }
+        }
+
+        if (txn.Compare.Count + txn.Success.Count + txn.Failure.Count > 0)
+        {
+            return txn;
+        }
+
         txn.Success.Add(new RequestOp { RequestRange = keys.Range(insideTxn: true) });
         world.Exempt("caller of a transaction without anything in it");
         return txn;
@@ -106,7 +174,12 @@ internal static class NamedExceptions
     private static void PlainPut(World world, PutRequest put)
     {
         KeepNothing(world, put);
-        if (put.PrevKv || put.Lease != 0) world.Exempt("permission for prev_kv and leases of puts inside transactions");
-        (put.PrevKv, put.Lease) = (false, 0);
+        if (put.PrevKv || put.Lease != 0)
+        {
+            world.Exempt("permission for prev_kv and leases of puts inside transactions");
+        }
+
+        put.PrevKv = false;
+        put.Lease = 0;
     }
 }

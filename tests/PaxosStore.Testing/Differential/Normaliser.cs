@@ -22,10 +22,23 @@ internal static class Normaliser
 
         foreach (var field in message.Descriptor.Fields.InDeclarationOrder())
         {
-            if (field.FieldType != FieldType.Message) continue;
+            if (field.FieldType != FieldType.Message)
+            {
+                continue;
+            }
+
             var value = field.Accessor.GetValue(message);
-            if (value is IMessage inner) Headers(inner);
-            else if (value is System.Collections.IEnumerable list) foreach (var item in list.OfType<IMessage>()) Headers(item);
+            if (value is IMessage inner)
+            {
+                Headers(inner);
+            }
+            else if (value is System.Collections.IEnumerable list)
+            {
+                foreach (var item in list.OfType<IMessage>())
+                {
+                    Headers(item);
+                }
+            }
         }
     }
 
@@ -35,23 +48,37 @@ internal static class Normaliser
         var ops = reply.Succeeded ? request.Success : request.Failure;
         for (var i = 0; i < Math.Min(ops.Count, reply.Responses.Count); i++)
         {
-            var (op, answer) = (ops[i], reply.Responses[i]);
-            if (answer.ResponseRange is { } range && op.RequestRange is not null) Ties(world, op.RequestRange, range);
-            if (answer.ResponseTxn is { } txn && op.RequestTxn is not null) Ties(world, op.RequestTxn, txn);
+            var op = ops[i];
+            var answer = reply.Responses[i];
+            if (answer.ResponseRange is { } range && op.RequestRange is not null)
+            {
+                Ties(world, op.RequestRange, range);
+            }
+
+            if (answer.ResponseTxn is { } txn && op.RequestTxn is not null)
+            {
+                Ties(world, op.RequestTxn, txn);
+            }
         }
     }
 
     /// <summary>
-    /// Orders keys with equal sort values by key, because etcd promises no order for them. If the limit cuts such a group, it is open which of its keys return,
-    /// so only the sort value stays.
+    /// Orders keys with equal sort values by key, because etcd promises no order for them. If the limit cuts such a
+    /// group, it is open which of its keys return, so only the sort value stays.
     /// </summary>
     internal static void Ties(World world, RangeRequest request, RangeResponse reply)
     {
-        if (request.SortTarget == SortTarget.Key || reply.Kvs.Count == 0) return;
+        if (request.SortTarget == SortTarget.Key || reply.Kvs.Count == 0)
+        {
+            return;
+        }
+
         NamedExceptions.SortWithoutOrder(world, request, reply);
         var last = SortKey(reply.Kvs[^1], request.SortTarget);
-        var sorted = reply.Kvs
-            .Select(kv => reply.More && SortKey(kv, request.SortTarget).Equals(last) ? Blank(kv, request.SortTarget) : kv)
+        var sorted = reply
+            .Kvs.Select(kv =>
+                reply.More && SortKey(kv, request.SortTarget).Equals(last) ? Blank(kv, request.SortTarget) : kv
+            )
             .Select((kv, place) => (kv, place))
             .ToList();
 
@@ -60,7 +87,11 @@ internal static class Normaliser
         var runs = new int[sorted.Count];
         for (var i = 1; i < sorted.Count; i++)
         {
-            if (!SortKey(sorted[i].kv, request.SortTarget).Equals(SortKey(sorted[i - 1].kv, request.SortTarget))) run++;
+            if (!SortKey(sorted[i].kv, request.SortTarget).Equals(SortKey(sorted[i - 1].kv, request.SortTarget)))
+            {
+                run++;
+            }
+
             runs[i] = run;
         }
 
@@ -69,27 +100,30 @@ internal static class Normaliser
         reply.Kvs.AddRange(ordered);
     }
 
-    private static KeyValue Blank(KeyValue kv, SortTarget target) => target switch
-    {
-        SortTarget.Version => new KeyValue { Version = kv.Version },
-        SortTarget.Create => new KeyValue { CreateRevision = kv.CreateRevision },
-        SortTarget.Mod => new KeyValue { ModRevision = kv.ModRevision },
-        _ => new KeyValue { Value = kv.Value },
-    };
+    private static KeyValue Blank(KeyValue kv, SortTarget target) =>
+        target switch
+        {
+            SortTarget.Version => new KeyValue { Version = kv.Version },
+            SortTarget.Create => new KeyValue { CreateRevision = kv.CreateRevision },
+            SortTarget.Mod => new KeyValue { ModRevision = kv.ModRevision },
+            _ => new KeyValue { Value = kv.Value },
+        };
 
-    private static object SortKey(KeyValue kv, SortTarget target) => target switch
-    {
-        SortTarget.Version => kv.Version,
-        SortTarget.Create => kv.CreateRevision,
-        SortTarget.Mod => kv.ModRevision,
-        _ => kv.Value,
-    };
+    private static object SortKey(KeyValue kv, SortTarget target) =>
+        target switch
+        {
+            SortTarget.Version => kv.Version,
+            SortTarget.Create => kv.CreateRevision,
+            SortTarget.Mod => kv.ModRevision,
+            _ => kv.Value,
+        };
 
     /// <summary>Byte-wise order of keys.</summary>
     internal sealed class Bytes : IComparer<ByteString>
     {
         internal static readonly Bytes Order = new();
 
-        public int Compare(ByteString? x, ByteString? y) => (x ?? ByteString.Empty).Span.SequenceCompareTo((y ?? ByteString.Empty).Span);
+        public int Compare(ByteString? x, ByteString? y) =>
+            (x ?? ByteString.Empty).Span.SequenceCompareTo((y ?? ByteString.Empty).Span);
     }
 }

@@ -19,18 +19,24 @@ public enum Side
 /// <param name="Request">The request, for the report.</param>
 /// <param name="Call">Sends the request.</param>
 /// <param name="Normalise">Removes from a reply what etcd does not promise.</param>
-internal sealed record Operation(string Name, IMessage Request, Func<EtcdClient, Side, Task<IMessage>> Call, Action<IMessage>? Normalise = null)
+internal sealed record Operation(
+    string Name,
+    IMessage Request,
+    Func<EtcdClient, Side, Task<IMessage>> Call,
+    Action<IMessage>? Normalise = null
+)
 {
     /// <summary>The service under which the report counts it.</summary>
-    internal string Service => Request switch
-    {
-        _ when Request.Descriptor.File.Package is "v3lockpb" or "v3electionpb" => "Lock/Election",
-        _ when Request.Descriptor.Name.StartsWith("Auth", StringComparison.Ordinal) => "Auth",
-        _ when Request.Descriptor.Name.StartsWith("Lease", StringComparison.Ordinal) => "Lease",
-        TxnRequest => "Txn",
-        CompactionRequest => "Compact",
-        _ => "KV",
-    };
+    internal string Service =>
+        Request switch
+        {
+            _ when Request.Descriptor.File.Package is "v3lockpb" or "v3electionpb" => "Lock/Election",
+            _ when Request.Descriptor.Name.StartsWith("Auth", StringComparison.Ordinal) => "Auth",
+            _ when Request.Descriptor.Name.StartsWith("Lease", StringComparison.Ordinal) => "Lease",
+            TxnRequest => "Txn",
+            CompactionRequest => "Compact",
+            _ => "KV",
+        };
 }
 
 /// <summary>The outcome of a request: a normalised reply, or an error.</summary>

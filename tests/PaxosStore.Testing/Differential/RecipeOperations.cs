@@ -5,7 +5,8 @@ using V3Lockpb;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>
-/// Random requests of the Lock and Election services. Each queue holds one lease at a time, so that no request waits. Scenarios compare the behaviour of waiters.
+/// Random requests of the Lock and Election services. Each queue holds one lease at a time, so that no request waits.
+/// Scenarios compare the behaviour of waiters.
 /// </summary>
 internal sealed class RecipeOperations(Random random, World world)
 {
@@ -15,15 +16,16 @@ internal sealed class RecipeOperations(Random random, World world)
     private readonly long[] holders = new long[2 * Names];
     private readonly LeaderKey?[] leaders = new LeaderKey?[Names];
 
-    internal Operation Next() => random.Next(12) switch
-    {
-        < 3 => Lock(),
-        < 5 => Unlock(),
-        < 8 => Campaign(),
-        < 9 => Proclaim(),
-        < 11 => Leader(),
-        _ => Resign(),
-    };
+    internal Operation Next() =>
+        random.Next(12) switch
+        {
+            < 3 => Lock(),
+            < 5 => Unlock(),
+            < 8 => Campaign(),
+            < 9 => Proclaim(),
+            < 11 => Leader(),
+            _ => Resign(),
+        };
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
@@ -37,19 +39,35 @@ internal sealed class RecipeOperations(Random random, World world)
     private Operation Unlock()
     {
         var name = random.Next(Names);
-        var request = new UnlockRequest { Key = random.Next(6) == 0 ? ByteString.Empty : Bytes($"lock{name}/{holders[name]:x}") };
-        if (!request.Key.IsEmpty) holders[name] = 0;
+        var request = new UnlockRequest
+        {
+            Key = random.Next(6) == 0 ? ByteString.Empty : Bytes($"lock{name}/{holders[name]:x}"),
+        };
+        if (!request.Key.IsEmpty)
+        {
+            holders[name] = 0;
+        }
+
         return new Operation("Unlock", request, async (c, _) => await c.Lock.UnlockAsync(request));
     }
 
     private Operation Campaign()
     {
         var name = random.Next(Names);
-        var request = new CampaignRequest { Name = Bytes($"vote{name}"), Lease = Holder(Names + name), Value = Bytes($"v{random.Next(3)}") };
+        var request = new CampaignRequest
+        {
+            Name = Bytes($"vote{name}"),
+            Lease = Holder(Names + name),
+            Value = Bytes($"v{random.Next(3)}"),
+        };
         return new Operation("Campaign", request, async (c, side) =>
         {
             var reply = await c.Election.CampaignAsync(request);
-            if (side == Side.Reference) leaders[name] = reply.Leader;
+            if (side == Side.Reference)
+            {
+                leaders[name] = reply.Leader;
+            }
+
             return reply;
         });
     }
@@ -70,22 +88,43 @@ internal sealed class RecipeOperations(Random random, World world)
     {
         var name = random.Next(Names);
         var request = new ResignRequest { Leader = leaders[name] };
-        if (leaders[name] is not null) (leaders[name], holders[Names + name]) = (null, 0);
+        if (leaders[name] is not null)
+        {
+            leaders[name] = null;
+            holders[Names + name] = 0;
+        }
+
         return new Operation("Resign", request, async (c, _) => await c.Election.ResignAsync(request));
     }
 
     private LeaderKey? AnyLeader()
     {
-        if (leaders[random.Next(Names)]?.Clone() is not { } leader) return null;
-        if (random.Next(4) == 0) leader.Rev++;
+        if (leaders[random.Next(Names)]?.Clone() is not { } leader)
+        {
+            return null;
+        }
+
+        if (random.Next(4) == 0)
+        {
+            leader.Rev++;
+        }
+
         return leader;
     }
 
     // The lease in the queue, or a new one.
     private long Holder(int queue)
     {
-        if (random.Next(8) == 0) return UnknownLease;
-        if (holders[queue] == 0 && world.Leases.Count > 0) holders[queue] = world.Leases[random.Next(world.Leases.Count)];
+        if (random.Next(8) == 0)
+        {
+            return UnknownLease;
+        }
+
+        if (holders[queue] == 0 && world.Leases.Count > 0)
+        {
+            holders[queue] = world.Leases[random.Next(world.Leases.Count)];
+        }
+
         return holders[queue] == 0 ? UnknownLease : holders[queue];
     }
 }

@@ -28,10 +28,14 @@ public sealed class Report
     /// <summary>Number of requests by service.</summary>
     public IReadOnlyDictionary<string, int> Services => services;
 
-    /// <summary>By name, how often a comparison ignored an intended difference or avoided it by a changed request.</summary>
+    /// <summary>
+    /// By name, how often a comparison ignored an intended difference or avoided it by a changed request.
+    /// </summary>
     public IReadOnlyDictionary<string, int> Exceptions => exceptions;
 
-    /// <summary>The request at which the reference stopped answering, which ended the comparison; null if it did not.</summary>
+    /// <summary>
+    /// The request at which the reference stopped answering, which ended the comparison; null if it did not.
+    /// </summary>
     public string? ReferenceLost { get; private set; }
 
     private int Step { get; set; }
@@ -41,32 +45,60 @@ public sealed class Report
         Step++;
         Operations++;
         services[service] = services.GetValueOrDefault(service) + 1;
-        if (what is not null) Count(what);
+        if (what is not null)
+        {
+            Count(what);
+        }
     }
 
     internal void Count(string what) => counts[what] = counts.GetValueOrDefault(what) + 1;
 
     internal void Exempt(string exception) => exceptions[exception] = exceptions.GetValueOrDefault(exception) + 1;
 
-    internal void Lose(string name, object? request, string why) => ReferenceLost = $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}: {why}";
+    internal void Lose(string name, object? request, string why) =>
+        ReferenceLost = $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}: {why}";
 
     internal void Compare(string name, IMessage? request, IMessage reference, IMessage tested)
     {
-        if (!reference.Equals(tested)) Differ(name, request, reference.ToString()!, tested.ToString()!);
+        if (!reference.Equals(tested))
+        {
+            Differ(name, request, reference.ToString()!, tested.ToString()!);
+        }
     }
 
-    internal void Differ(string name, object? request, string reference, string tested) => differences.Add(
-        $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}\n    reference: {Short(reference)}\n    tested:    {Short(tested)}");
+    internal void Differ(string name, object? request, string reference, string tested) =>
+        differences.Add(
+            $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}\n    reference: "
+                + $"{Short(reference)}\n    tested:    {Short(tested)}"
+        );
 
     /// <summary>All counts and differences, for people.</summary>
     public override string ToString()
     {
         var text = new StringBuilder();
-        text.AppendLine($"seed {Seed}: {Operations} operations, {Events} event comparisons, {differences.Count} differences");
-        foreach (var (name, count) in counts) text.AppendLine($"  {count,6} {name}");
-        foreach (var (name, count) in exceptions) text.AppendLine($"  {count,6} named exception: {name}");
-        if (ReferenceLost is { } lost) text.AppendLine($"the reference stopped answering at {lost}");
-        foreach (var difference in differences) text.AppendLine(difference);
+        text.AppendLine(
+            $"seed {Seed}: {Operations} operations, {Events} event comparisons, {differences.Count} differences"
+        );
+        foreach (var (name, count) in counts)
+        {
+            text.AppendLine($"  {count, 6} {name}");
+        }
+
+        foreach (var (name, count) in exceptions)
+        {
+            text.AppendLine($"  {count, 6} named exception: {name}");
+        }
+
+        if (ReferenceLost is { } lost)
+        {
+            text.AppendLine($"the reference stopped answering at {lost}");
+        }
+
+        foreach (var difference in differences)
+        {
+            text.AppendLine(difference);
+        }
+
         return text.ToString();
     }
 

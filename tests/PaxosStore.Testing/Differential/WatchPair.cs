@@ -5,8 +5,17 @@ using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 
 namespace PaxosStore.Testing.Differential;
 
-/// <summary>The same watch stream on both servers. It compares replies at once, and events when both streams have caught up.</summary>
-internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random random, KvGenerator keys, World world, Report report) : IAsyncDisposable
+/// <summary>
+/// The same watch stream on both servers. It compares replies at once, and events when both streams have caught up.
+/// </summary>
+internal sealed class WatchPair(
+    EtcdClient reference,
+    EtcdClient tested,
+    Random random,
+    KvGenerator keys,
+    World world,
+    Report report
+) : IAsyncDisposable
 {
     private const int MaxWatchers = 8;
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
@@ -19,25 +28,38 @@ internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random 
     private int progresses;
 
     /// <summary>Creates or cancels a watcher, or asks for progress, at random.</summary>
-    internal Task StepAsync() => random.Next(10) switch
-    {
-        < 6 => open.Count < MaxWatchers ? CreateAsync() : CancelAsync(),
-        < 8 => CancelAsync(),
-        _ => ProgressAsync(),
-    };
+    internal Task StepAsync() =>
+        random.Next(10) switch
+        {
+            < 6 => open.Count < MaxWatchers ? CreateAsync() : CancelAsync(),
+            < 8 => CancelAsync(),
+            _ => ProgressAsync(),
+        };
 
     private async Task CreateAsync()
     {
         var request = Create();
         var message = new WatchRequest { CreateRequest = request };
         var before = expectedControl;
-        if (!await ExchangeAsync("Watch.Create", message, 1)) return;
+        if (!await ExchangeAsync("Watch.Create", message, 1))
+        {
+            return;
+        }
+
         var created = sessions[0].Control[before];
-        if (created.Canceled) return;
+        if (created.Canceled)
+        {
+            return;
+        }
+
         open.Add((created.WatchId, request));
         if (request.StartRevision > 0 && request.StartRevision < world.CompactRevision)
         {
-            if (await ExchangeAsync("Watch.Create(compacted)", null, 1)) Close(created.WatchId);
+            if (await ExchangeAsync("Watch.Create(compacted)", null, 1))
+            {
+                Close(created.WatchId);
+            }
+
             lost.Add(created.WatchId);
         }
         else if (request.StartRevision > 0 && request.StartRevision <= world.Revision)
@@ -50,10 +72,28 @@ internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random 
 
     private WatchCreateRequest Create()
     {
-        var request = new WatchCreateRequest { Key = keys.Key(), RangeEnd = keys.End(), PrevKv = keys.Chance(50), ProgressNotify = keys.Chance(20) };
-        if (keys.Chance(15)) request.Filters.Add(CreateFilter.Noput);
-        if (keys.Chance(15)) request.Filters.Add(CreateFilter.Nodelete);
-        if (keys.Chance(25)) request.WatchId = random.Next(1, 6);
+        var request = new WatchCreateRequest
+        {
+            Key = keys.Key(),
+            RangeEnd = keys.End(),
+            PrevKv = keys.Chance(50),
+            ProgressNotify = keys.Chance(20),
+        };
+        if (keys.Chance(15))
+        {
+            request.Filters.Add(CreateFilter.Noput);
+        }
+
+        if (keys.Chance(15))
+        {
+            request.Filters.Add(CreateFilter.Nodelete);
+        }
+
+        if (keys.Chance(25))
+        {
+            request.WatchId = random.Next(1, 6);
+        }
+
         request.StartRevision = random.Next(10) switch
         {
             < 5 => 0,
@@ -102,20 +142,30 @@ internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random 
         var came = new bool[2];
         for (var i = 0; i < 2; i++)
         {
-            if (message is not null) await sessions[i].SendAsync(message);
+            if (message is not null)
+            {
+                await sessions[i].SendAsync(message);
+            }
+
             came[i] = await sessions[i].ControlReachesAsync(expectedControl, Limit);
         }
 
         if (!came[0] || !came[1])
         {
-            var detail = string.Join(" / ", sessions.Select(s => string.Join(", ", s.Control.Skip(expectedControl - replies).Select(c => c.ToString()))));
+            var detail = string.Join(
+                " / ",
+                sessions.Select(s =>
+                    string.Join(", ", s.Control.Skip(expectedControl - replies).Select(c => c.ToString()))
+                )
+            );
             report.Differ(name, message, $"replied: {came[0]}", $"replied: {came[1]}; {detail}");
             return false;
         }
 
         for (var i = expectedControl - replies; i < expectedControl; i++)
         {
-            var (a, b) = (sessions[0].Control[i].Clone(), sessions[1].Control[i].Clone());
+            var a = sessions[0].Control[i].Clone();
+            var b = sessions[1].Control[i].Clone();
             Normaliser.Headers(a);
             Normaliser.Headers(b);
             report.Compare(name, message, a, b);
@@ -124,19 +174,27 @@ internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random 
         return true;
     }
 
-    /// <summary>Waits until both streams have sent the same events, and reports those that still differ after the limit.</summary>
+    /// <summary>
+    /// Waits until both streams have sent the same events, and reports those that still differ after the limit.
+    /// </summary>
     internal async Task SettleAsync()
     {
         var since = Stopwatch.StartNew();
-        for (var heard = sessions[1].Progresses; progresses < heard; progresses++) world.Exempt(NamedExceptions.Progress);
+        for (var heard = sessions[1].Progresses; progresses < heard; progresses++)
+        {
+            world.Exempt(NamedExceptions.Progress);
+        }
+
         foreach (var (id, request) in open)
         {
             // Compare what this loop read last, because either stream may grow at any moment.
-            var (a, b) = (sessions[0].Events(id), sessions[1].Events(id));
+            var a = sessions[0].Events(id);
+            var b = sessions[1].Events(id);
             while (!a.SequenceEqual(b) && since.Elapsed < Limit && !reported.Contains(request))
             {
                 await Task.Delay(2);
-                (a, b) = (sessions[0].Events(id), sessions[1].Events(id));
+                a = sessions[0].Events(id);
+                b = sessions[1].Events(id);
             }
 
             Compare(request, a, b);
@@ -146,23 +204,39 @@ internal sealed class WatchPair(EtcdClient reference, EtcdClient tested, Random 
     private void Compare(WatchCreateRequest request, Event[] a, Event[] b)
     {
         report.Events += a.Length;
-        if (a.SequenceEqual(b) || !reported.Add(request)) return;
+        if (a.SequenceEqual(b) || !reported.Add(request))
+        {
+            return;
+        }
+
         var at = 0;
-        while (at < Math.Min(a.Length, b.Length) && a[at].Equals(b[at])) at++;
+        while (at < Math.Min(a.Length, b.Length) && a[at].Equals(b[at]))
+        {
+            at++;
+        }
+
         report.Differ(
-            "Watch.Events", request,
+            "Watch.Events",
+            request,
             $"{a.Length} events, at {at}: {(at < a.Length ? a[at].ToString() : "-")}",
-            $"{b.Length} events, at {at}: {(at < b.Length ? b[at].ToString() : "-")}");
+            $"{b.Length} events, at {at}: {(at < b.Length ? b[at].ToString() : "-")}"
+        );
     }
 
     private void Close(long id)
     {
         open.RemoveAll(w => w.Id == id);
-        foreach (var session in sessions) session.Forget(id);
+        foreach (var session in sessions)
+        {
+            session.Forget(id);
+        }
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var session in sessions) await session.DisposeAsync();
+        foreach (var session in sessions)
+        {
+            await session.DisposeAsync();
+        }
     }
 }

@@ -27,7 +27,10 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         get
         {
-            lock (gate) return [.. control];
+            lock (gate)
+            {
+                return [.. control];
+            }
         }
     }
 
@@ -37,7 +40,10 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>The events of a watcher, in order.</summary>
     internal Event[] Events(long id)
     {
-        lock (gate) return events.TryGetValue(id, out var list) ? [.. list] : [];
+        lock (gate)
+        {
+            return events.TryGetValue(id, out var list) ? [.. list] : [];
+        }
     }
 
     /// <summary>Number of events of all watchers.</summary>
@@ -45,17 +51,26 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         get
         {
-            lock (gate) return events.Values.Sum(l => l.Count);
+            lock (gate)
+            {
+                return events.Values.Sum(l => l.Count);
+            }
         }
     }
 
-    /// <summary>Waits until there are <paramref name="count"/> control replies; returns false if they do not come in time.</summary>
+    /// <summary>
+    /// Waits until there are <paramref name="count"/> control replies; returns false if they do not come in time.
+    /// </summary>
     internal async Task<bool> ControlReachesAsync(int count, TimeSpan limit)
     {
         var since = Stopwatch.StartNew();
         while (Control.Length < count)
         {
-            if (since.Elapsed > limit || reading.IsCompleted) return false;
+            if (since.Elapsed > limit || reading.IsCompleted)
+            {
+                return false;
+            }
+
             await Task.Delay(1);
         }
 
@@ -65,14 +80,20 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>Forgets the events of a watcher that has ended on both servers.</summary>
     internal void Forget(long id)
     {
-        lock (gate) events.Remove(id);
+        lock (gate)
+        {
+            events.Remove(id);
+        }
     }
 
     private async Task ReadAsync()
     {
         try
         {
-            while (await call.ResponseStream.MoveNext(CancellationToken.None)) Take(call.ResponseStream.Current);
+            while (await call.ResponseStream.MoveNext(CancellationToken.None))
+            {
+                Take(call.ResponseStream.Current);
+            }
         }
         catch (RpcException e) when (e.StatusCode == StatusCode.Cancelled)
         {
@@ -96,7 +117,11 @@ internal sealed class WatchSession : IAsyncDisposable
                 return;
             }
 
-            if (!events.TryGetValue(response.WatchId, out var list)) events[response.WatchId] = list = [];
+            if (!events.TryGetValue(response.WatchId, out var list))
+            {
+                events[response.WatchId] = list = [];
+            }
+
             list.AddRange(response.Events);
         }
     }

@@ -3,7 +3,9 @@ using System.Diagnostics;
 
 namespace PaxosStore.Testing;
 
-/// <summary>Debian's ZooKeeper as a single server on a free port in a temporary folder; ended and removed with the object.</summary>
+/// <summary>
+/// Debian's ZooKeeper as a single server on a free port in a temporary folder; ended and removed with the object.
+/// </summary>
 public sealed class RealZooKeeper : IAsyncDisposable
 {
     private const string Jar = "/usr/share/java/zookeeper.jar";
@@ -15,7 +17,9 @@ public sealed class RealZooKeeper : IAsyncDisposable
 
     private RealZooKeeper(Process process, string folder, int port)
     {
-        (_process, _folder, Port) = (process, folder, port);
+        _process = process;
+        _folder = folder;
+        Port = port;
         process.OutputDataReceived += (_, line) => _output.Enqueue(line.Data);
         process.ErrorDataReceived += (_, line) => _output.Enqueue(line.Data);
         process.BeginOutputReadLine();
@@ -25,40 +29,88 @@ public sealed class RealZooKeeper : IAsyncDisposable
     /// <summary>The port for clients, on loopback.</summary>
     public int Port { get; }
 
-    /// <summary>Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> that is a failure instead.</summary>
+    /// <summary>
+    /// Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> that is a
+    /// failure instead.
+    /// </summary>
     public static string? Missing()
     {
-        if (RealEtcd.Find("java") is not null && File.Exists(Jar)) return null;
+        if (RealEtcd.Find("java") is not null && File.Exists(Jar))
+        {
+            return null;
+        }
+
         const string reason = $"No java found on the PATH, or no {Jar}: run scripts/install-test-tools.sh.";
-        return Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1" ? throw new InvalidOperationException(reason) : reason;
+        return Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1"
+            ? throw new InvalidOperationException(reason)
+            : reason;
     }
 
-    /// <summary>Starts one with TTL nodes and all four-letter words, and waits until it serves. It does not sync its log, so it is no benchmark.</summary>
+    /// <summary>
+    /// Starts one with TTL nodes and all four-letter words, and waits until it serves. It does not sync its log, so it
+    /// is no benchmark.
+    /// </summary>
     /// <param name="tickMs">The tick; session timeouts are 2 to 20 ticks.</param>
     /// <param name="properties">Java system properties, such as <c>zookeeper.enforceQuota=true</c>.</param>
     public static async Task<RealZooKeeper> StartAsync(int tickMs = 2000, params string[] properties)
     {
-        var (port, folder) = (FreePorts.One(), Directory.CreateTempSubdirectory("paxosstore-zookeeper-").FullName);
+        var port = FreePorts.One();
+        var folder = Directory.CreateTempSubdirectory("paxosstore-zookeeper-").FullName;
         var file = Path.Combine(folder, "zoo.cfg");
-        await File.WriteAllLinesAsync(file,
-        [
-            $"tickTime={tickMs}", $"dataDir={folder}", $"clientPort={port}", "clientPortAddress=127.0.0.1", "maxClientCnxns=0", "4lw.commands.whitelist=*",
-            "admin.enableServer=false", "forceSync=no", "preAllocSize=1024", "extendedTypesEnabled=true",
-        ]);
+        await File.WriteAllLinesAsync(
+            file,
+            [
+                $"tickTime={tickMs}",
+                $"dataDir={folder}",
+                $"clientPort={port}",
+                "clientPortAddress=127.0.0.1",
+                "maxClientCnxns=0",
+                "4lw.commands.whitelist=*",
+                "admin.enableServer=false",
+                "forceSync=no",
+                "preAllocSize=1024",
+                "extendedTypesEnabled=true",
+            ]
+        );
         string[] arguments =
         [
-            "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Dfile.encoding=UTF-8", .. properties.Select(p => "-D" + p),
-            "-cp", Jar, "org.apache.zookeeper.server.ZooKeeperServerMain", file,
+            "-Xmx256m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:-UsePerfData",
+            "-Dfile.encoding=UTF-8",
+            .. properties.Select(p => "-D" + p),
+            "-cp",
+            Jar,
+            "org.apache.zookeeper.server.ZooKeeperServerMain",
+            file,
         ];
-        var start = new ProcessStartInfo(RealEtcd.Find("java")!, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
-        var server = new RealZooKeeper(Process.Start(start) ?? throw new InvalidOperationException("java did not start."), folder, port);
-        for (var since = Stopwatch.StartNew(); since.Elapsed < StartLimit && !server._process.HasExited; await Task.Delay(100))
+        var start = new ProcessStartInfo(RealEtcd.Find("java")!, arguments)
         {
-            if (await server.ServesAsync()) return server;
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        var server = new RealZooKeeper(
+            Process.Start(start) ?? throw new InvalidOperationException("java did not start."),
+            folder,
+            port
+        );
+        for (
+            var since = Stopwatch.StartNew();
+            since.Elapsed < StartLimit && !server._process.HasExited;
+            await Task.Delay(100)
+        )
+        {
+            if (await server.ServesAsync())
+            {
+                return server;
+            }
         }
 
         await server.DisposeAsync();
-        throw new InvalidOperationException($"ZooKeeper ended or did not serve within {StartLimit}:\n{string.Join('\n', server._output)}");
+        throw new InvalidOperationException(
+            $"ZooKeeper ended or did not serve within {StartLimit}:\n{string.Join('\n', server._output)}"
+        );
     }
 
     /// <inheritdoc/>

@@ -6,8 +6,9 @@ using System.Text;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// One connection to a ZooKeeper port. The client does nothing by itself: it does not ping, reconnect or read ahead. One task may send while another
-/// receives. A reply out of turn, with a falling zxid or with spare bytes throws <see cref="InvalidDataException"/>.
+/// One connection to a ZooKeeper port. The client does nothing by itself: it does not ping, reconnect or read ahead.
+/// One task may send while another receives. A reply out of turn, with a falling zxid or with spare bytes throws
+/// <see cref="InvalidDataException"/>.
 /// </summary>
 public sealed class ZkClient(Stream stream) : IDisposable
 {
@@ -40,8 +41,16 @@ public sealed class ZkClient(Stream stream) : IDisposable
         }
     }
 
-    /// <summary>Opens or resumes a session. A refused resume has the session id 0; a close without a reply is an <see cref="IOException"/>.</summary>
-    public static async Task<ZkClient> ConnectAsync(int port, int timeoutMs = 40_000, ZkSession? resume = null, long lastZxid = 0)
+    /// <summary>
+    /// Opens or resumes a session. A refused resume has the session id 0; a close without a reply is an
+    /// <see cref="IOException"/>.
+    /// </summary>
+    public static async Task<ZkClient> ConnectAsync(
+        int port,
+        int timeoutMs = 40_000,
+        ZkSession? resume = null,
+        long lastZxid = 0
+    )
     {
         var client = await DialAsync(port);
         try
@@ -67,11 +76,25 @@ public sealed class ZkClient(Stream stream) : IDisposable
 
     public async Task HandshakeAsync(int timeoutMs = 40_000, ZkSession? resume = null, long lastZxid = 0)
     {
-        await SendBytesAsync(ZkWire.Frame(0, lastZxid, timeoutMs, resume?.Id ?? 0, resume?.Password ?? new byte[16], false));
-        var reply = new ZkReader(await ReceiveFrameAsync() ?? throw new EndOfStreamException("The server closed without a reply to the connect."));
-        var (protocol, timeout, id, password, readOnly) = (reply.Int(), reply.Int(), reply.Long(), reply.Buffer(), reply.Bool());
-        if (protocol != 0 || password?.Length != 16 || readOnly || reply.Left > 0) throw new InvalidDataException("The reply to the connect is malformed.");
-        (Session, LastZxid) = (new ZkSession(id, password, timeout), lastZxid);
+        await SendBytesAsync(
+            ZkWire.Frame(0, lastZxid, timeoutMs, resume?.Id ?? 0, resume?.Password ?? new byte[16], false)
+        );
+        var reply = new ZkReader(
+            await ReceiveFrameAsync()
+                ?? throw new EndOfStreamException("The server closed without a reply to the connect.")
+        );
+        var protocol = reply.Int();
+        var timeout = reply.Int();
+        var id = reply.Long();
+        var password = reply.Buffer();
+        var readOnly = reply.Bool();
+        if (protocol != 0 || password?.Length != 16 || readOnly || reply.Left > 0)
+        {
+            throw new InvalidDataException("The reply to the connect is malformed.");
+        }
+
+        Session = new ZkSession(id, password, timeout);
+        LastZxid = lastZxid;
     }
 
     /// <summary>Sends requests in one write, without waiting for replies.</summary>
@@ -80,7 +103,13 @@ public sealed class ZkClient(Stream stream) : IDisposable
         var bytes = new List<byte>();
         foreach (var request in requests)
         {
-            var xid = request.Op switch { ZkOp.Ping => -2, ZkOp.Auth => -4, ZkOp.SetWatches or ZkOp.SetWatches2 => -8, _ => ++_xid };
+            var xid = request.Op switch
+            {
+                ZkOp.Ping => -2,
+                ZkOp.Auth => -4,
+                ZkOp.SetWatches or ZkOp.SetWatches2 => -8,
+                _ => ++_xid,
+            };
             _pending.Enqueue((xid, request.Op));
             bytes.AddRange(ZkWire.Frame(xid, request.Op, request));
         }
@@ -93,14 +122,22 @@ public sealed class ZkClient(Stream stream) : IDisposable
     /// <summary>The next reply or event; null if the server has closed the connection.</summary>
     public async Task<ZkMessage?> ReceiveAsync()
     {
-        if (await ReceiveFrameAsync() is not { } frame) return null;
+        if (await ReceiveFrameAsync() is not { } frame)
+        {
+            return null;
+        }
+
         var reader = new ZkReader(frame);
-        var (xid, zxid, error) = (reader.Int(), reader.Long(), (ZkError)reader.Int());
+        var xid = reader.Int();
+        var zxid = reader.Long();
+        var error = (ZkError)reader.Int();
         ZkMessage message = xid == -1 ? ReadEvent(reader) : Match(xid, zxid, error).WithBody(reader);
 
         // ZooKeeper 3.8.0 may put an end marker behind the error of a multi.
         var mayHaveMore = message is ZkReply { Op: ZkOp.Multi or ZkOp.MultiRead, Error: ZkError.Marshalling };
-        return reader.Left == 0 || mayHaveMore ? message : throw new InvalidDataException($"{reader.Left} bytes follow {message}.");
+        return reader.Left == 0 || mayHaveMore
+            ? message
+            : throw new InvalidDataException($"{reader.Left} bytes follow {message}.");
     }
 
     /// <summary>The next frame without its length; null if the server has closed or reset the connection.</summary>
@@ -116,13 +153,20 @@ public sealed class ZkClient(Stream stream) : IDisposable
         }
     }
 
-    /// <summary>The next reply; null if the server has closed the connection. Events before it are kept for <see cref="TakeEvents"/>.</summary>
+    /// <summary>
+    /// The next reply; null if the server has closed the connection. Events before it are kept for
+    /// <see cref="TakeEvents"/>.
+    /// </summary>
     public async Task<ZkReply?> ReplyAsync()
     {
         while (true)
         {
             var message = await ReceiveAsync();
-            if (message is not ZkEvent happened) return (ZkReply?)message;
+            if (message is not ZkEvent happened)
+            {
+                return (ZkReply?)message;
+            }
+
             _events.Add(happened);
         }
     }
@@ -142,7 +186,10 @@ public sealed class ZkClient(Stream stream) : IDisposable
         {
             reply = await AskAsync(request);
             var error = reply.Results?.FirstOrDefault(result => result.Error != ZkError.Ok)?.Error ?? reply.Error;
-            if (error != ZkError.Ok) throw new InvalidOperationException($"{request} failed with {error}.");
+            if (error != ZkError.Ok)
+            {
+                throw new InvalidOperationException($"{request} failed with {error}.");
+            }
         }
 
         return reply!;
@@ -168,14 +215,26 @@ public sealed class ZkClient(Stream stream) : IDisposable
 
     private static ZkEvent ReadEvent(ZkReader reader)
     {
-        var (type, state, path) = ((ZkEventType)reader.Int(), reader.Int(), reader.Text()!);
-        return state == 3 ? new ZkEvent(type, path) : throw new InvalidDataException($"The event of {path} has the state {state}.");
+        var type = (ZkEventType)reader.Int();
+        var state = reader.Int();
+        var path = reader.Text()!;
+        return state == 3
+            ? new ZkEvent(type, path)
+            : throw new InvalidDataException($"The event of {path} has the state {state}.");
     }
 
     private ZkReply Match(int xid, long zxid, ZkError error)
     {
-        if (!_pending.TryDequeue(out var due) || due.Xid != xid) throw new InvalidDataException($"A reply has the xid {xid}, but {due} is due.");
-        if (zxid > 0 && zxid < LastZxid) throw new InvalidDataException($"The zxid fell from {LastZxid} to {zxid} in the reply to {due}.");
+        if (!_pending.TryDequeue(out var due) || due.Xid != xid)
+        {
+            throw new InvalidDataException($"A reply has the xid {xid}, but {due} is due.");
+        }
+
+        if (zxid > 0 && zxid < LastZxid)
+        {
+            throw new InvalidDataException($"The zxid fell from {LastZxid} to {zxid} in the reply to {due}.");
+        }
+
         LastZxid = Math.Max(LastZxid, zxid);
         return new ZkReply(due.Op, zxid, error);
     }

@@ -3,34 +3,45 @@ using System.Text;
 
 namespace PaxosStore.Testing;
 
-/// <summary>ZooKeeper's encoding. It shares no code with the product, so that a mistake there cannot cancel itself out in a test.</summary>
+/// <summary>
+/// ZooKeeper's encoding. It shares no code with the product, so that a mistake there cannot cancel itself out in a
+/// test.
+/// </summary>
 public static class ZkWire
 {
-    /// <summary>Encodes fields by their type. Null is a null string, buffer or vector; a <see cref="ZkRequest"/> stands for its body.</summary>
+    /// <summary>
+    /// Encodes fields by their type. Null is a null string, buffer or vector; a <see cref="ZkRequest"/> stands for its
+    /// body.
+    /// </summary>
     public static byte[] Encode(params object?[] fields)
     {
         var bytes = new List<byte>();
-        foreach (var field in fields) bytes.AddRange(Field(field));
+        foreach (var field in fields)
+        {
+            bytes.AddRange(Field(field));
+        }
+
         return [.. bytes];
     }
 
     /// <summary>Encodes fields behind their length.</summary>
     public static byte[] Frame(params object?[] fields) => Field(Encode(fields));
 
-    private static byte[] Field(object? field) => field switch
-    {
-        null => Field(-1),
-        bool flag => [flag ? (byte)1 : (byte)0],
-        int number => [(byte)(number >> 24), (byte)(number >> 16), (byte)(number >> 8), (byte)number],
-        long number => Encode((int)(number >> 32), (int)number),
-        Enum value => Field(Convert.ToInt32(value)),
-        string text => Field(Encoding.UTF8.GetBytes(text)),
-        byte[] buffer => [.. Field(buffer.Length), .. buffer],
-        ZkAcl acl => Encode(acl.Permissions, acl.Scheme, acl.Id),
-        ZkRequest request => request.Body,
-        object[] vector => [.. Field(vector.Length), .. Encode(vector)],
-        _ => throw new ArgumentException($"ZooKeeper has no encoding for {field.GetType()}.", nameof(field)),
-    };
+    private static byte[] Field(object? field) =>
+        field switch
+        {
+            null => Field(-1),
+            bool flag => [flag ? (byte)1 : (byte)0],
+            int number => [(byte)(number >> 24), (byte)(number >> 16), (byte)(number >> 8), (byte)number],
+            long number => Encode((int)(number >> 32), (int)number),
+            Enum value => Field(Convert.ToInt32(value)),
+            string text => Field(Encoding.UTF8.GetBytes(text)),
+            byte[] buffer => [.. Field(buffer.Length), .. buffer],
+            ZkAcl acl => Encode(acl.Permissions, acl.Scheme, acl.Id),
+            ZkRequest request => request.Body,
+            object[] vector => [.. Field(vector.Length), .. Encode(vector)],
+            _ => throw new ArgumentException($"ZooKeeper has no encoding for {field.GetType()}.", nameof(field)),
+        };
 }
 
 /// <summary>Reads the fields of one frame, and throws if the frame ends too early.</summary>
@@ -58,7 +69,11 @@ internal sealed class ZkReader(byte[] frame)
 
     private ReadOnlySpan<byte> Take(int count)
     {
-        if (count < 0 || count > Left) throw new InvalidDataException($"The frame {Convert.ToHexString(frame)} has no {count} bytes at {_at}.");
+        if (count < 0 || count > Left)
+        {
+            throw new InvalidDataException($"The frame {Convert.ToHexString(frame)} has no {count} bytes at {_at}.");
+        }
+
         _at += count;
         return frame.AsSpan(_at - count, count);
     }

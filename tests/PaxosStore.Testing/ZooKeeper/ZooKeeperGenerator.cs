@@ -2,7 +2,10 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Testing;
 
-/// <summary>Random requests of one run, below a root of its own. Few names and short trees make them collide; any field may be invalid.</summary>
+/// <summary>
+/// Random requests of one run, below a root of its own. Few names and short trees make them collide; any field may be
+/// invalid.
+/// </summary>
 public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota)
 {
     private readonly List<string> _created = [];
@@ -17,78 +20,125 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
     {
         yield return new ZkRequest(ZkOp.WhoAmI);
         yield return Create(root);
-        if (!hasQuota) yield break;
+        if (!hasQuota)
+        {
+            yield break;
+        }
+
         var limits = Pick(
-            "count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=4", "count=-1,bytes=-1=;byteHardLimit=12;countHardLimit=-1", "count=2,bytes=3",
-            "count=-1,bytes=-1=;byteHardLimit=20;countHardLimit=6", "count=2,bytes=3=;byteHardLimit=20;countHardLimit=6");
+            "count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=4",
+            "count=-1,bytes=-1=;byteHardLimit=12;countHardLimit=-1",
+            "count=2,bytes=3",
+            "count=-1,bytes=-1=;byteHardLimit=20;countHardLimit=6",
+            "count=2,bytes=3=;byteHardLimit=20;countHardLimit=6"
+        );
         yield return Create($"{root}/a", "old");
         yield return Create($"/zookeeper/quota{root}");
         yield return Create($"/zookeeper/quota{root}/zookeeper_limits", limits);
         yield return Create($"/zookeeper/quota{root}/zookeeper_stats", "count=0,bytes=0");
     }
 
-    /// <summary>Remembers the paths that a reply reports as created, so that later requests meet sequential nodes too.</summary>
-    public void Learn(ZkReply reply) => _created.AddRange((reply.Results ?? [reply]).Where(r => r.Op != ZkOp.Sync).Select(r => r.Path).OfType<string>());
+    /// <summary>
+    /// Remembers the paths that a reply reports as created, so that later requests meet sequential nodes too.
+    /// </summary>
+    public void Learn(ZkReply reply) =>
+        _created.AddRange(
+            (reply.Results ?? [reply]).Where(r => r.Op != ZkOp.Sync).Select(r => r.Path).OfType<string>()
+        );
 
     /// <summary>Requests that a client sends in one write.</summary>
     public IReadOnlyList<ZkRequest> Burst(int client)
     {
-        // ZooKeeper lets an auth overtake the requests before it, and checks quotas and ACLs without the writes that are under way.
+        // ZooKeeper lets an auth overtake the requests before it, and checks quotas and ACLs without the writes that
+        // are under way.
         List<ZkRequest> burst = Chance(8) ? [Chance(90) ? Auth(Credentials()) : Auth("10.0.0.1", "ip")] : [];
-        for (var length = burst.Count + (hasQuota ? 1 : Pick(1, 1, 2, 4, 12)); burst.Count < length;)
+        for (var length = burst.Count + (hasQuota ? 1 : Pick(1, 1, 2, 4, 12)); burst.Count < length; )
         {
             var request = Next(client);
-            if (ZooKeeperDifferences.Avoids(request, hasQuota)) continue;
-            if (request.Op == ZkOp.RemoveWatches) burst.Add(new ZkRequest(ZkOp.CheckWatches, [.. request.Fields]));
+            if (ZooKeeperDifferences.Avoids(request, hasQuota))
+            {
+                continue;
+            }
+
+            if (request.Op == ZkOp.RemoveWatches)
+            {
+                burst.Add(new ZkRequest(ZkOp.CheckWatches, [.. request.Fields]));
+            }
+
             burst.Add(request);
-            if (request.Op == ZkOp.SetAcl) break;
+            if (request.Op == ZkOp.SetAcl)
+            {
+                break;
+            }
         }
 
         return burst;
     }
 
-    /// <summary>A setWatches or setWatches2 for the last zxid that the client has seen, which differs between the servers.</summary>
+    /// <summary>
+    /// A setWatches or setWatches2 for the last zxid that the client has seen, which differs between the servers.
+    /// </summary>
     public Func<long, ZkRequest> Rewatch(int client)
     {
-        string[] Paths(ZkWatchType kind) => [.. Times(random.Next(5), Known).Distinct().Where(path => WatchKind(client, path) == kind)];
-        var (data, exist, child) = (Paths(ZkWatchType.Any), Paths(ZkWatchType.Any), Paths(ZkWatchType.Any));
-        var (persistent, recursive) = (Paths(ZkWatchType.Persistent), Paths(ZkWatchType.Recursive));
-        return Chance(40) ? zxid => SetWatches(zxid, data, exist, child) : zxid => new(ZkOp.SetWatches2, zxid, data, exist, child, persistent, recursive);
+        string[] Paths(ZkWatchType kind) =>
+            [.. Times(random.Next(5), Known).Distinct().Where(path => WatchKind(client, path) == kind)];
+        var data = Paths(ZkWatchType.Any);
+        var exist = Paths(ZkWatchType.Any);
+        var child = Paths(ZkWatchType.Any);
+        var persistent = Paths(ZkWatchType.Persistent);
+        var recursive = Paths(ZkWatchType.Recursive);
+        return Chance(40)
+            ? zxid => SetWatches(zxid, data, exist, child)
+            : zxid => new(ZkOp.SetWatches2, zxid, data, exist, child, persistent, recursive);
     }
 
     internal T Pick<T>(params T[] choices) => choices[random.Next(choices.Length)];
 
     private static T[] Times<T>(int count, Func<T> make) => [.. Enumerable.Range(0, count).Select(_ => make())];
 
-    private ZkRequest Next(int client) => random.Next(100) switch
-    {
-        < 38 => Write(),
-        < 42 => new(ZkOp.SetAcl, WritePath(), Acl(), Version()),
-        < 54 => Multi(Times(random.Next(7), () => Faulty && Chance(5) ? Lookup() : Chance(20) ? new(ZkOp.Check, ReadPath(), Version()) : Write())),
-        < 57 => MultiRead(Times(random.Next(5), () => Faulty && Chance(10) ? Write() : Lookup())),
-        < 82 => Watch(client, ReadPath()),
-        < 85 => Unwatch(client, Known()),
-        < 89 => GetAcl(ReadPath()),
-        < 92 => new(ZkOp.GetAllChildrenNumber, ReadPath()),
-        < 94 => new(ZkOp.GetEphemerals, Pick(null, "", "/", " ", root, root + "/", Known(), Malformed())),
-        < 97 when hasQuota => GetData($"/zookeeper/quota{root}/zookeeper_stats"),
-        < 99 => Pick(Ping(), new(ZkOp.WhoAmI), Sync(ReadPath()), Delete(Pick("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"))),
-        _ => Unreadable(),
-    };
+    private ZkRequest Next(int client) =>
+        random.Next(100) switch
+        {
+            < 38 => Write(),
+            < 42 => new(ZkOp.SetAcl, WritePath(), Acl(), Version()),
+            < 54 => Multi(Times(random.Next(7), () => Faulty && Chance(5) ? Lookup()
+                    : Chance(20) ? new(ZkOp.Check, ReadPath(), Version())
+                    : Write())),
+            < 57 => MultiRead(Times(random.Next(5), () => Faulty && Chance(10) ? Write() : Lookup())),
+            < 82 => Watch(client, ReadPath()),
+            < 85 => Unwatch(client, Known()),
+            < 89 => GetAcl(ReadPath()),
+            < 92 => new(ZkOp.GetAllChildrenNumber, ReadPath()),
+            < 94 => new(ZkOp.GetEphemerals, Pick(null, "", "/", " ", root, root + "/", Known(), Malformed())),
+            < 97 when hasQuota => GetData($"/zookeeper/quota{root}/zookeeper_stats"),
+            < 99 => Pick(
+                Ping(),
+                new(ZkOp.WhoAmI),
+                Sync(ReadPath()),
+                Delete(Pick("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"))
+            ),
+            _ => Unreadable(),
+        };
 
-    private ZkRequest Unreadable() => Pick<ZkRequest>(
-        new(Pick(ZkOp.Create, ZkOp.Delete, ZkOp.SetData, ZkOp.SetAcl, ZkOp.GetData, ZkOp.Exists, ZkOp.AddWatch), Known()),
-        new(Pick(ZkOp.GetData, ZkOp.Exists, ZkOp.GetChildren, ZkOp.Sync), null, false),
-        new(Pick(ZkOp.AddWatch, ZkOp.CheckWatches), Known(), 9));
+    private ZkRequest Unreadable() =>
+        Pick<ZkRequest>(
+            new(
+                Pick(ZkOp.Create, ZkOp.Delete, ZkOp.SetData, ZkOp.SetAcl, ZkOp.GetData, ZkOp.Exists, ZkOp.AddWatch),
+                Known()
+            ),
+            new(Pick(ZkOp.GetData, ZkOp.Exists, ZkOp.GetChildren, ZkOp.Sync), null, false),
+            new(Pick(ZkOp.AddWatch, ZkOp.CheckWatches), Known(), 9)
+        );
 
     private ZkRequest Lookup() => new(Pick(ZkOp.GetData, ZkOp.GetChildren), ReadPath(), Chance(30));
 
-    private ZkRequest Write() => random.Next(10) switch
-    {
-        < 5 => AnyCreate(),
-        < 8 => SetData(WritePath(), Data(), Version()),
-        _ => Delete(WritePath() is var path && path != root ? path : Fresh(), Version()),
-    };
+    private ZkRequest Write() =>
+        random.Next(10) switch
+        {
+            < 5 => AnyCreate(),
+            < 8 => SetData(WritePath(), Data(), Version()),
+            _ => Delete(WritePath() is var path && path != root ? path : Fresh(), Version()),
+        };
 
     private ZkRequest AnyCreate()
     {
@@ -101,37 +151,82 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
             _ => Pick(ZkOp.Create, ZkOp.Create2),
         };
         object?[] fields = [Faulty ? Malformed() : Fresh(), Data(), Acl(), mode];
-        return new(op, op == ZkOp.CreateTtl ? [.. fields, Faulty ? Pick(-1, 0, 1L << 40) : Pick(86_400_000, (1L << 40) - 1)] : fields);
+        return new(
+            op,
+            op == ZkOp.CreateTtl
+                ? [.. fields, Faulty ? Pick(-1, 0, 1L << 40) : Pick(86_400_000, (1L << 40) - 1)]
+                : fields
+        );
     }
 
     private ZkRequest Watch(int client, string path)
     {
         var kind = WatchKind(client, path);
-        if (kind != ZkWatchType.Any && Chance(60)) return AddWatch(path, kind == ZkWatchType.Recursive);
-        return new(Pick(ZkOp.Exists, ZkOp.Exists, ZkOp.GetData, ZkOp.GetChildren, ZkOp.GetChildren2), path, kind == ZkWatchType.Any && Chance(80));
+        if (kind != ZkWatchType.Any && Chance(60))
+        {
+            return AddWatch(path, kind == ZkWatchType.Recursive);
+        }
+
+        return new(
+            Pick(ZkOp.Exists, ZkOp.Exists, ZkOp.GetData, ZkOp.GetChildren, ZkOp.GetChildren2),
+            path,
+            kind == ZkWatchType.Any && Chance(80)
+        );
     }
 
     private ZkRequest Unwatch(int client, string path) =>
-        RemoveWatches(path, WatchKind(client, path) == ZkWatchType.Any ? Pick(ZkWatchType.Child, ZkWatchType.Data, ZkWatchType.Any) : ZkWatchType.Any);
+        RemoveWatches(
+            path,
+            WatchKind(client, path) == ZkWatchType.Any
+                ? Pick(ZkWatchType.Child, ZkWatchType.Data, ZkWatchType.Any)
+                : ZkWatchType.Any
+        );
 
-    /// <summary>The one kind of watch that a client puts on a path (see <see cref="ZooKeeperDifferences"/>); Any stands for the one-shot kinds.</summary>
+    /// <summary>
+    /// The one kind of watch that a client puts on a path (see <see cref="ZooKeeperDifferences"/>); Any stands for the
+    /// one-shot kinds.
+    /// </summary>
     private ZkWatchType WatchKind(int client, string path)
     {
-        _watchKinds.TryAdd((client, path), Pick(ZkWatchType.Any, ZkWatchType.Any, ZkWatchType.Any, ZkWatchType.Persistent, ZkWatchType.Recursive));
+        _watchKinds.TryAdd(
+            (client, path),
+            Pick(ZkWatchType.Any, ZkWatchType.Any, ZkWatchType.Any, ZkWatchType.Persistent, ZkWatchType.Recursive)
+        );
         return _watchKinds[(client, path)];
     }
 
-    private string Known() => Chance(15) ? root : Chance(75) && _created.Count > 0 ? _created[^random.Next(1, Math.Min(_created.Count, 8) + 1)] : Fresh();
+    private string Known() =>
+        Chance(15) ? root
+        : Chance(75) && _created.Count > 0 ? _created[^random.Next(1, Math.Min(_created.Count, 8) + 1)]
+        : Fresh();
 
-    private string Fresh() => $"{(Chance(50) ? root : Known())}/{(Chance(80) ? Pick("a", "b", "a-b") : Pick("..a", " ", "節", $"a000000000{random.Next(6)}"))}";
+    private string Fresh() =>
+        $"{(Chance(50) ? root : Known())}/"
+        + $"{(Chance(80) ? Pick("a", "b", "a-b") : Pick("..a", " ", "節", $"a000000000{random.Next(6)}"))}";
 
     private string WritePath() => Faulty ? Malformed() : Known();
 
     private string ReadPath() => Chance(5) ? Pick("/", "", "/zookeeper", "/zookeeper/config") : WritePath();
 
-    private string Malformed() => Chance(20)
-        ? Pick("", "a", "a/b", "//", "//a", "/.")
-        : Known() + Pick("/", "/", "//a", "/.", "/..", "/./a", "/a\0", "/\u0001", "/\u007f", "/\u009f", "/\ue000", "/\ufff0", "/\U0001F600");
+    private string Malformed() =>
+        Chance(20)
+            ? Pick("", "a", "a/b", "//", "//a", "/.")
+            : Known()
+                + Pick(
+                    "/",
+                    "/",
+                    "//a",
+                    "/.",
+                    "/..",
+                    "/./a",
+                    "/a\0",
+                    "/\u0001",
+                    "/\u007f",
+                    "/\u009f",
+                    "/\ue000",
+                    "/\ufff0",
+                    "/\U0001F600"
+                );
 
     private string? Data() => Pick(null, "", "x", "x", "yz", "longer");
 
@@ -139,7 +234,8 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
 
     private string Credentials() => Pick("ann:1", "ann:1", "ann:2", "bob:1", "bob", "bob:1:2");
 
-    private ZkAcl[]? Acl() => Faulty ? Pick<ZkAcl[]?>(null, [], [OddEntry()], [Entry(), OddEntry()], [OddEntry(), Entry()])
+    private ZkAcl[]? Acl() =>
+        Faulty ? Pick<ZkAcl[]?>(null, [], [OddEntry()], [Entry(), OddEntry()], [OddEntry(), Entry()])
         : Chance(_aclPercent) ? Times(random.Next(1, 4), Entry)
         : [ZkAcl.World()];
 
@@ -147,14 +243,25 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
     {
         var permissions = Pick(ZkAcl.All, ZkAcl.All ^ (1 << random.Next(5)), random.Next(64));
         var network = Pick("127.0.0.1", "127.9.0.0/8", "127.0.0.2/31", "127.0.0.2/30", "10.0.0.0/0", "10.0.0.1");
-        return Pick(ZkAcl.World(permissions), ZkAcl.Digest(Credentials(), permissions), new(permissions, "auth", ""), new(permissions, "ip", network));
+        return Pick(
+            ZkAcl.World(permissions),
+            ZkAcl.Digest(Credentials(), permissions),
+            new(permissions, "auth", ""),
+            new(permissions, "ip", network)
+        );
     }
 
-    private ZkAcl OddEntry() => Pick<ZkAcl>(
-        new(ZkAcl.All, Pick("world", "nothing", "super", "sasl", "", null), "ann"),
-        new(ZkAcl.All, "digest", Pick("ann", "a:b:c", "", ":a", "a:", "a:b")),
-        new(ZkAcl.All, "ip", Pick("::1", "1.2.3", "1", "1.2.3.256", "1.2.3.4/33", "1.2.3.4/", "localhost", "127.0.0.01")),
-        new(ZkAcl.All, "auth", null));
+    private ZkAcl OddEntry() =>
+        Pick<ZkAcl>(
+            new(ZkAcl.All, Pick("world", "nothing", "super", "sasl", "", null), "ann"),
+            new(ZkAcl.All, "digest", Pick("ann", "a:b:c", "", ":a", "a:", "a:b")),
+            new(
+                ZkAcl.All,
+                "ip",
+                Pick("::1", "1.2.3", "1", "1.2.3.256", "1.2.3.4/33", "1.2.3.4/", "localhost", "127.0.0.01")
+            ),
+            new(ZkAcl.All, "auth", null)
+        );
 
     private bool Chance(int percent) => random.Next(100) < percent;
 }

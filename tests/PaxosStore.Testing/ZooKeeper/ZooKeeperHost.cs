@@ -10,7 +10,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Testing;
 
-/// <summary>ZooKeeper's protocol on a real port in front of an in-memory store. Two hosts of one store stand for two members.</summary>
+/// <summary>
+/// ZooKeeper's protocol on a real port in front of an in-memory store. Two hosts of one store stand for two members.
+/// </summary>
 public sealed class ZooKeeperHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
@@ -44,7 +46,10 @@ public sealed class ZooKeeperHost : IAsyncDisposable
     public LogCounter Log { get; } = new();
 
     /// <summary>Starts a host. The store stays the caller's.</summary>
-    public static async Task<ZooKeeperHost> StartAsync(InMemoryKvStore store, Action<ZooKeeperOptions>? configure = null)
+    public static async Task<ZooKeeperHost> StartAsync(
+        InMemoryKvStore store,
+        Action<ZooKeeperOptions>? configure = null
+    )
     {
         var host = new ZooKeeperHost(store, configure);
         await host._app.StartAsync();

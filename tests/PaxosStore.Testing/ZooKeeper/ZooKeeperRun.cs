@@ -3,8 +3,8 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// One random story of three clients, told to a real ZooKeeper and to the store. Clients take turns, so both servers see one order of requests.
-/// At the end an administrator compares the whole tree and removes it.
+/// One random story of three clients, told to a real ZooKeeper and to the store. Clients take turns, so both servers
+/// see one order of requests. At the end an administrator compares the whole tree and removes it.
 /// </summary>
 public sealed class ZooKeeperRun : IDisposable
 {
@@ -24,7 +24,10 @@ public sealed class ZooKeeperRun : IDisposable
 
     public ZooKeeperRun(int realPort, int ourPort, int seed)
     {
-        (_theirs, _ours, _random, _root) = (new(realPort, isReal: true), new(ourPort, isReal: false), new Random(seed), $"/r{seed}");
+        _theirs = new(realPort, isReal: true);
+        _ours = new(ourPort, isReal: false);
+        _random = new Random(seed);
+        _root = $"/r{seed}";
         _generator = new ZooKeeperGenerator(_random, _root, hasQuota: seed % 4 == 0);
     }
 
@@ -37,22 +40,46 @@ public sealed class ZooKeeperRun : IDisposable
     /// <summary>Tells the story. Returns it up to the first difference, or null if there is none.</summary>
     public async Task<string?> CompareAsync()
     {
-        for (var client = 0; client <= Administrator; client++) await ConnectAsync(client, resume: false);
-        foreach (var request in _generator.Begin().Prepend(Auth(Super))) await BothAsync(side => side.SendAsync(Administrator, [request]));
-        for (var step = 0; step < Steps; step++) await StepAsync(_random.Next(Clients));
+        for (var client = 0; client <= Administrator; client++)
+        {
+            await ConnectAsync(client, resume: false);
+        }
+
+        foreach (var request in _generator.Begin().Prepend(Auth(Super)))
+        {
+            await BothAsync(side => side.SendAsync(Administrator, [request]));
+        }
+
+        for (var step = 0; step < Steps; step++)
+        {
+            await StepAsync(_random.Next(Clients));
+        }
+
         await BothAsync(side => RemoveAsync(side, $"/zookeeper/quota{_root}"));
         await BothAsync(side => RemoveAsync(side, _root));
         for (var client = 0; client <= Administrator; client++)
         {
-            if (!_connected.Contains(client)) await ConnectAsync(client, resume: true);
+            if (!_connected.Contains(client))
+            {
+                await ConnectAsync(client, resume: true);
+            }
+
             await CloseAsync(client, []);
         }
 
         var same = _theirs.Lines.Zip(_ours.Lines).TakeWhile(pair => pair.First == pair.Second).Count();
-        if (same == _theirs.Lines.Count && same == _ours.Lines.Count) return null;
-        return string.Join('\n', _theirs.Lines.Take(same)
-            .Concat(_theirs.Lines.Skip(same).Take(1).Select(line => $"real: {line}"))
-            .Concat(_ours.Lines.Skip(same).Take(1).Select(line => $"ours: {line}")));
+        if (same == _theirs.Lines.Count && same == _ours.Lines.Count)
+        {
+            return null;
+        }
+
+        return string.Join(
+            '\n',
+            _theirs
+                .Lines.Take(same)
+                .Concat(_theirs.Lines.Skip(same).Take(1).Select(line => $"real: {line}"))
+                .Concat(_ours.Lines.Skip(same).Take(1).Select(line => $"ours: {line}"))
+        );
     }
 
     /// <inheritdoc/>
@@ -65,7 +92,11 @@ public sealed class ZooKeeperRun : IDisposable
     private static async Task RemoveAsync(ZooKeeperSide side, string path)
     {
         await side.SendAsync(Administrator, [GetData(path), GetAcl(path), GetChildren(path)]);
-        foreach (var name in (((ZkReply)side.Received[^1]).Names ?? []).Order(StringComparer.Ordinal)) await RemoveAsync(side, $"{path}/{name}");
+        foreach (var name in (((ZkReply)side.Received[^1]).Names ?? []).Order(StringComparer.Ordinal))
+        {
+            await RemoveAsync(side, $"{path}/{name}");
+        }
+
         await side.SendAsync(Administrator, [Delete(path)]);
     }
 
@@ -117,7 +148,8 @@ public sealed class ZooKeeperRun : IDisposable
 
     private Task ConnectAsync(int client, bool resume)
     {
-        var (timeout, oldIsOpen) = (_generator.Pick(30_000, 33_333, int.MaxValue), !_connected.Add(client));
+        var timeout = _generator.Pick(30_000, 33_333, int.MaxValue);
+        var oldIsOpen = !_connected.Add(client);
         return BothAsync(side => side.ConnectAsync(client, timeout, resume, oldIsOpen));
     }
 
@@ -133,10 +165,14 @@ public sealed class ZooKeeperRun : IDisposable
 
     private async Task CollectEventsAsync(bool sessionEnded)
     {
-        foreach (var client in _connected) await BothAsync(side => side.SendAsync(client, [Sync()], sessionEnded));
+        foreach (var client in _connected)
+        {
+            await BothAsync(side => side.SendAsync(client, [Sync()], sessionEnded));
+        }
     }
 
-    private Task BothAsync(Func<ZooKeeperSide, Task> step) => Task.WhenAll(OneAsync(_theirs, step), OneAsync(_ours, step));
+    private Task BothAsync(Func<ZooKeeperSide, Task> step) =>
+        Task.WhenAll(OneAsync(_theirs, step), OneAsync(_ours, step));
 
     private async Task OneAsync(ZooKeeperSide side, Func<ZooKeeperSide, Task> step)
     {
@@ -147,7 +183,10 @@ public sealed class ZooKeeperRun : IDisposable
         catch (Exception e) when (e is IOException or InvalidDataException or TimeoutException)
         {
             var who = side == _ours ? "The store" : "ZooKeeper";
-            throw new InvalidOperationException($"{who} broke the protocol below {_root}, after:\n{string.Join('\n', side.Lines.TakeLast(10))}", e);
+            throw new InvalidOperationException(
+                $"{who} broke the protocol below {_root}, after:\n{string.Join('\n', side.Lines.TakeLast(10))}",
+                e
+            );
         }
     }
 }

@@ -1,6 +1,9 @@
 namespace PaxosStore.Testing;
 
-/// <summary>The clients of one server in one run. The side writes what they see as lines in which zxids and session ids are comparable.</summary>
+/// <summary>
+/// The clients of one server in one run. The side writes what they see as lines in which zxids and session ids are
+/// comparable.
+/// </summary>
 internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
 {
     private readonly Dictionary<int, ZkClient> _clients = [];
@@ -14,85 +17,159 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
 
     internal ZkClient this[int client] => _clients[client];
 
-    /// <summary>Gives the client a new connection. After a resume, the server must have closed an old one that is still open.</summary>
+    /// <summary>
+    /// Gives the client a new connection. After a resume, the server must have closed an old one that is still open.
+    /// </summary>
     internal async Task ConnectAsync(int client, int timeoutMs, bool resume, bool oldIsOpen)
     {
         using var old = _clients.GetValueOrDefault(client);
-        var now = _clients[client] = await ZkClient.ConnectAsync(port, timeoutMs, resume ? old!.Session : null, old?.LastZxid ?? 0);
-        if (!resume) _sessions.Add(now.Session.Id);
+        var now = _clients[client] = await ZkClient.ConnectAsync(
+            port,
+            timeoutMs,
+            resume ? old!.Session : null,
+            old?.LastZxid ?? 0
+        );
+        if (!resume)
+        {
+            _sessions.Add(now.Session.Id);
+        }
+
         var samePassword = old is not null && now.Session.Password.SequenceEqual(old.Session.Password);
-        Lines.Add($"{client}: {(resume ? "resume" : "connect")} -> {Session(now.Session.Id)}, {now.Session.TimeoutMs} ms, same password {samePassword}");
-        if (oldIsOpen) await ExpectCloseAsync(old!);
+        Lines.Add(
+            $"{client}: {(resume ? "resume" : "connect")} -> {Session(now.Session.Id)}, "
+                + $"{now.Session.TimeoutMs} ms, same password {samePassword}"
+        );
+        if (oldIsOpen)
+        {
+            await ExpectCloseAsync(old!);
+        }
     }
 
     /// <summary>Tries a resume that must fail, on a connection of its own.</summary>
     internal async Task TryResumeAsync(ZkSession session)
     {
         using var refused = await ZkClient.ConnectAsync(port, resume: session);
-        Lines.Add($"bad resume -> {Session(refused.Session.Id)}, {refused.Session.TimeoutMs} ms, {Convert.ToHexString(refused.Session.Password)}");
+        Lines.Add(
+            $"bad resume -> {Session(refused.Session.Id)}, {refused.Session.TimeoutMs} ms, "
+                + $"{Convert.ToHexString(refused.Session.Password)}"
+        );
         await ExpectCloseAsync(refused);
     }
 
-    internal async Task ExpectCloseAsync(ZkClient connection) => Lines.Add((await connection.ReplyAsync())?.ToString() ?? "closed");
+    internal async Task ExpectCloseAsync(ZkClient connection) =>
+        Lines.Add((await connection.ReplyAsync())?.ToString() ?? "closed");
 
-    /// <summary>Pipelines requests. With <paramref name="sessionEnded"/>, the events before the last reply are a set.</summary>
+    /// <summary>
+    /// Pipelines requests. With <paramref name="sessionEnded"/>, the events before the last reply are a set.
+    /// </summary>
     internal async Task SendAsync(int client, IReadOnlyList<ZkRequest> requests, bool sessionEnded = false)
     {
         Received.Clear();
         await this[client].SendAsync(requests);
         foreach (var request in requests)
         {
-            var reply = await this[client].ReplyAsync() ?? throw new EndOfStreamException($"The server closed without a reply to {request}.");
+            var reply = await this[client].ReplyAsync()
+                ?? throw new EndOfStreamException($"The server closed without a reply to {request}.");
             var events = this[client].TakeEvents();
-            Received.AddRange(sessionEnded && request == requests[^1] ? events.OrderBy(e => e.ToString(), StringComparer.Ordinal) : events);
+            Received.AddRange(
+                sessionEnded && request == requests[^1]
+                    ? events.OrderBy(e => e.ToString(), StringComparer.Ordinal)
+                    : events
+            );
             Received.Add(isReal ? reply : ZooKeeperDifferences.WithoutNewStats(request, reply));
         }
 
-        if (isReal) ZooKeeperDifferences.CorrectCheckWatches(Received);
+        if (isReal)
+        {
+            ZooKeeperDifferences.CorrectCheckWatches(Received);
+        }
+
         var asked = new Queue<ZkRequest>(requests);
-        Lines.AddRange(Received.Select(message => message is ZkReply reply ? $"{client}: {Show(asked.Dequeue())} -> {Show(reply)}" : $"{client}: {message}"));
+        Lines.AddRange(
+            Received.Select(message =>
+                message is ZkReply reply
+                    ? $"{client}: {Show(asked.Dequeue())} -> {Show(reply)}"
+                    : $"{client}: {message}"
+            )
+        );
     }
 
     public void Dispose()
     {
-        foreach (var client in _clients.Values) client.Dispose();
+        foreach (var client in _clients.Values)
+        {
+            client.Dispose();
+        }
     }
 
-    private static ZkRequest Show(ZkRequest request) => request.Fields is [long, ..] ? new ZkRequest(request.Op, [.. request.Fields.Skip(1)]) : request;
+    private static ZkRequest Show(ZkRequest request) =>
+        request.Fields is [long, ..] ? new ZkRequest(request.Op, [.. request.Fields.Skip(1)]) : request;
 
     private string Show(ZkReply reply)
     {
-        var changes = reply.Error == ZkError.Ok
-            && reply.Op is ZkOp.Create or ZkOp.Create2 or ZkOp.CreateContainer or ZkOp.CreateTtl or ZkOp.Delete or ZkOp.SetData or ZkOp.SetAcl;
+        var changes =
+            reply.Error == ZkError.Ok
+            && reply.Op
+                is ZkOp.Create
+                    or ZkOp.Create2
+                    or ZkOp.CreateContainer
+                    or ZkOp.CreateTtl
+                    or ZkOp.Delete
+                    or ZkOp.SetData
+                    or ZkOp.SetAcl;
         object?[] parts =
         [
-            reply.Error, changes ? Zxid(reply.Zxid) : reply.Zxid > 0 ? null : $"zxid {reply.Zxid}", reply.Path, reply.Data, reply.Number,
-            reply.Names?.Order(StringComparer.Ordinal).ToArray(), ShowAcl(reply.Acl), reply.Stat is { } stat ? Show(stat, reply.Zxid) : null,
+            reply.Error,
+            changes ? Zxid(reply.Zxid)
+            : reply.Zxid > 0 ? null
+            : $"zxid {reply.Zxid}",
+            reply.Path,
+            reply.Data,
+            reply.Number,
+            reply.Names?.Order(StringComparer.Ordinal).ToArray(),
+            ShowAcl(reply.Acl),
+            reply.Stat is { } stat ? Show(stat, reply.Zxid) : null,
         ];
         var results = reply.Results?.Select(result => $"{{{result.Op} {Show(result)}}}") ?? [];
         return string.Join(' ', parts.OfType<object>().Select(ZkRequest.Show).Concat(results));
     }
 
-    // ZooKeeper expands the scheme auth in the order of a hash set, so the digest entries have no order among themselves.
-    private static string[]? ShowAcl(ZkAcl[]? acl) => acl is null ? null :
-    [
-        .. acl.Select(entry => entry.Scheme == "digest" ? $"digest={entry.Permissions}" : entry.ToString()),
-        .. acl.Where(entry => entry.Scheme == "digest").Select(entry => entry.ToString()).Order(StringComparer.Ordinal),
-    ];
+    // ZooKeeper expands the scheme auth in the order of a hash set, so the digest entries have no order among
+    // themselves.
+    private static string[]? ShowAcl(ZkAcl[]? acl) =>
+        acl is null
+            ? null
+            :
+            [
+                .. acl.Select(entry => entry.Scheme == "digest" ? $"digest={entry.Permissions}" : entry.ToString()),
+                .. acl.Where(entry => entry.Scheme == "digest")
+                    .Select(entry => entry.ToString())
+                    .Order(StringComparer.Ordinal),
+            ];
 
     private string Show(ZkStat stat, long replyZxid) =>
-        $"c {Zxid(stat.Czxid)} m {Zxid(stat.Mzxid)} p {Zxid(stat.Pzxid)} v{stat.Version} cv{stat.Cversion} av{stat.Aversion} {Session(stat.EphemeralOwner)} "
-        + $"length {stat.DataLength} children {stat.NumChildren}{(stat.Ctime == 0 ? " no ctime" : "")}{(stat.Ctime > stat.Mtime ? " ctime > mtime" : "")}"
+        $"c {Zxid(stat.Czxid)} m {Zxid(stat.Mzxid)} p {Zxid(stat.Pzxid)} v{stat.Version} cv{stat.Cversion} "
+        + $"av{stat.Aversion} {Session(stat.EphemeralOwner)} length {stat.DataLength} children "
+        + $"{stat.NumChildren}{(stat.Ctime == 0 ? " no ctime" : "")}"
+        + $"{(stat.Ctime > stat.Mtime ? " ctime > mtime" : "")}"
         + (Math.Max(stat.Mzxid, stat.Pzxid) > replyZxid ? " newer than its reply" : "");
 
-    /// <summary>The rank among the zxids seen so far, with a star if it is new. Equal lines therefore mean the same equalities and the same order.</summary>
+    /// <summary>
+    /// The rank among the zxids seen so far, with a star if it is new. Equal lines therefore mean the same equalities
+    /// and the same order.
+    /// </summary>
     private string Zxid(long zxid)
     {
         var rank = _zxids.BinarySearch(zxid);
-        if (rank >= 0) return $"z{rank}";
+        if (rank >= 0)
+        {
+            return $"z{rank}";
+        }
+
         _zxids.Insert(~rank, zxid);
         return $"z{~rank}*";
     }
 
-    private string Session(long id) => _sessions.IndexOf(id) is var index and >= 0 ? $"s{index}" : $"unknown session {id:x}";
+    private string Session(long id) =>
+        _sessions.IndexOf(id) is var index and >= 0 ? $"s{index}" : $"unknown session {id:x}";
 }

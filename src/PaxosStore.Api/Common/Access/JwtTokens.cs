@@ -6,15 +6,29 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Signed tokens. Members make and verify them with keys, and the state holds none. A token carries its user and the revision of users and roles. The next
-/// change of users or roles ends it; nothing else ends it before its time.
+/// Signed tokens. Members make and verify them with keys, and the state holds none. A token carries its user and the
+/// revision of users and roles. The next change of users or roles ends it; nothing else ends it before its time.
 /// </summary>
 internal sealed class JwtTokens
 {
     private const string UserClaim = "username";
     private const string RevisionClaim = "revision";
     private static readonly TimeSpan DefaultTtl = TimeSpan.FromMinutes(5);
-    private static readonly string[] Methods = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "HS256", "HS384", "HS512"];
+    private static readonly string[] Methods =
+    [
+        "RS256",
+        "RS384",
+        "RS512",
+        "PS256",
+        "PS384",
+        "PS512",
+        "ES256",
+        "ES384",
+        "ES512",
+        "HS256",
+        "HS384",
+        "HS512",
+    ];
 
     private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
     private readonly SigningCredentials? _signing;
@@ -24,7 +38,8 @@ internal sealed class JwtTokens
 
     private JwtTokens(string method, SecurityKey? privateKey, SecurityKey publicKey, TimeSpan ttl, TimeProvider time)
     {
-        (_ttl, _time) = (ttl, time);
+        _ttl = ttl;
+        _time = time;
         _signing = privateKey is null ? null : new SigningCredentials(privateKey, method);
         _expected = new TokenValidationParameters
         {
@@ -43,41 +58,89 @@ internal sealed class JwtTokens
     internal static JwtTokens? Parse(string option, TimeProvider time)
     {
         var parts = option.Split(',', StringSplitOptions.TrimEntries);
-        if (option == "simple") return null;
-        if (parts[0] != "jwt") throw new FormatException($"'{option}' is neither 'simple' nor 'jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=10m'");
+        if (option == "simple")
+        {
+            return null;
+        }
+
+        if (parts[0] != "jwt")
+        {
+            throw new FormatException(
+                $"'{option}' is neither 'simple' nor 'jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=10m'"
+            );
+        }
+
         var given = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var part in parts[1..])
         {
-            var (name, value) = part.IndexOf('=', StringComparison.Ordinal) is > 0 and var at ? (part[..at], part[(at + 1)..]) : (part, "");
+            var (name, value) = part.IndexOf('=', StringComparison.Ordinal) is > 0 and var at
+                ? (part[..at], part[(at + 1)..])
+                : (part, "");
             if (name is not ("sign-method" or "pub-key" or "priv-key" or "ttl") || value.Length == 0)
-                throw new FormatException($"'{part}' is none of sign-method=METHOD, pub-key=FILE, priv-key=FILE, ttl=TIME");
-            if (!given.TryAdd(name, value)) throw new FormatException($"{name} is given twice");
+            {
+                throw new FormatException(
+                    $"'{part}' is none of sign-method=METHOD, pub-key=FILE, priv-key=FILE, ttl=TIME"
+                );
+            }
+
+            if (!given.TryAdd(name, value))
+            {
+                throw new FormatException($"{name} is given twice");
+            }
         }
 
-        var method = given.GetValueOrDefault("sign-method") ?? throw new FormatException("sign-method is missing, such as sign-method=RS256");
-        if (!Methods.Contains(method)) throw new FormatException($"sign-method: '{method}' is none of {string.Join(", ", Methods)}");
+        var method = given.GetValueOrDefault("sign-method")
+            ?? throw new FormatException("sign-method is missing, such as sign-method=RS256");
+        if (!Methods.Contains(method))
+        {
+            throw new FormatException($"sign-method: '{method}' is none of {string.Join(", ", Methods)}");
+        }
+
         var priv = given.TryGetValue("priv-key", out var privFile) ? Key(method, privFile, isPrivate: true) : null;
         var pub = given.TryGetValue("pub-key", out var pubFile) ? Key(method, pubFile, isPrivate: false) : priv;
-        if (pub is null) throw new FormatException("pub-key or priv-key is missing");
-        if (priv is not null && !Belong(method, priv, pub)) throw new FormatException($"{pubFile ?? "pub-key"} and {privFile} don't belong together");
+        if (pub is null)
+        {
+            throw new FormatException("pub-key or priv-key is missing");
+        }
+
+        if (priv is not null && !Belong(method, priv, pub))
+        {
+            throw new FormatException($"{pubFile ?? "pub-key"} and {privFile} don't belong together");
+        }
+
         return new JwtTokens(method, priv, pub, given.TryGetValue("ttl", out var text) ? Ttl(text) : DefaultTtl, time);
     }
 
     /// <summary>Makes a token.</summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.AuthFailed"/>: this member has only the public key.</exception>
-    internal string Create(string user, long revision) => _handler.CreateToken(new SecurityTokenDescriptor
-    {
-        Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = revision },
-        Expires = (_time.GetUtcNow() + _ttl).UtcDateTime,
-        SigningCredentials = _signing ?? throw new KvException(KvErrorCode.AuthFailed),
-    });
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.AuthFailed"/>: this member has only the public key.
+    /// </exception>
+    internal string Create(string user, long revision) =>
+        _handler.CreateToken(
+            new SecurityTokenDescriptor
+            {
+                Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = revision },
+                Expires = (_time.GetUtcNow() + _ttl).UtcDateTime,
+                SigningCredentials = _signing ?? throw new KvException(KvErrorCode.AuthFailed),
+            }
+        );
 
-    /// <summary>Returns the caller of a token, or null when the signature is invalid or the token has expired.</summary>
+    /// <summary>
+    /// Returns the caller of a token, or null when the signature is invalid or the token has expired.
+    /// </summary>
     internal async ValueTask<Caller?> ReadAsync(string token)
     {
         var result = await _handler.ValidateTokenAsync(token, _expected);
-        if (!result.IsValid || result.SecurityToken is not JsonWebToken read) return null;
-        if (!read.TryGetPayloadValue<string>(UserClaim, out var user) || string.IsNullOrEmpty(user)) return null;
+        if (!result.IsValid || result.SecurityToken is not JsonWebToken read)
+        {
+            return null;
+        }
+
+        if (!read.TryGetPayloadValue<string>(UserClaim, out var user) || string.IsNullOrEmpty(user))
+        {
+            return null;
+        }
+
         return read.TryGetPayloadValue<long>(RevisionClaim, out var revision) ? new Caller(user, revision) : null;
     }
 
@@ -88,8 +151,16 @@ internal sealed class JwtTokens
         var sample = "check"u8.ToArray();
         try
         {
-            using var signer = privateKey.CryptoProviderFactory.CreateForSigning(privateKey, method, cacheProvider: false);
-            using var verifier = publicKey.CryptoProviderFactory.CreateForVerifying(publicKey, method, cacheProvider: false);
+            using var signer = privateKey.CryptoProviderFactory.CreateForSigning(
+                privateKey,
+                method,
+                cacheProvider: false
+            );
+            using var verifier = publicKey.CryptoProviderFactory.CreateForVerifying(
+                publicKey,
+                method,
+                cacheProvider: false
+            );
             return verifier.Verify(sample, signer.Sign(sample));
         }
         catch (ArgumentOutOfRangeException)
@@ -102,28 +173,45 @@ internal sealed class JwtTokens
     {
         try
         {
-            if (method[0] == 'H') return new SymmetricSecurityKey(File.ReadAllBytes(file));
+            if (method[0] == 'H')
+            {
+                return new SymmetricSecurityKey(File.ReadAllBytes(file));
+            }
+
             var pem = File.ReadAllText(file);
             if (method[0] == 'E')
             {
                 var ecdsa = ECDsa.Create();
                 ecdsa.ImportFromPem(pem);
-                if (isPrivate) _ = ecdsa.ExportParameters(includePrivateParameters: true);
+                if (isPrivate)
+                {
+                    _ = ecdsa.ExportParameters(includePrivateParameters: true);
+                }
+
                 return new ECDsaSecurityKey(ecdsa);
             }
 
             var rsa = RSA.Create();
             rsa.ImportFromPem(pem);
-            if (isPrivate) _ = rsa.ExportParameters(includePrivateParameters: true);
+            if (isPrivate)
+            {
+                _ = rsa.ExportParameters(includePrivateParameters: true);
+            }
+
             return new RsaSecurityKey(rsa);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException)
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException)
         {
-            throw new FormatException($"{file} holds no {(isPrivate ? "private" : "public")} key for {method} ({e.Message})", e);
+            throw new FormatException(
+                $"{file} holds no {(isPrivate ? "private" : "public")} key for {method} ({e.Message})",
+                e
+            );
         }
     }
 
-    private static TimeSpan Ttl(string text) => Durations.Parse(text) is { TotalSeconds: >= 1, TotalHours: < 1e7 } ttl
-        ? ttl
-        : throw new FormatException($"ttl: '{text}' is not usable; expected a time such as 300s, 10m or 1h");
+    private static TimeSpan Ttl(string text) =>
+        Durations.Parse(text) is { TotalSeconds: >= 1, TotalHours: < 1e7 } ttl
+            ? ttl
+            : throw new FormatException($"ttl: '{text}' is not usable; expected a time such as 300s, 10m or 1h");
 }

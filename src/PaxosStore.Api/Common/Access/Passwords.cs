@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Hashes passwords and checks them. bcrypt is slow on purpose, so only a few hashes run at a time and a bounded number waits. A keyed digest of each
-/// password that was right recently makes the next sign-in cheap.
+/// Hashes passwords and checks them. bcrypt is slow on purpose, so only a few hashes run at a time and a bounded number
+/// waits. A keyed digest of each password that was right recently makes the next sign-in cheap.
 /// </summary>
 internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 {
@@ -25,11 +25,16 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 
     /// <summary>Hashes a password for the log.</summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.RequestTooLarge"/>: the password has more than 72 bytes, and bcrypt ignores the rest. <see cref="KvErrorCode.Overloaded"/>.
+    /// <see cref="KvErrorCode.RequestTooLarge"/>: the password has more than 72 bytes, and bcrypt ignores the rest.
+    /// <see cref="KvErrorCode.Overloaded"/>.
     /// </exception>
     internal Task<string> HashAsync(string password, CancellationToken cancellation)
     {
-        if (Encoding.UTF8.GetByteCount(password) > MaxBytes) throw new KvException(KvErrorCode.RequestTooLarge);
+        if (Encoding.UTF8.GetByteCount(password) > MaxBytes)
+        {
+            throw new KvException(KvErrorCode.RequestTooLarge);
+        }
+
         return RunAsync(() => BCrypt.Net.BCrypt.HashPassword(password, options.Value.BcryptCost), cancellation);
     }
 
@@ -38,10 +43,22 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     internal async ValueTask<bool> VerifyAsync(string password, string hash, CancellationToken cancellation)
     {
         var bytes = Encoding.UTF8.GetBytes(password);
-        if (bytes.Length > MaxBytes) return false;
+        if (bytes.Length > MaxBytes)
+        {
+            return false;
+        }
+
         var digest = HMACSHA256.HashData(_key, bytes);
-        if (IsKnown(hash, digest)) return true;
-        if (!await RunAsync(() => BCrypt.Net.BCrypt.Verify(password, hash), cancellation)) return false;
+        if (IsKnown(hash, digest))
+        {
+            return true;
+        }
+
+        if (!await RunAsync(() => BCrypt.Net.BCrypt.Verify(password, hash), cancellation))
+        {
+            return false;
+        }
+
         Remember(hash, digest);
         return true;
     }
@@ -50,7 +67,11 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     {
         try
         {
-            if (Interlocked.Increment(ref _waiting) > MaxWaiting) throw new KvException(KvErrorCode.Overloaded);
+            if (Interlocked.Increment(ref _waiting) > MaxWaiting)
+            {
+                throw new KvException(KvErrorCode.Overloaded);
+            }
+
             await _slots.WaitAsync(cancellation);
         }
         finally
@@ -70,16 +91,26 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 
     private bool IsKnown(string hash, byte[] digest)
     {
-        lock (_gate) return _known.TryGetValue(hash, out var right) && CryptographicOperations.FixedTimeEquals(right, digest);
+        lock (_gate)
+        {
+            return _known.TryGetValue(hash, out var right) && CryptographicOperations.FixedTimeEquals(right, digest);
+        }
     }
 
     private void Remember(string hash, byte[] digest)
     {
         lock (_gate)
         {
-            if (!_known.TryAdd(hash, digest)) return;
+            if (!_known.TryAdd(hash, digest))
+            {
+                return;
+            }
+
             _order.Enqueue(hash);
-            if (_order.Count > MaxKnown) _known.Remove(_order.Dequeue());
+            if (_order.Count > MaxKnown)
+            {
+                _known.Remove(_order.Dequeue());
+            }
         }
     }
 

@@ -4,8 +4,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Keeps used tokens alive. A use costs nothing while more than two thirds of the token's time are left. After that, one command renews all tokens that were
-/// used within a moment.
+/// Keeps used tokens alive. A use costs nothing while more than two thirds of the token's time are left. After that,
+/// one command renews all tokens that were used within a moment.
 /// </summary>
 internal sealed class TokenTouches : IDisposable
 {
@@ -21,18 +21,26 @@ internal sealed class TokenTouches : IDisposable
 
     public TokenTouches(IKvStore store, ILogger<TokenTouches> logger, TimeProvider time)
     {
-        (_store, _logger) = (store, logger);
+        _store = store;
+        _logger = logger;
         _timer = time.CreateTimer(_ => _ = SendAsync(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Reports that a token was used at <paramref name="logTime"/>.</summary>
     internal void Used(string id, AuthToken token, TimeSpan logTime)
     {
-        if ((token.Deadline - logTime).TotalSeconds > token.TtlSeconds * 2.0 / 3) return;
+        if ((token.Deadline - logTime).TotalSeconds > token.TtlSeconds * 2.0 / 3)
+        {
+            return;
+        }
+
         lock (_gate)
         {
             // A token that finds no room is renewed at its next use. Up to two thirds of its time are left for that.
-            if (_waiting.Count >= MaxAtOnce || !_waiting.Add(id) || _waiting.Count > 1 || _sending) return;
+            if (_waiting.Count >= MaxAtOnce || !_waiting.Add(id) || _waiting.Count > 1 || _sending)
+            {
+                return;
+            }
         }
 
         _timer.Change(Gather, Timeout.InfiniteTimeSpan);
@@ -43,14 +51,21 @@ internal sealed class TokenTouches : IDisposable
         string[] ids;
         lock (_gate)
         {
-            if (_sending || _waiting.Count == 0) return;
+            if (_sending || _waiting.Count == 0)
+            {
+                return;
+            }
+
             _sending = true;
             ids = [.. _waiting];
         }
 
         try
         {
-            await _store.ExecuteAsync(new TouchTokensCommand([.. ids]) { Caller = Caller.Node }, CancellationToken.None);
+            await _store.ExecuteAsync(
+                new TouchTokensCommand([.. ids]) { Caller = Caller.Node },
+                CancellationToken.None
+            );
         }
         catch (KvException e)
         {
@@ -66,7 +81,10 @@ internal sealed class TokenTouches : IDisposable
                 more = _waiting.Count > 0;
             }
 
-            if (more) _timer.Change(Gather, Timeout.InfiniteTimeSpan);
+            if (more)
+            {
+                _timer.Change(Gather, Timeout.InfiniteTimeSpan);
+            }
         }
     }
 

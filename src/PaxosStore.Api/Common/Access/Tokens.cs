@@ -5,8 +5,8 @@ using System.Text;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Simple tokens: sixteen letters, a dot, a number. The log and the state hold only their digests, so nobody can sign in with what a journal or a backup
-/// contains.
+/// Simple tokens: sixteen letters, a dot, a number. The log and the state hold only their digests, so nobody can sign
+/// in with what a journal or a backup contains.
 /// </summary>
 internal static class Tokens
 {
@@ -19,8 +19,12 @@ internal static class Tokens
     /// <summary>Makes a random token.</summary>
     /// <param name="number">The number after the dot. It has no meaning.</param>
     internal static string Draw(long number) =>
-        string.Create(CultureInfo.InvariantCulture, $"{RandomNumberGenerator.GetString(Letters, LetterCount)}.{number}");
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{RandomNumberGenerator.GetString(Letters, LetterCount)}.{number}"
+        );
 
     /// <summary>The state's id of a token.</summary>
-    internal static string Id(string token) => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(token)))[..IdDigits];
+    internal static string Id(string token) =>
+        Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(token)))[..IdDigits];
 }

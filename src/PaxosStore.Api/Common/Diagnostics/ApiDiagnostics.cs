@@ -35,7 +35,10 @@ internal static class ApiDiagnostics
     /// <summary>Creates a gauge that has no sample while <paramref name="observe"/> returns null.</summary>
     public static void Gauge(this Meter meter, string name, string description, Func<double?> observe) =>
         meter.CreateObservableGauge<double>(
-            name, IEnumerable<Measurement<double>> () => observe() is { } value ? [new(value)] : [], description: description);
+            name,
+            IEnumerable<Measurement<double>> () => observe() is { } value ? [new(value)] : [],
+            description: description
+        );
 
     /// <summary>Creates a counter whose series exists from the start, so that a rate sees its first increase.</summary>
     public static Counter<long> Counter(this Meter meter, string name, string description)

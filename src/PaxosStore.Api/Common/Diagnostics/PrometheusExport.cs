@@ -19,26 +19,32 @@ internal static class PrometheusExport
 
     public static void AddPrometheusExport(this IServiceCollection services)
     {
-        services.AddOpenTelemetry().WithMetrics(metrics => metrics
-            .AddMeter("PaxosStore.*")
-            .AddProcessInstrumentation()
-            .AddPrometheusExporter(exporter =>
+        services
+            .AddOpenTelemetry()
+            .WithMetrics(metrics =>
+                metrics
+                    .AddMeter("PaxosStore.*")
+                    .AddProcessInstrumentation()
+                    .AddPrometheusExporter(exporter =>
+                    {
+                        exporter.ScopeInfoEnabled = false;
+                        exporter.TargetInfoEnabled = false;
+                        exporter.ScrapeResponseCacheDurationMilliseconds = 0;
+                    })
+            );
+        services.ConfigureOpenTelemetryMeterProvider(
+            (provider, metrics) =>
             {
-                exporter.ScopeInfoEnabled = false;
-                exporter.TargetInfoEnabled = false;
-                exporter.ScrapeResponseCacheDurationMilliseconds = 0;
-            }));
-        services.ConfigureOpenTelemetryMeterProvider((provider, metrics) =>
-        {
-            var meters = provider.GetRequiredService<IMeterFactory>();
-            metrics.AddView(instrument => View(instrument, meters));
-            AddMissingProcessMetrics(meters.CreateApiMeter());
-        });
+                var meters = provider.GetRequiredService<IMeterFactory>();
+                metrics.AddView(instrument => View(instrument, meters));
+                AddMissingProcessMetrics(meters.CreateApiMeter());
+            }
+        );
     }
 
     /// <summary>
-    /// Removes the empty braces that the exporter writes after a name without labels. Prometheus accepts them, but scripts
-    /// and <c>etcdctl check datascale</c> expect a name and a number.
+    /// Removes the empty braces that the exporter writes after a name without labels. Prometheus accepts them, but
+    /// scripts and <c>etcdctl check datascale</c> expect a name and a number.
     /// </summary>
     public static async Task RemoveEmptyLabelsAsync(HttpContext http, RequestDelegate next)
     {
@@ -56,7 +62,9 @@ internal static class PrometheusExport
         }
 
         http.Response.ContentLength = null;
-        await http.Response.WriteAsync(Encoding.UTF8.GetString(page.ToArray()).Replace("{} ", " ", StringComparison.Ordinal));
+        await http.Response.WriteAsync(
+            Encoding.UTF8.GetString(page.ToArray()).Replace("{} ", " ", StringComparison.Ordinal)
+        );
     }
 
     private static MetricStreamConfiguration? View(Instrument instrument, IMeterFactory meters)
@@ -74,7 +82,10 @@ internal static class PrometheusExport
     private static void AddMissingProcessMetrics(Meter meter)
     {
         meter.CreateObservableCounter(
-            "process_cpu_seconds_total", () => Environment.CpuUsage.TotalTime.TotalSeconds, description: "Processor time used.");
+            "process_cpu_seconds_total",
+            () => Environment.CpuUsage.TotalTime.TotalSeconds,
+            description: "Processor time used."
+        );
         meter.Gauge("process_start_time_seconds", "Start of the process, in Unix time.", () =>
         {
             using var process = Process.GetCurrentProcess();
@@ -89,7 +100,8 @@ internal static class PrometheusExport
     private static double? MaxOpenFiles()
     {
         const string Label = "Max open files";
-        var line = File.ReadLines("/proc/self/limits").FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
+        var line = File.ReadLines("/proc/self/limits")
+            .FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
         var softLimit = line?[Label.Length..].TrimStart().Split(' ')[0];
         return long.TryParse(softLimit, out var limit) ? limit : null;
     }

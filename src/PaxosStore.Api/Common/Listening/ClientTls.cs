@@ -19,8 +19,9 @@ public abstract class ClientTls
     protected abstract X509Certificate2 Certificate { get; }
 
     /// <summary>
-    /// Adds TLS to <paramref name="port"/>. Middleware added after it reads and writes cleartext. ALPN offers clients the port's
-    /// <see cref="ListenOptions.Protocols"/>; set them to <see cref="HttpProtocols.None"/> first for a protocol other than HTTP.
+    /// Adds TLS to <paramref name="port"/>. Middleware added after it reads and writes cleartext. ALPN offers clients
+    /// the port's <see cref="ListenOptions.Protocols"/>; set them to <see cref="HttpProtocols.None"/> first for a
+    /// protocol other than HTTP.
     /// </summary>
     public void Use(ListenOptions port)
     {
@@ -30,8 +31,9 @@ public abstract class ClientTls
         {
             https.HandshakeTimeout = HandshakeTimeout;
 
-            // The web server requires a selector, but Answer puts the whole chain in its place. A callback for the whole handshake would not do: .NET does not
-            // call it when the first bytes are no ClientHello, and the web server logs the missing certificate as its own error.
+            // The web server requires a selector, but Answer puts the whole chain in its place. A callback for the
+            // whole handshake would not do: .NET does not call it when the first bytes are no ClientHello, and the web
+            // server logs the missing certificate as its own error.
             https.ServerCertificateSelector = (_, _) => Certificate;
             https.OnAuthenticate = (_, answer) =>
             {
@@ -39,11 +41,13 @@ public abstract class ClientTls
                 Answer(answer);
             };
         });
-        port.Use(next => connection =>
-        {
-            connection.Items[HandshakeDone] = true;
-            return next(connection);
-        });
+        port.Use(next =>
+            connection =>
+            {
+                connection.Items[HandshakeDone] = true;
+                return next(connection);
+            }
+        );
     }
 
     /// <summary>Configures one handshake: the certificate, the TLS versions, and which clients are accepted.</summary>
@@ -53,8 +57,8 @@ public abstract class ClientTls
     protected abstract void GreetingBroken(EndPoint? from, Exception reason);
 
     /// <summary>
-    /// Some malformed ClientHellos make .NET's TLS throw (dotnet/runtime#126352, #130756). That is the client's fault, so the web server must not log it as an
-    /// error of this node. The connection ends either way.
+    /// Some malformed ClientHellos make .NET's TLS throw (dotnet/runtime#126352, #130756). That is the client's fault,
+    /// so the web server must not log it as an error of this node. The connection ends either way.
     /// </summary>
     private async Task GuardHandshakeAsync(ConnectionDelegate next, ConnectionContext connection)
     {
@@ -62,7 +66,10 @@ public abstract class ClientTls
         {
             await next(connection);
         }
-        catch (Exception e) when (e is ArgumentOutOfRangeException or IndexOutOfRangeException && !connection.Items.ContainsKey(HandshakeDone))
+        catch (Exception e)
+            when (e is ArgumentOutOfRangeException or IndexOutOfRangeException
+                && !connection.Items.ContainsKey(HandshakeDone)
+            )
         {
             GreetingBroken(connection.RemoteEndPoint, e);
         }

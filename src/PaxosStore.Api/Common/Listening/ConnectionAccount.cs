@@ -26,7 +26,9 @@ internal sealed class ConnectionAccount(UnauthenticatedBudget budget, Connection
     public bool IsCharged => !_isReleased && budget.Applies;
 
     public long Bytes =>
-        _isReleased ? 0 : ConnectionBytes + (Volatile.Read(ref _requests) * RequestBytes) + Volatile.Read(ref _received);
+        _isReleased
+            ? 0
+            : ConnectionBytes + (Volatile.Read(ref _requests) * RequestBytes) + Volatile.Read(ref _received);
 
     public void Received(long bytes)
     {

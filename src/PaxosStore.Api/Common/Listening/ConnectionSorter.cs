@@ -6,9 +6,9 @@ using Microsoft.AspNetCore.Connections;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Accepts the connections of one socket and hands each, untouched, to one of two listeners: HTTP/2 if it begins with that protocol's preface, else HTTP/1.1,
-/// whose parser also answers bytes that are no HTTP. The sorter reads what the parser would have read, and copies nothing. It cuts a connection that does not
-/// show its protocol in time.
+/// Accepts the connections of one socket and hands each, untouched, to one of two listeners: HTTP/2 if it begins with
+/// that protocol's preface, else HTTP/1.1, whose parser also answers bytes that are no HTTP. The sorter reads what the
+/// parser would have read, and copies nothing. It cuts a connection that does not show its protocol in time.
 /// </summary>
 internal sealed class ConnectionSorter : IAsyncDisposable
 {
@@ -27,7 +27,8 @@ internal sealed class ConnectionSorter : IAsyncDisposable
 
     internal ConnectionSorter(IConnectionListener socket, TimeProvider time)
     {
-        (_socket, _time) = (socket, time);
+        _socket = socket;
+        _time = time;
         Http2 = new Half(this);
         Http1 = new Half(this);
         _accepting = AcceptAsync();
@@ -40,7 +41,11 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _disposed, 1) != 0) return;
+        if (Interlocked.Exchange(ref _disposed, 1) != 0)
+        {
+            return;
+        }
+
         await UnbindAsync();
         await _accepting;
         await _socket.DisposeAsync();
@@ -48,7 +53,11 @@ internal sealed class ConnectionSorter : IAsyncDisposable
 
     private async ValueTask UnbindAsync()
     {
-        if (Interlocked.Exchange(ref _unbound, 1) != 0) return;
+        if (Interlocked.Exchange(ref _unbound, 1) != 0)
+        {
+            return;
+        }
+
         await _socket.UnbindAsync();
         await _closed.CancelAsync();
     }
@@ -58,7 +67,10 @@ internal sealed class ConnectionSorter : IAsyncDisposable
         Exception? failure = null;
         try
         {
-            while (await _socket.AcceptAsync() is { } connection) _ = SortAsync(connection);
+            while (await _socket.AcceptAsync() is { } connection)
+            {
+                _ = SortAsync(connection);
+            }
         }
 #pragma warning disable CA1031 // The web server, which waits for connections, gets the exception and reports it.
         catch (Exception e)
@@ -74,12 +86,18 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     private async Task SortAsync(ConnectionContext connection)
     {
         var half = await FindAsync(connection);
-        if (half is not null && await half.HandAsync(connection, _closed.Token)) return;
+        if (half is not null && await half.HandAsync(connection, _closed.Token))
+        {
+            return;
+        }
+
         connection.Abort();
         await connection.DisposeAsync();
     }
 
-    /// <summary>Returns the listener that the connection belongs to; null when the connection ended or took too long.</summary>
+    /// <summary>
+    /// Returns the listener that the connection belongs to; null when the connection ended or took too long.
+    /// </summary>
     private async Task<Half?> FindAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;
@@ -100,9 +118,12 @@ internal sealed class ConnectionSorter : IAsyncDisposable
                     continue;
                 }
 
-                // Consume nothing, and mark no more as examined than before: the next reader then gets all bytes at once.
+                // Consume nothing, and mark no more as examined than before: the next reader then gets all bytes at
+                // once.
                 input.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
-                return empty ? null : verdict == true ? Http2 : Http1;
+                return empty ? null
+                    : verdict == true ? Http2
+                    : Http1;
             }
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ConnectionAbortedException)
@@ -114,8 +135,9 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     /// <summary>The listener of one protocol.</summary>
     internal sealed class Half(ConnectionSorter sorter) : IConnectionListener
     {
-        private readonly Channel<ConnectionContext> _connections =
-            Channel.CreateBounded<ConnectionContext>(new BoundedChannelOptions(MaxWaiting) { SingleReader = true });
+        private readonly Channel<ConnectionContext> _connections = Channel.CreateBounded<ConnectionContext>(
+            new BoundedChannelOptions(MaxWaiting) { SingleReader = true }
+        );
 
         /// <inheritdoc/>
         public EndPoint EndPoint => sorter._socket.EndPoint;
@@ -125,7 +147,10 @@ internal sealed class ConnectionSorter : IAsyncDisposable
         {
             while (await _connections.Reader.WaitToReadAsync(cancellationToken))
             {
-                if (_connections.Reader.TryRead(out var connection)) return connection;
+                if (_connections.Reader.TryRead(out var connection))
+                {
+                    return connection;
+                }
             }
 
             return null;
@@ -174,7 +199,11 @@ internal static class HttpPreface
         Span<byte> copy = stackalloc byte[Preface.Length];
         var known = (int)Math.Min(begun.Length, Preface.Length);
         begun.Slice(0, known).CopyTo(copy);
-        if (!Preface.StartsWith(copy[..known])) return false;
+        if (!Preface.StartsWith(copy[..known]))
+        {
+            return false;
+        }
+
         return known == Preface.Length ? true : null;
     }
 }

@@ -6,7 +6,9 @@ namespace PaxosStore.Api.Common;
 /// <summary>The web server's limits. They hold for all its ports, and so for the clients of every API.</summary>
 public static class ServerLimits
 {
-    /// <summary>Sets limits under which a response may last for days, and a slow reader is held back instead of cut off.</summary>
+    /// <summary>
+    /// Sets limits under which a response may last for days, and a slow reader is held back instead of cut off.
+    /// </summary>
     public static void SetServerLimits(this KestrelServerOptions kestrel)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
@@ -19,7 +21,11 @@ public static class ServerLimits
         kestrel.Limits.MinRequestBodyDataRate = null;
 
         // The budget needs the store, which must not be created while the web server is configured.
-        kestrel.ConfigureEndpointDefaults(port => port.Use(next => connection =>
-            port.ApplicationServices.GetRequiredService<UnauthenticatedBudget>().ServeAsync(connection, next)));
+        kestrel.ConfigureEndpointDefaults(port =>
+            port.Use(next =>
+                connection =>
+                    port.ApplicationServices.GetRequiredService<UnauthenticatedBudget>().ServeAsync(connection, next)
+            )
+        );
     }
 }

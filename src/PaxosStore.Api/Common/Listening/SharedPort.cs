@@ -11,8 +11,9 @@ using Microsoft.Extensions.Options;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// One cleartext port for HTTP/2 and HTTP/1.1. Without TLS the web server can't tell them apart. So each protocol gets an endpoint of its own, and a
-/// <see cref="ConnectionSorter"/> sorts connections by their first bytes. TLS ports don't need this: ALPN names the protocol.
+/// One cleartext port for HTTP/2 and HTTP/1.1. Without TLS the web server can't tell them apart. So each protocol gets
+/// an endpoint of its own, and a <see cref="ConnectionSorter"/> sorts connections by their first bytes. TLS ports don't
+/// need this: ALPN names the protocol.
 /// </summary>
 public static class SharedPort
 {
@@ -28,8 +29,12 @@ public static class SharedPort
     public static void ListenShared(this KestrelServerOptions kestrel, IPAddress address, int port)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        kestrel.Listen(new SharedEndPoint(address, port, HttpProtocols.Http2), listen => listen.Protocols = HttpProtocols.Http2);
-        kestrel.Listen(new SharedEndPoint(address, port, HttpProtocols.Http1), listen => listen.Protocols = HttpProtocols.Http1);
+        kestrel.Listen(new SharedEndPoint(address, port, HttpProtocols.Http2), listen =>
+            listen.Protocols = HttpProtocols.Http2
+        );
+        kestrel.Listen(new SharedEndPoint(address, port, HttpProtocols.Http1), listen =>
+            listen.Protocols = HttpProtocols.Http1
+        );
     }
 }
 
@@ -44,8 +49,11 @@ internal sealed class SharedEndPoint(IPAddress address, int port, HttpProtocols 
 }
 
 /// <summary>The transport of <see cref="SharedEndPoint"/>s. One socket feeds both halves of a port.</summary>
-internal sealed class SharedPortTransport(IOptions<SocketTransportOptions> options, ILoggerFactory loggers, TimeProvider time)
-    : IConnectionListenerFactory, IConnectionListenerFactorySelector
+internal sealed class SharedPortTransport(
+    IOptions<SocketTransportOptions> options,
+    ILoggerFactory loggers,
+    TimeProvider time
+) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly SocketTransportFactory _sockets = new(options, loggers);
     private readonly ConcurrentDictionary<IPEndPoint, ConnectionSorter> _sorters = new();
@@ -54,7 +62,10 @@ internal sealed class SharedPortTransport(IOptions<SocketTransportOptions> optio
     public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint;
 
     /// <inheritdoc/>
-    public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
+    public async ValueTask<IConnectionListener> BindAsync(
+        EndPoint endpoint,
+        CancellationToken cancellationToken = default
+    )
     {
         var half = (SharedEndPoint)endpoint;
         if (!_sorters.TryGetValue(half.Port, out var sorter))

@@ -13,7 +13,11 @@ namespace PaxosStore.Api.Common;
 /// are closed, so a small sign-in request always gets through. It does not apply while authentication is disabled.
 /// </summary>
 internal sealed class UnauthenticatedBudget(
-    IKvStore store, IOptions<CommonOptions> options, TimeProvider time, ILogger<UnauthenticatedBudget> logger)
+    IKvStore store,
+    IOptions<CommonOptions> options,
+    TimeProvider time,
+    ILogger<UnauthenticatedBudget> logger
+)
 {
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
@@ -99,7 +103,8 @@ internal sealed class UnauthenticatedBudget(
     /// <summary>Tells the account of an HTTP connection when its requests begin and end.</summary>
     internal sealed class RequestFilter : IStartupFilter
     {
-        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(ServeAsync));
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app => next(app.Use(ServeAsync));
 
         private static Task ServeAsync(HttpContext http, RequestDelegate next) =>
             http.Features.Get<ConnectionAccount>() is { IsCharged: true } account

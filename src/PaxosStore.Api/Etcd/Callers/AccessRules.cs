@@ -5,34 +5,84 @@ namespace PaxosStore.Api.Etcd.Callers;
 /// <summary>The access rules of all methods.</summary>
 internal static class AccessRules
 {
-    private static readonly FrozenDictionary<string, AccessRule> Rules = Table().ToFrozenDictionary(StringComparer.Ordinal);
+    private static readonly FrozenDictionary<string, AccessRule> Rules = Table()
+        .ToFrozenDictionary(StringComparer.Ordinal);
 
     /// <summary>Returns the rule of a method with the full name <c>/package.Service/Method</c>.</summary>
     internal static AccessRule Of(string method) => Rules.GetValueOrDefault(method, AccessRule.Root);
 
     private static IEnumerable<KeyValuePair<string, AccessRule>> Table() =>
-    [
-        .. Service("etcdserverpb.KV", AccessRule.ByContent, "Range", "RangeStream", "Put", "DeleteRange", "Txn", "Compact"),
-        .. Service("etcdserverpb.Watch", AccessRule.ByContent, "Watch"),
-        .. Service("etcdserverpb.Lease", AccessRule.ByContent, "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"),
+        [
+            .. Service(
+                "etcdserverpb.KV",
+                AccessRule.ByContent,
+                "Range",
+                "RangeStream",
+                "Put",
+                "DeleteRange",
+                "Txn",
+                "Compact"
+            ),
+            .. Service("etcdserverpb.Watch", AccessRule.ByContent, "Watch"),
+            .. Service(
+                "etcdserverpb.Lease",
+                AccessRule.ByContent,
+                "LeaseGrant",
+                "LeaseRevoke",
+                "LeaseKeepAlive",
+                "LeaseTimeToLive",
+                "LeaseLeases"
+            ),
+            // Clients, Patroni among them, look for the members before they sign in to one.
+            .. Service("etcdserverpb.Cluster", AccessRule.Everybody, "MemberList"),
+            .. Service(
+                "etcdserverpb.Cluster",
+                AccessRule.Root,
+                "MemberAdd",
+                "MemberRemove",
+                "MemberUpdate",
+                "MemberPromote"
+            ),
+            .. Service("etcdserverpb.Maintenance", AccessRule.User, "Status"),
+            .. Service("etcdserverpb.Maintenance", AccessRule.ByContent, "Alarm"),
+            .. Service("etcdserverpb.Maintenance", AccessRule.RootHere, "Defragment", "Hash", "HashKV", "Snapshot"),
+            .. Service("etcdserverpb.Maintenance", AccessRule.Root, "MoveLeader", "Downgrade"),
+            .. Service("etcdserverpb.Auth", AccessRule.Everybody, "Authenticate", "AuthStatus"),
+            .. Service(
+                "etcdserverpb.Auth",
+                AccessRule.ByContent,
+                "AuthEnable",
+                "AuthDisable",
+                "UserAdd",
+                "UserGet",
+                "UserList",
+                "UserDelete",
+                "UserChangePassword",
+                "UserGrantRole",
+                "UserRevokeRole",
+                "RoleAdd",
+                "RoleGet",
+                "RoleList",
+                "RoleDelete",
+                "RoleGrantPermission",
+                "RoleRevokePermission"
+            ),
+            .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
+            .. Service(
+                "v3electionpb.Election",
+                AccessRule.ByContent,
+                "Campaign",
+                "Proclaim",
+                "Leader",
+                "Observe",
+                "Resign"
+            ),
+            .. Service("grpc.health.v1.Health", AccessRule.Everybody, "Check", "Watch"),
+        ];
 
-        // Clients, Patroni among them, look for the members before they sign in to one.
-        .. Service("etcdserverpb.Cluster", AccessRule.Everybody, "MemberList"),
-        .. Service("etcdserverpb.Cluster", AccessRule.Root, "MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"),
-        .. Service("etcdserverpb.Maintenance", AccessRule.User, "Status"),
-        .. Service("etcdserverpb.Maintenance", AccessRule.ByContent, "Alarm"),
-        .. Service("etcdserverpb.Maintenance", AccessRule.RootHere, "Defragment", "Hash", "HashKV", "Snapshot"),
-        .. Service("etcdserverpb.Maintenance", AccessRule.Root, "MoveLeader", "Downgrade"),
-        .. Service("etcdserverpb.Auth", AccessRule.Everybody, "Authenticate", "AuthStatus"),
-        .. Service(
-            "etcdserverpb.Auth", AccessRule.ByContent, "AuthEnable", "AuthDisable", "UserAdd", "UserGet", "UserList", "UserDelete",
-            "UserChangePassword", "UserGrantRole", "UserRevokeRole", "RoleAdd", "RoleGet", "RoleList", "RoleDelete", "RoleGrantPermission",
-            "RoleRevokePermission"),
-        .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
-        .. Service("v3electionpb.Election", AccessRule.ByContent, "Campaign", "Proclaim", "Leader", "Observe", "Resign"),
-        .. Service("grpc.health.v1.Health", AccessRule.Everybody, "Check", "Watch"),
-    ];
-
-    private static IEnumerable<KeyValuePair<string, AccessRule>> Service(string service, AccessRule rule, params string[] methods) =>
-        methods.Select(method => KeyValuePair.Create($"/{service}/{method}", rule));
+    private static IEnumerable<KeyValuePair<string, AccessRule>> Service(
+        string service,
+        AccessRule rule,
+        params string[] methods
+    ) => methods.Select(method => KeyValuePair.Create($"/{service}/{method}", rule));
 }

@@ -10,7 +10,9 @@ internal static class CallClient
 {
     private const string Bearer = "Bearer ";
 
-    /// <summary>Checks that the client may make a call. Afterwards <see cref="Store"/> returns the store for that client.</summary>
+    /// <summary>
+    /// Checks that the client may make a call. Afterwards <see cref="Store"/> returns the store for that client.
+    /// </summary>
     /// <exception cref="KvException">The client may not make the call.</exception>
     internal static ValueTask AdmitAsync(this GuardedStore guarded, ServerCallContext context, bool isLong)
     {
@@ -20,15 +22,20 @@ internal static class CallClient
     }
 
     /// <summary>Returns the HTTP request of the call.</summary>
-    internal static HttpContext Http(this ServerCallContext context) => context is GatewayCall gateway ? gateway.Http : context.GetHttpContext();
+    internal static HttpContext Http(this ServerCallContext context) =>
+        context is GatewayCall gateway ? gateway.Http : context.GetHttpContext();
 
     /// <summary>Returns the store for the call's client.</summary>
-    internal static CallerStore Store(this ServerCallContext context) => (CallerStore)context.UserState[typeof(CallerStore)];
+    internal static CallerStore Store(this ServerCallContext context) =>
+        (CallerStore)context.UserState[typeof(CallerStore)];
 
     /// <summary>Whether the client wants an error instead of silence when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => Header(context, "hasleader") == "true";
 
-    /// <summary>Returns the end of the call's stream. The client gets its reason when the call ends with an <see cref="OperationCanceledException"/>.</summary>
+    /// <summary>
+    /// Returns the end of the call's stream. The client gets its reason when the call ends with an
+    /// <see cref="OperationCanceledException"/>.
+    /// </summary>
     internal static StreamEnd Begin(this StreamEnds ends, ServerCallContext context)
     {
         var end = ends.Begin(context.RequiresLeader(), context.CancellationToken);
@@ -40,8 +47,15 @@ internal static class CallClient
     internal static KvException? EndReason(this ServerCallContext context) =>
         context.UserState.TryGetValue(typeof(StreamEnd), out var end) ? ((StreamEnd)end).Reason() : null;
 
-    /// <summary>Returns null when the caller may watch <paramref name="range"/>, else the reason in the text that clients look for.</summary>
-    internal static async ValueTask<string?> WatchRefusalAsync(this CallerStore store, KeyRange range, CancellationToken cancellation)
+    /// <summary>
+    /// Returns null when the caller may watch <paramref name="range"/>, else the reason in the text that clients look
+    /// for.
+    /// </summary>
+    internal static async ValueTask<string?> WatchRefusalAsync(
+        this CallerStore store,
+        KeyRange range,
+        CancellationToken cancellation
+    )
     {
         try
         {
@@ -55,29 +69,46 @@ internal static class CallClient
         }
     }
 
-    private static Credentials Shown(ServerCallContext context) => new(Token(context), CertifiedUser: CertifiedUser(context));
+    private static Credentials Shown(ServerCallContext context) =>
+        new(Token(context), CertifiedUser: CertifiedUser(context));
 
-    /// <summary>Returns the token from <c>token</c> (clients in Go and Python, jetcd) or <c>authorization</c> (dotnet-etcd, clients of the JSON gateway).</summary>
+    /// <summary>
+    /// Returns the token from <c>token</c> (clients in Go and Python, jetcd) or <c>authorization</c> (dotnet-etcd,
+    /// clients of the JSON gateway).
+    /// </summary>
     private static string? Token(ServerCallContext context)
     {
-        if (First(Header(context, "token")) is { } token) return token;
+        if (First(Header(context, "token")) is { } token)
+        {
+            return token;
+        }
+
         var value = First(Header(context, "authorization"));
-        return value is not null && value.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? value[Bearer.Length..] : value;
+        return value is not null && value.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase)
+            ? value[Bearer.Length..]
+            : value;
     }
 
     /// <summary>
-    /// Returns the user that the client's certificate names. Calls of the JSON gateway have none, because the gateway's client is not always the holder of the
-    /// certificate.
+    /// Returns the user that the client's certificate names. Calls of the JSON gateway have none, because the gateway's
+    /// client is not always the holder of the certificate.
     /// </summary>
     private static string? CertifiedUser(ServerCallContext context) =>
-        context.AuthContext.IsPeerAuthenticated && context.GetHttpContext().Connection.ClientCertificate is { } certificate
+        context.AuthContext.IsPeerAuthenticated
+        && context.GetHttpContext().Connection.ClientCertificate is { } certificate
             ? Credentials.UserOf(certificate)
             : null;
 
-    /// <summary>Returns the first value, as etcd does. Some clients, such as python-etcd3, send the token twice, and headers of one name arrive joined.</summary>
+    /// <summary>
+    /// Returns the first value, as etcd does. Some clients, such as python-etcd3, send the token twice, and headers of
+    /// one name arrive joined.
+    /// </summary>
     private static string? First(string? values) => values?.IndexOf(',') is { } end and >= 0 ? values[..end] : values;
 
-    /// <summary>Returns a header of the call, or null. <see cref="ServerCallContext.RequestHeaders"/> would copy all headers first.</summary>
+    /// <summary>
+    /// Returns a header of the call, or null. <see cref="ServerCallContext.RequestHeaders"/> would copy all headers
+    /// first.
+    /// </summary>
     private static string? Header(ServerCallContext context, string name) =>
         context is GatewayCall ? context.RequestHeaders.GetValue(name) : context.GetHttpContext().Request.Headers[name];
 }

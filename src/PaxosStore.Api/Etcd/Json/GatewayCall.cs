@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// The context of a call that came in as JSON. The token travels as in etcd's gateway, all other metadata in headers <c>Grpc-Metadata-(name)</c>. The call has
-/// no certificate, because the gateway never vouches for one.
+/// The context of a call that came in as JSON. The token travels as in etcd's gateway, all other metadata in headers
+/// <c>Grpc-Metadata-(name)</c>. The call has no certificate, because the gateway never vouches for one.
 /// </summary>
 internal sealed class GatewayCall : ServerCallContext
 {
@@ -23,15 +23,35 @@ internal sealed class GatewayCall : ServerCallContext
     /// <param name="cancellation">Fires when the client is gone.</param>
     internal GatewayCall(string method, HttpContext http, string authorization, CancellationToken cancellation)
     {
-        (_method, Http, _cancellation) = (method, http, cancellation);
+        _method = method;
+        Http = http;
+        _cancellation = cancellation;
         RequestHeadersCore = [];
-        if (authorization.Length > 0) RequestHeadersCore.Add("authorization", authorization);
+        if (authorization.Length > 0)
+        {
+            RequestHeadersCore.Add("authorization", authorization);
+        }
+
         foreach (var (name, values) in http.Request.Headers)
         {
-            if (!name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase) || name.EndsWith("-bin", StringComparison.OrdinalIgnoreCase)) continue;
+            if (
+                !name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase)
+                || name.EndsWith("-bin", StringComparison.OrdinalIgnoreCase)
+            )
+            {
+                continue;
+            }
+
             var key = name[MetadataPrefix.Length..].ToLowerInvariant();
-            if (key.Length == 0) continue;
-            foreach (var value in values) RequestHeadersCore.Add(key, value ?? "");
+            if (key.Length == 0)
+            {
+                continue;
+            }
+
+            foreach (var value in values)
+            {
+                RequestHeadersCore.Add(key, value ?? "");
+            }
         }
     }
 
@@ -39,12 +59,13 @@ internal sealed class GatewayCall : ServerCallContext
 
     protected override string HostCore => Http.Request.Host.Value ?? "";
 
-    protected override string PeerCore => Http.Connection.RemoteIpAddress switch
-    {
-        null => "unknown",
-        { AddressFamily: AddressFamily.InterNetworkV6 } v6 => $"ipv6:[{v6}]:{Http.Connection.RemotePort}",
-        var v4 => $"ipv4:{v4}:{Http.Connection.RemotePort}",
-    };
+    protected override string PeerCore =>
+        Http.Connection.RemoteIpAddress switch
+        {
+            null => "unknown",
+            { AddressFamily: AddressFamily.InterNetworkV6 } v6 => $"ipv6:[{v6}]:{Http.Connection.RemotePort}",
+            var v4 => $"ipv4:{v4}:{Http.Connection.RemotePort}",
+        };
 
     protected override DateTime DeadlineCore => DateTime.MaxValue;
 
@@ -60,7 +81,8 @@ internal sealed class GatewayCall : ServerCallContext
 
     protected override AuthContext AuthContextCore { get; } = new(null, []);
 
-    protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) => throw new NotSupportedException();
+    protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
+        throw new NotSupportedException();
 
     // JSON replies have no place for gRPC's headers.
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;

@@ -6,25 +6,28 @@ using Microsoft.AspNetCore.WebUtilities;
 
 namespace PaxosStore.Api.Etcd.Json;
 
-/// <summary>Writes errors as the gateway of etcd 3.4 and 3.5 does. Later gateways use a subset of these fields.</summary>
+/// <summary>
+/// Writes errors as the gateway of etcd 3.4 and 3.5 does. Later gateways use a subset of these fields.
+/// </summary>
 internal static class GatewayErrors
 {
     /// <summary>Returns the HTTP status for a gRPC status.</summary>
-    internal static int HttpCode(StatusCode code) => code switch
-    {
-        StatusCode.OK => 200,
-        StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => 400,
-        StatusCode.Unauthenticated => 401,
-        StatusCode.PermissionDenied => 403,
-        StatusCode.NotFound => 404,
-        StatusCode.Cancelled => 408,
-        StatusCode.AlreadyExists or StatusCode.Aborted => 409,
-        StatusCode.ResourceExhausted => 429,
-        StatusCode.Unimplemented => 501,
-        StatusCode.Unavailable => 503,
-        StatusCode.DeadlineExceeded => 504,
-        _ => 500,
-    };
+    internal static int HttpCode(StatusCode code) =>
+        code switch
+        {
+            StatusCode.OK => 200,
+            StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => 400,
+            StatusCode.Unauthenticated => 401,
+            StatusCode.PermissionDenied => 403,
+            StatusCode.NotFound => 404,
+            StatusCode.Cancelled => 408,
+            StatusCode.AlreadyExists or StatusCode.Aborted => 409,
+            StatusCode.ResourceExhausted => 429,
+            StatusCode.Unimplemented => 501,
+            StatusCode.Unavailable => 503,
+            StatusCode.DeadlineExceeded => 504,
+            _ => 500,
+        };
 
     /// <summary>Writes the whole response to a failed call.</summary>
     internal static void WriteCall(IBufferWriter<byte> to, Status status)
@@ -46,8 +49,16 @@ internal static class GatewayErrors
     }
 
     /// <summary>Returns the error for a message that is too large.</summary>
-    internal static RpcException TooLarge(long bytes, long most) => new(new Status(
-        StatusCode.ResourceExhausted, string.Create(CultureInfo.InvariantCulture, $"grpc: received message larger than max ({bytes} vs. {most})")));
+    internal static RpcException TooLarge(long bytes, long most) =>
+        new(
+            new Status(
+                StatusCode.ResourceExhausted,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"grpc: received message larger than max ({bytes} vs. {most})"
+                )
+            )
+        );
 
     private static void Write(IBufferWriter<byte> to, string text) => Encoding.ASCII.GetBytes(text, to);
 }

@@ -8,9 +8,16 @@ using Microsoft.AspNetCore.Http;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// The two bodies of a call: reads requests from one pipe and writes replies to another. The pipes belong to an HTTP request or to a WebSocket.
+/// The two bodies of a call: reads requests from one pipe and writes replies to another. The pipes belong to an HTTP
+/// request or to a WebSocket.
 /// </summary>
-internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWriter output, GatewayCall call, int maxMessageBytes)
+internal sealed class GatewayExchange(
+    HttpContext http,
+    PipeReader input,
+    PipeWriter output,
+    GatewayCall call,
+    int maxMessageBytes
+)
 {
     // JSON is longer than protobuf, but near the limit less than twice as long.
     private readonly JsonValues _values = new(input, 2L * maxMessageBytes);
@@ -23,7 +30,8 @@ internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWr
     /// <exception cref="JsonShapeException">The request can't be parsed.</exception>
     /// <exception cref="RpcException">The request is too large.</exception>
     /// <exception cref="OperationCanceledException">The client is gone, or the read was cancelled.</exception>
-    internal async ValueTask<TRequest?> ReadAsync<TRequest>(CancellationToken cancellation) where TRequest : class
+    internal async ValueTask<TRequest?> ReadAsync<TRequest>(CancellationToken cancellation)
+        where TRequest : class
     {
         TRequest? message = null;
         try
@@ -34,8 +42,12 @@ internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWr
                     message = Activator.CreateInstance<TRequest>();
                     JsonReader.Read(json, (IMessage)message);
                 },
-                cancellation);
-            if (!found) return null;
+                cancellation
+            );
+            if (!found)
+            {
+                return null;
+            }
         }
         catch (JsonTooLargeException e)
         {
@@ -43,7 +55,8 @@ internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWr
         }
         catch (IOException e)
         {
-            // The body broke off or violates HTTP. The connection can't be used again, because the start of the next request is unknown.
+            // The body broke off or violates HTTP. The connection can't be used again, because the start of the next
+            // request is unknown.
             _broken = true;
             LastRequest();
             http.Abort();
@@ -73,9 +86,17 @@ internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWr
     /// <summary>Begins a stream of replies, unless it has begun.</summary>
     internal void Begin(int httpCode = StatusCodes.Status200OK)
     {
-        if (Begun) return;
+        if (Begun)
+        {
+            return;
+        }
+
         Begun = true;
-        if (http.Response.HasStarted) return;
+        if (http.Response.HasStarted)
+        {
+            return;
+        }
+
         http.Response.StatusCode = httpCode;
         http.Response.ContentType = "application/json";
     }
@@ -101,14 +122,18 @@ internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWr
     }
 
     /// <summary>
-    /// Skips the received bytes of the body that the call has not read. The web server does so itself, but fails when the client goes away in the meantime.
+    /// Skips the received bytes of the body that the call has not read. The web server does so itself, but fails when
+    /// the client goes away in the meantime.
     /// </summary>
     internal void End()
     {
         while (!_broken && input.TryRead(out var rest))
         {
             input.AdvanceTo(rest.Buffer.End);
-            if (rest.IsCompleted) return;
+            if (rest.IsCompleted)
+            {
+                return;
+            }
         }
     }
 
@@ -119,7 +144,10 @@ internal sealed class GatewayExchange(HttpContext http, PipeReader input, PipeWr
     internal async ValueTask FlushAsync(CancellationToken cancellation)
     {
         var flushed = await output.FlushAsync(cancellation);
-        if (flushed.IsCompleted) throw new OperationCanceledException("The client reads no more.");
+        if (flushed.IsCompleted)
+        {
+            throw new OperationCanceledException("The client reads no more.");
+        }
     }
 
     private async Task SendAsync(int httpCode, ArrayBufferWriter<byte> body)

@@ -16,7 +16,8 @@ internal delegate Task GatewayMethod(GatewayExchange exchange);
 internal delegate ValueTask StreamFlush(CancellationToken cancellation);
 
 /// <summary>
-/// The methods of all bound services, callable within this process. Each call passes the same interceptors as over gRPC, so both ways have the same checks.
+/// The methods of all bound services, callable within this process. Each call passes the same interceptors as over
+/// gRPC, so both ways have the same checks.
 /// </summary>
 internal sealed class GatewayMethods : ServiceBinderBase
 {
@@ -25,10 +26,22 @@ internal sealed class GatewayMethods : ServiceBinderBase
     // Innermost first.
     private readonly Interceptor[] _interceptors;
 
-    public GatewayMethods(IEnumerable<IBoundService> services, IOptions<GrpcServiceOptions> options, IServiceProvider provider)
+    public GatewayMethods(
+        IEnumerable<IBoundService> services,
+        IOptions<GrpcServiceOptions> options,
+        IServiceProvider provider
+    )
     {
-        _interceptors = [.. options.Value.Interceptors.Select(registered => (Interceptor)provider.GetRequiredService(registered.Type)).Reverse()];
-        foreach (var service in services) service.Bind(this);
+        _interceptors =
+        [
+            .. options
+                .Value.Interceptors.Select(registered => (Interceptor)provider.GetRequiredService(registered.Type))
+                .Reverse(),
+        ];
+        foreach (var service in services)
+        {
+            service.Bind(this);
+        }
     }
 
     /// <summary>Full names, without a leading slash.</summary>
@@ -39,7 +52,10 @@ internal sealed class GatewayMethods : ServiceBinderBase
         _byName.GetValueOrDefault(name) ?? throw new InvalidOperationException($"No service has the method {name}.");
 
     /// <inheritdoc/>
-    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler)
+    public override void AddMethod<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        UnaryServerMethod<TRequest, TResponse>? handler
+    )
     {
         ArgumentNullException.ThrowIfNull(method);
         var call = handler ?? throw new ArgumentNullException(nameof(handler));
@@ -51,50 +67,77 @@ internal sealed class GatewayMethods : ServiceBinderBase
 
         Add(method, async exchange =>
         {
-            var request = await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken) ?? Activator.CreateInstance<TRequest>();
+            var request = await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken)
+                ?? Activator.CreateInstance<TRequest>();
             await exchange.ReplyAsync((IMessage)await call(request, exchange.Call));
         });
     }
 
     /// <inheritdoc/>
-    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler)
+    public override void AddMethod<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        ServerStreamingServerMethod<TRequest, TResponse>? handler
+    )
     {
         ArgumentNullException.ThrowIfNull(method);
         var call = handler ?? throw new ArgumentNullException(nameof(handler));
         foreach (var interceptor in _interceptors)
         {
             var inner = call;
-            call = (request, writer, context) => interceptor.ServerStreamingServerHandler(request, writer, context, inner);
+            call = (request, writer, context) =>
+                interceptor.ServerStreamingServerHandler(request, writer, context, inner);
         }
 
         Add(method, async exchange =>
         {
-            var request = await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken) ?? Activator.CreateInstance<TRequest>();
-            await StreamAsync(exchange, () => call(request, new Writer<TResponse>(exchange, WriteMessage), exchange.Call));
+            var request = await exchange.ReadAsync<TRequest>(exchange.Call.CancellationToken)
+                ?? Activator.CreateInstance<TRequest>();
+            await StreamAsync(exchange, () =>
+                call(request, new Writer<TResponse>(exchange, WriteMessage), exchange.Call)
+            );
         });
     }
 
     /// <inheritdoc/>
-    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler)
+    public override void AddMethod<TRequest, TResponse>(
+        Method<TRequest, TResponse> method,
+        DuplexStreamingServerMethod<TRequest, TResponse>? handler
+    )
     {
         ArgumentNullException.ThrowIfNull(handler);
-        AddDuplex<TRequest, TResponse>(method, (reader, writer, _, context) => handler(reader, writer, context), WriteMessage);
+        AddDuplex<TRequest, TResponse>(
+            method,
+            (reader, writer, _, context) => handler(reader, writer, context),
+            WriteMessage
+        );
     }
 
-    /// <summary>Adds a method with two streams. Its handler may flush by itself, and its replies need not be generated messages.</summary>
+    /// <summary>
+    /// Adds a method with two streams. Its handler may flush by itself, and its replies need not be generated messages.
+    /// </summary>
     internal void AddDuplex<TRequest, TResponse>(
-        IMethod method, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, StreamFlush, ServerCallContext, Task> handler,
-        Action<IBufferWriter<byte>, TResponse> write)
+        IMethod method,
+        Func<
+            IAsyncStreamReader<TRequest>,
+            IServerStreamWriter<TResponse>,
+            StreamFlush,
+            ServerCallContext,
+            Task
+        > handler,
+        Action<IBufferWriter<byte>, TResponse> write
+    )
         where TRequest : class
         where TResponse : class
     {
         Add(method, async exchange =>
         {
-            DuplexStreamingServerMethod<TRequest, TResponse> call = (reader, writer, context) => handler(reader, writer, exchange.FlushAsync, context);
+            DuplexStreamingServerMethod<TRequest, TResponse> call = (reader, writer, context) =>
+                handler(reader, writer, exchange.FlushAsync, context);
             foreach (var interceptor in _interceptors)
             {
                 var inner = call;
-                call = (reader, writer, context) => interceptor.DuplexStreamingServerHandler(reader, writer, context, inner);
+                call = (reader, writer, context) =>
+                    interceptor.DuplexStreamingServerHandler(reader, writer, context, inner);
             }
 
             var requests = new Reader<TRequest>(exchange, await FirstAsync<TRequest>(exchange));
@@ -104,10 +147,12 @@ internal sealed class GatewayMethods : ServiceBinderBase
 
     private void Add(IMethod method, GatewayMethod call) => _byName.Add($"{method.ServiceName}/{method.Name}", call);
 
-    private static void WriteMessage<TResponse>(IBufferWriter<byte> to, TResponse reply) => JsonWriter.Write(to, (IMessage)reply!);
+    private static void WriteMessage<TResponse>(IBufferWriter<byte> to, TResponse reply) =>
+        JsonWriter.Write(to, (IMessage)reply!);
 
     // A call begins with its first request. If that can't be parsed, the service never sees the call.
-    private static async ValueTask<TRequest?> FirstAsync<TRequest>(GatewayExchange exchange) where TRequest : class
+    private static async ValueTask<TRequest?> FirstAsync<TRequest>(GatewayExchange exchange)
+        where TRequest : class
     {
         try
         {
@@ -133,8 +178,12 @@ internal sealed class GatewayMethods : ServiceBinderBase
         }
     }
 
-    /// <summary>The requests of a stream. As in etcd's gateway, a request that can't be parsed ends the stream as if the client had closed its side.</summary>
-    private sealed class Reader<TRequest>(GatewayExchange exchange, TRequest? first) : IAsyncStreamReader<TRequest> where TRequest : class
+    /// <summary>
+    /// The requests of a stream. As in etcd's gateway, a request that can't be parsed ends the stream as if the client
+    /// had closed its side.
+    /// </summary>
+    private sealed class Reader<TRequest>(GatewayExchange exchange, TRequest? first) : IAsyncStreamReader<TRequest>
+        where TRequest : class
     {
         private TRequest? _next = first;
         private bool _ended = first is null;
@@ -143,15 +192,25 @@ internal sealed class GatewayMethods : ServiceBinderBase
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            if (_ended) return false;
+            if (_ended)
+            {
+                return false;
+            }
+
             try
             {
                 var request = _next ?? await exchange.ReadAsync<TRequest>(cancellationToken);
                 _next = null;
                 _ended = request is null;
-                if (request is not null) Current = request;
+                if (request is not null)
+                {
+                    Current = request;
+                }
             }
-            catch (Exception e) when (e is JsonShapeException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+            catch (Exception e)
+                when (e is JsonShapeException
+                    || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested)
+                )
             {
                 _ended = true;
             }
@@ -161,7 +220,8 @@ internal sealed class GatewayMethods : ServiceBinderBase
     }
 
     /// <summary>The replies of a stream. Each is sent at once, unless the options say that more follow.</summary>
-    private sealed class Writer<TResponse>(GatewayExchange exchange, Action<IBufferWriter<byte>, TResponse> write) : IServerStreamWriter<TResponse>
+    private sealed class Writer<TResponse>(GatewayExchange exchange, Action<IBufferWriter<byte>, TResponse> write)
+        : IServerStreamWriter<TResponse>
     {
         public WriteOptions? WriteOptions { get; set; }
 
@@ -170,7 +230,9 @@ internal sealed class GatewayMethods : ServiceBinderBase
         public Task WriteAsync(TResponse message, CancellationToken cancellationToken)
         {
             exchange.Write(message, write);
-            return WriteOptions?.Flags.HasFlag(WriteFlags.BufferHint) == true ? Task.CompletedTask : exchange.FlushAsync(cancellationToken).AsTask();
+            return WriteOptions?.Flags.HasFlag(WriteFlags.BufferHint) == true
+                ? Task.CompletedTask
+                : exchange.FlushAsync(cancellationToken).AsTask();
         }
     }
 }

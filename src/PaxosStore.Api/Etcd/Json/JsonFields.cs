@@ -26,7 +26,9 @@ internal sealed class JsonFields
 
     internal static JsonFields Of(MessageDescriptor message) => Known.GetOrAdd(message, static m => new JsonFields(m));
 
-    /// <summary>Returns the field with that name, as in the proto file or in camel case; null when there is none.</summary>
+    /// <summary>
+    /// Returns the field with that name, as in the proto file or in camel case; null when there is none.
+    /// </summary>
     internal JsonField? Find(string name) => _byName.GetValueOrDefault(name);
 }
 
@@ -39,13 +41,14 @@ internal sealed class JsonField(FieldDescriptor descriptor)
     internal byte[] Label { get; } = Encoding.UTF8.GetBytes($"\"{descriptor.Name}\":");
 
     /// <summary>Go's name for the type of a value, for errors that contain it.</summary>
-    internal string GoType { get; } = descriptor.FieldType switch
-    {
-        FieldType.Bytes => "[]uint8",
-        FieldType.Message => "map[string]json.RawMessage",
-        FieldType.Enum => GoName(descriptor.EnumType),
-        _ => descriptor.FieldType.ToString().ToLowerInvariant(),
-    };
+    internal string GoType { get; } =
+        descriptor.FieldType switch
+        {
+            FieldType.Bytes => "[]uint8",
+            FieldType.Message => "map[string]json.RawMessage",
+            FieldType.Enum => GoName(descriptor.EnumType),
+            _ => descriptor.FieldType.ToString().ToLowerInvariant(),
+        };
 
     // Nested types: package.Outer_Inner.
     private static string GoName(EnumDescriptor type)

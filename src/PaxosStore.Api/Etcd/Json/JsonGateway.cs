@@ -16,30 +16,66 @@ internal sealed class JsonGateway
     public JsonGateway(GatewayMethods methods, IOptions<EtcdApiOptions> options)
     {
         _maxMessageBytes = options.Value.MaxReceiveBytes;
-        _routes = GatewayRoutes.All.ToFrozenDictionary(route => route.Key, route => ("/" + route.Value, methods[route.Value]), StringComparer.Ordinal);
+        _routes = GatewayRoutes.All.ToFrozenDictionary(
+            route => route.Key,
+            route => ("/" + route.Value, methods[route.Value]),
+            StringComparer.Ordinal
+        );
     }
 
     /// <summary>Serves a request whose path, below the version, is <paramref name="path"/>.</summary>
     internal Task ServeAsync(HttpContext http, string path)
     {
-        if (!_routes.TryGetValue(path, out var route)) return PlainText.WriteAsync(http, StatusCodes.Status404NotFound, "Not Found");
-
-        // Each value of the body has its own limit. The body as a whole has none, so a stream of requests may go on for ever.
-        if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size) size.MaxRequestBodySize = null;
-        if (http.WebSockets.IsWebSocketRequest)
+        if (!_routes.TryGetValue(path, out var route))
         {
-            return WebSocketBridge.RunAsync(
-                http, 2L * _maxMessageBytes, (input, output, authorization, cancellation) => CallAsync(http, route, input, output, authorization, cancellation));
+            return PlainText.WriteAsync(http, StatusCodes.Status404NotFound, "Not Found");
         }
 
-        if (!HttpMethods.IsPost(http.Request.Method)) return PlainText.WriteAsync(http, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed");
-        return CallAsync(http, route, http.Request.BodyReader, http.Response.BodyWriter, http.Request.Headers.Authorization.ToString(), http.RequestAborted);
+        // Each value of the body has its own limit. The body as a whole has none, so a stream of requests may go on for
+        // ever.
+        if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
+        {
+            size.MaxRequestBodySize = null;
+        }
+
+        if (http.WebSockets.IsWebSocketRequest)
+        {
+            return WebSocketBridge.RunAsync(http, 2L * _maxMessageBytes, (input, output, authorization, cancellation) =>
+                CallAsync(http, route, input, output, authorization, cancellation)
+            );
+        }
+
+        if (!HttpMethods.IsPost(http.Request.Method))
+        {
+            return PlainText.WriteAsync(http, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed");
+        }
+
+        return CallAsync(
+            http,
+            route,
+            http.Request.BodyReader,
+            http.Response.BodyWriter,
+            http.Request.Headers.Authorization.ToString(),
+            http.RequestAborted
+        );
     }
 
     private async Task CallAsync(
-        HttpContext http, (string Name, GatewayMethod Method) route, PipeReader input, PipeWriter output, string authorization, CancellationToken cancellation)
+        HttpContext http,
+        (string Name, GatewayMethod Method) route,
+        PipeReader input,
+        PipeWriter output,
+        string authorization,
+        CancellationToken cancellation
+    )
     {
-        var exchange = new GatewayExchange(http, input, output, new GatewayCall(route.Name, http, authorization, cancellation), _maxMessageBytes);
+        var exchange = new GatewayExchange(
+            http,
+            input,
+            output,
+            new GatewayCall(route.Name, http, authorization, cancellation),
+            _maxMessageBytes
+        );
         try
         {
             try

@@ -13,12 +13,14 @@ namespace PaxosStore.Api.Etcd.Json;
 internal sealed class JsonShapeException(string message) : Exception(message);
 
 /// <summary>
-/// Reads messages as etcd's gateway does: names as in the proto file or in camel case, numbers bare or as strings, enums by name or number, bytes in standard
-/// base64. <c>null</c> leaves a field as it is. The last of several equal names counts. Unknown names are ignored.
+/// Reads messages as etcd's gateway does: names as in the proto file or in camel case, numbers bare or as strings,
+/// enums by name or number, bytes in standard base64. <c>null</c> leaves a field as it is. The last of several equal
+/// names counts. Unknown names are ignored.
 /// </summary>
 internal static class JsonReader
 {
-    // Deeper than any transaction that passes the checks. protobuf's parser stops at 100 nested messages, each of which takes two levels of JSON.
+    // Deeper than any transaction that passes the checks. protobuf's parser stops at 100 nested messages, each of which
+    // takes two levels of JSON.
     private static readonly JsonReaderOptions Options = new() { MaxDepth = 256 };
 
     /// <summary>Fills <paramref name="message"/> from one JSON value.</summary>
@@ -28,7 +30,10 @@ internal static class JsonReader
         var reader = new Utf8JsonReader(json, Options);
         try
         {
-            if (reader.Read()) ReadMessage(ref reader, message);
+            if (reader.Read())
+            {
+                ReadMessage(ref reader, message);
+            }
         }
         catch (JsonException e)
         {
@@ -43,31 +48,63 @@ internal static class JsonReader
 
     private static void ReadMessage(ref Utf8JsonReader reader, IMessage message)
     {
-        if (reader.TokenType == JsonTokenType.Null) return;
-        if (reader.TokenType != JsonTokenType.StartObject) throw Mismatch(ref reader, "map[string]json.RawMessage");
+        if (reader.TokenType == JsonTokenType.Null)
+        {
+            return;
+        }
+
+        if (reader.TokenType != JsonTokenType.StartObject)
+        {
+            throw Mismatch(ref reader, "map[string]json.RawMessage");
+        }
+
         var fields = JsonFields.Of(message.Descriptor);
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             var field = fields.Find(reader.GetString()!);
             reader.Read();
-            if (field is null) reader.Skip();
-            else if (field.Descriptor.IsRepeated) ReadList(ref reader, field, (IList)field.Descriptor.Accessor.GetValue(message));
-            else if (ReadValue(ref reader, field) is { } value) field.Descriptor.Accessor.SetValue(message, value);
+            if (field is null)
+            {
+                reader.Skip();
+            }
+            else if (field.Descriptor.IsRepeated)
+            {
+                ReadList(ref reader, field, (IList)field.Descriptor.Accessor.GetValue(message));
+            }
+            else if (ReadValue(ref reader, field) is { } value)
+            {
+                field.Descriptor.Accessor.SetValue(message, value);
+            }
         }
     }
 
     private static void ReadList(ref Utf8JsonReader reader, JsonField field, IList list)
     {
-        if (reader.TokenType == JsonTokenType.Null) return;
-        if (reader.TokenType != JsonTokenType.StartArray) throw Mismatch(ref reader, "[]json.RawMessage");
+        if (reader.TokenType == JsonTokenType.Null)
+        {
+            return;
+        }
+
+        if (reader.TokenType != JsonTokenType.StartArray)
+        {
+            throw Mismatch(ref reader, "[]json.RawMessage");
+        }
+
         list.Clear();
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray) list.Add(ReadValue(ref reader, field) ?? Zero(field.Descriptor));
+        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+        {
+            list.Add(ReadValue(ref reader, field) ?? Zero(field.Descriptor));
+        }
     }
 
     /// <summary>Reads one value; null for JSON's <c>null</c>.</summary>
     private static object? ReadValue(ref Utf8JsonReader reader, JsonField field)
     {
-        if (reader.TokenType == JsonTokenType.Null) return null;
+        if (reader.TokenType == JsonTokenType.Null)
+        {
+            return null;
+        }
+
         switch (field.Descriptor.FieldType)
         {
             case FieldType.Message:
@@ -75,11 +112,17 @@ internal static class JsonReader
                 ReadMessage(ref reader, message);
                 return message;
             case FieldType.Bytes:
-                return reader.TokenType == JsonTokenType.String ? FromBase64(reader.GetString()!) : throw Mismatch(ref reader, field.GoType);
+                return reader.TokenType == JsonTokenType.String
+                    ? FromBase64(reader.GetString()!)
+                    : throw Mismatch(ref reader, field.GoType);
             case FieldType.String:
-                return reader.TokenType == JsonTokenType.String ? reader.GetString() : throw Mismatch(ref reader, field.GoType);
+                return reader.TokenType == JsonTokenType.String
+                    ? reader.GetString()
+                    : throw Mismatch(ref reader, field.GoType);
             case FieldType.Bool:
-                return reader.TokenType is JsonTokenType.True or JsonTokenType.False ? reader.GetBoolean() : throw Mismatch(ref reader, field.GoType);
+                return reader.TokenType is JsonTokenType.True or JsonTokenType.False
+                    ? reader.GetBoolean()
+                    : throw Mismatch(ref reader, field.GoType);
             case FieldType.Enum when reader.TokenType == JsonTokenType.String:
                 return Choice(reader.GetString()!, field);
             default:
@@ -89,26 +132,65 @@ internal static class JsonReader
 
     private static object? Number(ref Utf8JsonReader reader, JsonField field)
     {
-        if (reader.TokenType is not (JsonTokenType.Number or JsonTokenType.String)) throw Mismatch(ref reader, field.GoType);
-        var text = reader.TokenType == JsonTokenType.String
-            ? reader.GetString()!.Trim(' ', '\t', '\r', '\n')
-            : Encoding.ASCII.GetString(reader.HasValueSequence ? reader.ValueSequence.ToArray() : reader.ValueSpan);
+        if (reader.TokenType is not (JsonTokenType.Number or JsonTokenType.String))
+        {
+            throw Mismatch(ref reader, field.GoType);
+        }
+
+        var text =
+            reader.TokenType == JsonTokenType.String
+                ? reader.GetString()!.Trim(' ', '\t', '\r', '\n')
+                : Encoding.ASCII.GetString(reader.HasValueSequence ? reader.ValueSequence.ToArray() : reader.ValueSpan);
         if (reader.TokenType == JsonTokenType.String)
         {
-            if (text == "null") return null;
-            if (text.Length == 0) throw new JsonShapeException("unexpected end of JSON input");
-            if (text[0] != '-' && !char.IsAsciiDigit(text[0])) throw new JsonShapeException($"invalid character {Quoted(text)} looking for beginning of value");
+            if (text == "null")
+            {
+                return null;
+            }
+
+            if (text.Length == 0)
+            {
+                throw new JsonShapeException("unexpected end of JSON input");
+            }
+
+            if (text[0] != '-' && !char.IsAsciiDigit(text[0]))
+            {
+                throw new JsonShapeException($"invalid character {Quoted(text)} looking for beginning of value");
+            }
         }
 
         object? number = field.Descriptor.FieldType switch
         {
-            FieldType.Int64 => long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n) ? n : null,
-            FieldType.UInt64 => ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : null,
-            FieldType.Int32 or FieldType.Enum => int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n) ? n : null,
-            FieldType.UInt32 => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : null,
-            _ => throw new NotSupportedException($"The JSON gateway does not read fields of the type of {field.Descriptor.FullName}."),
+            FieldType.Int64 => long.TryParse(
+                text,
+                NumberStyles.AllowLeadingSign,
+                CultureInfo.InvariantCulture,
+                out var n
+            )
+                ? n
+                : null,
+            FieldType.UInt64 => ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n)
+                ? n
+                : null,
+            FieldType.Int32 or FieldType.Enum => int.TryParse(
+                text,
+                NumberStyles.AllowLeadingSign,
+                CultureInfo.InvariantCulture,
+                out var n
+            )
+                ? n
+                : null,
+            FieldType.UInt32 => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n)
+                ? n
+                : null,
+            _ => throw new NotSupportedException(
+                $"The JSON gateway does not read fields of the type of {field.Descriptor.FullName}."
+            ),
         };
-        return number ?? throw new JsonShapeException($"json: cannot unmarshal number {text} into Go value of type {field.GoType}");
+        return number
+            ?? throw new JsonShapeException(
+                $"json: cannot unmarshal number {text} into Go value of type {field.GoType}"
+            );
     }
 
     // Unboxing turns the number into the enum.
@@ -120,28 +202,34 @@ internal static class JsonReader
     {
         var bytes = new byte[Base64.GetMaxDecodedFromUtf8Length(text.Length)];
         if (Convert.TryFromBase64String(text, bytes, out var written) && !text.AsSpan().ContainsAny(" \t"))
+        {
             return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, written));
+        }
+
         var good = text.AsSpan().IndexOfAnyExcept(Base64Text);
         throw new JsonShapeException($"illegal base64 data at input byte {Math.Max(0, good)}");
     }
 
-    private static readonly SearchValues<char> Base64Text = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=\r\n");
+    private static readonly SearchValues<char> Base64Text = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=\r\n"
+    );
 
     private static string Quoted(string text) => text[0] == '\'' ? "'\\''" : $"'{text[0]}'";
 
     private static IMessage Empty(MessageDescriptor type) => type.Parser.ParseFrom(ByteString.Empty);
 
-    private static object Zero(FieldDescriptor field) => field.FieldType switch
-    {
-        FieldType.Message => Empty(field.MessageType),
-        FieldType.Bytes => ByteString.Empty,
-        FieldType.String => "",
-        FieldType.Bool => false,
-        FieldType.Int64 => 0L,
-        FieldType.UInt64 => 0UL,
-        FieldType.UInt32 => 0U,
-        _ => 0,
-    };
+    private static object Zero(FieldDescriptor field) =>
+        field.FieldType switch
+        {
+            FieldType.Message => Empty(field.MessageType),
+            FieldType.Bytes => ByteString.Empty,
+            FieldType.String => "",
+            FieldType.Bool => false,
+            FieldType.Int64 => 0L,
+            FieldType.UInt64 => 0UL,
+            FieldType.UInt32 => 0U,
+            _ => 0,
+        };
 
     private static JsonShapeException Mismatch(ref Utf8JsonReader reader, string goType)
     {

@@ -10,8 +10,8 @@ internal sealed class JsonTooLargeException(long bytes) : Exception
 }
 
 /// <summary>
-/// Splits a body into its JSON values and looks at every byte once. It only finds the end of each value; the parser checks the rest. It holds one value at a
-/// time, and no more of it than the limit.
+/// Splits a body into its JSON values and looks at every byte once. It only finds the end of each value; the parser
+/// checks the rest. It holds one value at a time, and no more of it than the limit.
 /// </summary>
 internal sealed class JsonValues(PipeReader input, long maxBytes)
 {
@@ -29,23 +29,34 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
     /// <exception cref="OperationCanceledException"><paramref name="cancellation"/> fired.</exception>
     internal async ValueTask<bool> ReadAsync(Action<ReadOnlySequence<byte>> take, CancellationToken cancellation)
     {
-        // The web server must be able to use its reader afterwards. A read cancelled by a token would prevent that, so this one is woken instead.
+        // The web server must be able to use its reader afterwards. A read cancelled by a token would prevent that, so
+        // this one is woken instead.
         await using var stop = cancellation.UnsafeRegister(static reader => Wake((PipeReader)reader!), input);
         var scanned = 0L;
         while (true)
         {
             var read = await input.ReadAsync(CancellationToken.None);
             var buffer = read.Buffer;
-            if (scanned == 0) buffer = SkipBlanks(buffer);
+            if (scanned == 0)
+            {
+                buffer = SkipBlanks(buffer);
+            }
+
             var end = Scan(buffer.Slice(scanned));
             var length = end < 0 ? buffer.Length : scanned + end;
             if (read.IsCanceled || length > maxBytes)
             {
                 input.AdvanceTo(buffer.End);
-                throw read.IsCanceled ? new OperationCanceledException(cancellation) : new JsonTooLargeException(length);
+                throw read.IsCanceled
+                    ? new OperationCanceledException(cancellation)
+                    : new JsonTooLargeException(length);
             }
 
-            if (end < 0 && read.IsCompleted && _bare && buffer.Length > 0) end = buffer.Length - scanned;
+            if (end < 0 && read.IsCompleted && _bare && buffer.Length > 0)
+            {
+                end = buffer.Length - scanned;
+            }
+
             if (end >= 0)
             {
                 Reset();
@@ -64,7 +75,11 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
 
             scanned = buffer.Length;
             input.AdvanceTo(buffer.Start, buffer.End);
-            if (!read.IsCompleted) continue;
+            if (!read.IsCompleted)
+            {
+                continue;
+            }
+
             return scanned == 0 ? false : throw new JsonShapeException("unexpected EOF");
         }
     }
@@ -98,8 +113,15 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
             var span = segment.Span;
             for (var i = 0; i < span.Length; i++)
             {
-                if (_bare && Boundaries.Contains(span[i])) return position + i;
-                if (Ends(span[i])) return position + i + 1;
+                if (_bare && Boundaries.Contains(span[i]))
+                {
+                    return position + i;
+                }
+
+                if (Ends(span[i]))
+                {
+                    return position + i + 1;
+                }
             }
 
             position += span.Length;
@@ -108,30 +130,55 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
         return -1;
     }
 
-    // Whether the value ends with this byte. A value without brackets or quotation marks is bare: it ends before the next blank or value.
+    // Whether the value ends with this byte. A value without brackets or quotation marks is bare: it ends before the
+    // next blank or value.
     private bool Ends(byte next)
     {
         if (_inString)
         {
-            if (_escaped) _escaped = false;
-            else if (next == '\\') _escaped = true;
-            else if (next == '"') _inString = false;
+            if (_escaped)
+            {
+                _escaped = false;
+            }
+            else if (next == '\\')
+            {
+                _escaped = true;
+            }
+            else if (next == '"')
+            {
+                _inString = false;
+            }
+
             return !_inString && !_nested;
         }
 
         switch (next)
         {
-            case (byte)'"': _inString = true; return false;
+            case (byte)'"':
+                _inString = true;
+                return false;
             case (byte)'{' or (byte)'[':
                 _nested = true;
                 _depth++;
                 return false;
-            case (byte)'}' or (byte)']' when _nested: return --_depth == 0;
+            case (byte)'}' or (byte)']' when _nested:
+                return --_depth == 0;
             default:
-                if (!_nested) _bare = true;
+                if (!_nested)
+                {
+                    _bare = true;
+                }
+
                 return false;
         }
     }
 
-    private void Reset() => (_inString, _escaped, _nested, _bare, _depth) = (false, false, false, false, 0);
+    private void Reset()
+    {
+        _inString = false;
+        _escaped = false;
+        _nested = false;
+        _bare = false;
+        _depth = 0;
+    }
 }

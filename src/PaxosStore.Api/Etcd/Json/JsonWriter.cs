@@ -9,14 +9,15 @@ using Google.Protobuf.Reflection;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// Writes messages byte for byte as etcd's gateway does: names as in the proto file, 64-bit numbers as strings, enums by name, bytes in base64. It leaves out
-/// unset fields and blanks.
+/// Writes messages byte for byte as etcd's gateway does: names as in the proto file, 64-bit numbers as strings, enums
+/// by name, bytes in base64. It leaves out unset fields and blanks.
 /// </summary>
 internal static class JsonWriter
 {
     private static readonly SearchValues<char> Escaped = SearchValues.Create(
-        "\"\\<>&\u2028\u2029\u0000\u0001\u0002\u0003\u0004\u0005\u0006\u0007\b\t\n\u000B\f\r\u000E\u000F" +
-        "\u0010\u0011\u0012\u0013\u0014\u0015\u0016\u0017\u0018\u0019\u001A\u001B\u001C\u001D\u001E\u001F");
+        "\"\\<>&\u2028\u2029\u0000\u0001\u0002\u0003\u0004\u0005\u0006\u0007\b\t\n\u000B\f\r\u000E\u000F"
+            + "\u0010\u0011\u0012\u0013\u0014\u0015\u0016\u0017\u0018\u0019\u001A\u001B\u001C\u001D\u001E\u001F"
+    );
 
     internal static void Write(IBufferWriter<byte> to, IMessage message)
     {
@@ -24,13 +25,27 @@ internal static class JsonWriter
         var first = true;
         foreach (var field in JsonFields.Of(message.Descriptor).InOrder)
         {
-            if (!IsSet(field.Descriptor, message)) continue;
-            if (!first) to.Write(","u8);
+            if (!IsSet(field.Descriptor, message))
+            {
+                continue;
+            }
+
+            if (!first)
+            {
+                to.Write(","u8);
+            }
+
             first = false;
             to.Write(field.Label);
             var value = field.Descriptor.Accessor.GetValue(message);
-            if (field.Descriptor.IsRepeated) WriteList(to, field.Descriptor, (IList)value);
-            else WriteValue(to, field.Descriptor, value);
+            if (field.Descriptor.IsRepeated)
+            {
+                WriteList(to, field.Descriptor, (IList)value);
+            }
+            else
+            {
+                WriteValue(to, field.Descriptor, value);
+            }
         }
 
         to.Write("}"u8);
@@ -54,9 +69,17 @@ internal static class JsonWriter
 
     private static bool IsSet(FieldDescriptor field, IMessage message)
     {
-        if (field.ContainingOneof is { } oneof) return oneof.Accessor.GetCaseFieldDescriptor(message) == field;
+        if (field.ContainingOneof is { } oneof)
+        {
+            return oneof.Accessor.GetCaseFieldDescriptor(message) == field;
+        }
+
         var value = field.Accessor.GetValue(message);
-        if (field.IsRepeated) return ((IList)value).Count > 0;
+        if (field.IsRepeated)
+        {
+            return ((IList)value).Count > 0;
+        }
+
         return value switch
         {
             null => false,
@@ -77,7 +100,11 @@ internal static class JsonWriter
         to.Write("["u8);
         for (var i = 0; i < values.Count; i++)
         {
-            if (i > 0) to.Write(","u8);
+            if (i > 0)
+            {
+                to.Write(","u8);
+            }
+
             WriteValue(to, field, values[i]!);
         }
 
@@ -88,21 +115,44 @@ internal static class JsonWriter
     {
         switch (value)
         {
-            case IMessage message: Write(to, message); break;
-            case ByteString bytes: WriteBytes(to, bytes.Span); break;
-            case string text: WriteText(to, text); break;
-            case bool flag: to.Write(flag ? "true"u8 : "false"u8); break;
-            case long or ulong: WriteAscii(to, string.Create(CultureInfo.InvariantCulture, $"\"{value}\"")); break;
-            case Enum choice: WriteChoice(to, field, Convert.ToInt32(choice, CultureInfo.InvariantCulture)); break;
-            case int or uint: WriteAscii(to, string.Create(CultureInfo.InvariantCulture, $"{value}")); break;
-            default: throw new NotSupportedException($"The JSON gateway does not write fields of the type of {field.FullName}.");
+            case IMessage message:
+                Write(to, message);
+                break;
+            case ByteString bytes:
+                WriteBytes(to, bytes.Span);
+                break;
+            case string text:
+                WriteText(to, text);
+                break;
+            case bool flag:
+                to.Write(flag ? "true"u8 : "false"u8);
+                break;
+            case long or ulong:
+                WriteAscii(to, string.Create(CultureInfo.InvariantCulture, $"\"{value}\""));
+                break;
+            case Enum choice:
+                WriteChoice(to, field, Convert.ToInt32(choice, CultureInfo.InvariantCulture));
+                break;
+            case int or uint:
+                WriteAscii(to, string.Create(CultureInfo.InvariantCulture, $"{value}"));
+                break;
+            default:
+                throw new NotSupportedException(
+                    $"The JSON gateway does not write fields of the type of {field.FullName}."
+                );
         }
     }
 
     private static void WriteChoice(IBufferWriter<byte> to, FieldDescriptor field, int number)
     {
-        if (field.EnumType.FindValueByNumber(number) is { } known) WriteText(to, known.Name);
-        else WriteAscii(to, number.ToString(CultureInfo.InvariantCulture));
+        if (field.EnumType.FindValueByNumber(number) is { } known)
+        {
+            WriteText(to, known.Name);
+        }
+        else
+        {
+            WriteAscii(to, number.ToString(CultureInfo.InvariantCulture));
+        }
     }
 
     private static void WriteBytes(IBufferWriter<byte> to, ReadOnlySpan<byte> bytes)
@@ -116,15 +166,18 @@ internal static class JsonWriter
 
     private static void WriteEscape(IBufferWriter<byte> to, char c)
     {
-        WriteAscii(to, c switch
-        {
-            '"' => "\\\"",
-            '\\' => "\\\\",
-            '\n' => "\\n",
-            '\r' => "\\r",
-            '\t' => "\\t",
-            _ => string.Create(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}"),
-        });
+        WriteAscii(
+            to,
+            c switch
+            {
+                '"' => "\\\"",
+                '\\' => "\\\\",
+                '\n' => "\\n",
+                '\r' => "\\r",
+                '\t' => "\\t",
+                _ => string.Create(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}"),
+            }
+        );
     }
 
     private static void WriteAscii(IBufferWriter<byte> to, string text) => Encoding.ASCII.GetBytes(text, to);

@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Http;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// Runs a call of the gateway over a WebSocket. Each message of the client becomes a line of the request's body, each line of the response a message to the
-/// client. Browsers can't set headers, so they send the token as subprotocols (<c>Bearer, token</c>) or as the cookie <c>token</c>.
+/// Runs a call of the gateway over a WebSocket. Each message of the client becomes a line of the request's body, each
+/// line of the response a message to the client. Browsers can't set headers, so they send the token as subprotocols
+/// (<c>Bearer, token</c>) or as the cookie <c>token</c>.
 /// </summary>
 internal static class WebSocketBridge
 {
@@ -15,7 +16,12 @@ internal static class WebSocketBridge
     private const int BufferBytes = 16 * 1024;
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);
 
-    internal delegate Task Call(PipeReader input, PipeWriter output, string authorization, CancellationToken cancellation);
+    internal delegate Task Call(
+        PipeReader input,
+        PipeWriter output,
+        string authorization,
+        CancellationToken cancellation
+    );
 
     /// <summary>Serves one connection until the call has ended or the client has closed it.</summary>
     internal static async Task RunAsync(HttpContext http, long maxMessageBytes, Call call)
@@ -23,7 +29,9 @@ internal static class WebSocketBridge
         var (authorization, protocol) = Credentials(http);
         using var socket = await http.WebSockets.AcceptWebSocketAsync(protocol);
         using var gone = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        var input = new Pipe(new PipeOptions(pauseWriterThreshold: maxMessageBytes, resumeWriterThreshold: maxMessageBytes / 2));
+        var input = new Pipe(
+            new PipeOptions(pauseWriterThreshold: maxMessageBytes, resumeWriterThreshold: maxMessageBytes / 2)
+        );
         var output = new Pipe();
         var receiving = ReceiveAsync(socket, input.Writer, gone);
         var sending = SendAsync(socket, output.Reader, gone.Token, http.RequestAborted);
@@ -37,7 +45,8 @@ internal static class WebSocketBridge
             await sending;
             await input.Reader.CompleteAsync();
 
-            // Wait for the client's close frame: if the connection ended before, the client could lose messages that it has not read yet.
+            // Wait for the client's close frame: if the connection ended before, the client could lose messages that it
+            // has not read yet.
             await Task.WhenAny(receiving, Task.Delay(CloseTimeout, gone.Token));
             await gone.CancelAsync();
             await receiving;
@@ -49,8 +58,16 @@ internal static class WebSocketBridge
     {
         var authorization = http.Request.Headers.Authorization.ToString();
         var asked = http.WebSockets.WebSocketRequestedProtocols;
-        if (asked is [Bearer, var token]) return ($"{Bearer} {token}", Bearer);
-        if (authorization.Length == 0 && http.Request.Cookies["token"] is { Length: > 0 } cookie) authorization = $"{Bearer} {cookie}";
+        if (asked is [Bearer, var token])
+        {
+            return ($"{Bearer} {token}", Bearer);
+        }
+
+        if (authorization.Length == 0 && http.Request.Cookies["token"] is { Length: > 0 } cookie)
+        {
+            authorization = $"{Bearer} {cookie}";
+        }
+
         return (authorization, null);
     }
 
@@ -62,10 +79,21 @@ internal static class WebSocketBridge
             while (true)
             {
                 var received = await socket.ReceiveAsync(body.GetMemory(BufferBytes), gone.Token);
-                if (received.MessageType == WebSocketMessageType.Close) break;
+                if (received.MessageType == WebSocketMessageType.Close)
+                {
+                    break;
+                }
+
                 body.Advance(received.Count);
-                if (received.EndOfMessage) body.Write("\n"u8);
-                if ((await body.FlushAsync(gone.Token)).IsCompleted) break;
+                if (received.EndOfMessage)
+                {
+                    body.Write("\n"u8);
+                }
+
+                if ((await body.FlushAsync(gone.Token)).IsCompleted)
+                {
+                    break;
+                }
             }
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException or IOException)
@@ -79,7 +107,11 @@ internal static class WebSocketBridge
 
     private static async Task AnswerCloseAsync(WebSocket socket, CancellationToken cancellation)
     {
-        if (socket.State != WebSocketState.CloseReceived) return;
+        if (socket.State != WebSocketState.CloseReceived)
+        {
+            return;
+        }
+
         try
         {
             await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellation);
@@ -90,8 +122,14 @@ internal static class WebSocketBridge
         }
     }
 
-    // The client's close frame does not cancel a send that has begun: that would abort the connection before the server has answered the frame.
-    private static async Task SendAsync(WebSocket socket, PipeReader lines, CancellationToken gone, CancellationToken aborted)
+    // The client's close frame does not cancel a send that has begun: that would abort the connection before the server
+    // has answered the frame.
+    private static async Task SendAsync(
+        WebSocket socket,
+        PipeReader lines,
+        CancellationToken gone,
+        CancellationToken aborted
+    )
     {
         try
         {
@@ -106,9 +144,16 @@ internal static class WebSocketBridge
                     rest = rest.Slice(rest.GetPosition(1, end));
                 }
 
-                if (read.IsCompleted && !rest.IsEmpty) await SendLineAsync(socket, rest, aborted);
+                if (read.IsCompleted && !rest.IsEmpty)
+                {
+                    await SendLineAsync(socket, rest, aborted);
+                }
+
                 lines.AdvanceTo(read.IsCompleted ? rest.End : rest.Start, rest.End);
-                if (read.IsCompleted) break;
+                if (read.IsCompleted)
+                {
+                    break;
+                }
             }
 
             await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, aborted);
@@ -121,7 +166,11 @@ internal static class WebSocketBridge
         await lines.CompleteAsync();
     }
 
-    private static async ValueTask SendLineAsync(WebSocket socket, ReadOnlySequence<byte> line, CancellationToken cancellation)
+    private static async ValueTask SendLineAsync(
+        WebSocket socket,
+        ReadOnlySequence<byte> line,
+        CancellationToken cancellation
+    )
     {
         var left = line.Length;
         foreach (var segment in line)

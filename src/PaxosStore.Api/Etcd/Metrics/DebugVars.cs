@@ -6,16 +6,33 @@ namespace PaxosStore.Api.Etcd.Metrics;
 /// <summary>The page <c>/debug/vars</c>.</summary>
 internal static class DebugVars
 {
-    /// <summary>Writes the variables of Go programs that exist here. The command line may hold a password, so only its program is shown.</summary>
+    /// <summary>
+    /// Writes the variables of Go programs that exist here. The command line may hold a password, so only its program
+    /// is shown.
+    /// </summary>
     internal static async Task WriteAsync(HttpContext http)
     {
-        if (await EtcdHttp.RefusedAsync(http)) return;
+        if (await EtcdHttp.RefusedAsync(http))
+        {
+            return;
+        }
+
         var memory = GC.GetGCMemoryInfo();
         http.Response.ContentType = "application/json; charset=utf-8";
-        await http.Response.WriteAsync(JsonSerializer.Serialize(new
-        {
-            cmdline = new[] { Path.GetFileName(Environment.ProcessPath) },
-            memstats = new { Alloc = GC.GetTotalMemory(false), TotalAlloc = GC.GetTotalAllocatedBytes(), Sys = memory.TotalCommittedBytes, NumGC = memory.Index },
-        }));
+        await http.Response.WriteAsync(
+            JsonSerializer.Serialize(
+                new
+                {
+                    cmdline = new[] { Path.GetFileName(Environment.ProcessPath) },
+                    memstats = new
+                    {
+                        Alloc = GC.GetTotalMemory(false),
+                        TotalAlloc = GC.GetTotalAllocatedBytes(),
+                        Sys = memory.TotalCommittedBytes,
+                        NumGC = memory.Index,
+                    },
+                }
+            )
+        );
     }
 }

@@ -11,8 +11,11 @@ internal sealed class GrpcMetrics
         Started = meter.CreateCounter<long>("grpc_server_started_total", description: "Calls started.");
         Handled = meter.CreateCounter<long>("grpc_server_handled_total", description: "Calls completed, by status.");
         Duration = meter.CreateHistogram<double>(
-            "grpc_server_handling_seconds", "s", "Duration of calls.",
-            advice: new() { HistogramBucketBoundaries = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] });
+            "grpc_server_handling_seconds",
+            "s",
+            "Duration of calls.",
+            advice: new() { HistogramBucketBoundaries = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] }
+        );
         BytesReceived = meter.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients.");
         BytesSent = meter.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.");
     }

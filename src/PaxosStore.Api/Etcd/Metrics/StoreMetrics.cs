@@ -6,13 +6,20 @@ namespace PaxosStore.Api.Etcd.Metrics;
 /// <summary>Gauges of the member and its state, with the names that etcd's dashboards and alert rules use.</summary>
 internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions options)
 {
-    private static readonly RangeOp CountKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty)) { CountOnly = true };
+    private static readonly RangeOp CountKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))
+    {
+        CountOnly = true,
+    };
 
     public void Register()
     {
         var clusterVersion = options.ClusterVersion[..options.ClusterVersion.LastIndexOf('.')];
-        Info("etcd_cluster_version", "The etcd version that the cluster reports.", "cluster_version", () => clusterVersion);
-        Info("etcd_server_version", "The etcd version that this member reports.", "server_version", () => options.ReportedVersion);
+        Info("etcd_cluster_version", "The etcd version that the cluster reports.", "cluster_version", () =>
+            clusterVersion
+        );
+        Info("etcd_server_version", "The etcd version that this member reports.", "server_version", () =>
+            options.ReportedVersion
+        );
         Info("etcd_server_id", "The id of this member.", "server_id", () => $"{store.Status.MemberId:x}");
 
         Flag("etcd_server_has_leader", "Whether a leader is known.", status => status.LeaderId != 0);
@@ -41,7 +48,11 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         view.Cluster.Settings.QuotaBytes == 0 ? double.PositiveInfinity : view.Cluster.Settings.QuotaBytes;
 
     private void Info(string name, string description, string label, Func<object?> value) =>
-        meter.CreateObservableGauge(name, () => new Measurement<int>(1, KeyValuePair.Create(label, value())), description: description);
+        meter.CreateObservableGauge(
+            name,
+            () => new Measurement<int>(1, KeyValuePair.Create(label, value())),
+            description: description
+        );
 
     private void Flag(string name, string description, Func<StoreStatus, bool> isSet) =>
         meter.Gauge(name, description, () => isSet(store.Status) ? 1 : 0);
@@ -59,7 +70,11 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
             var status = store.Status;
             foreach (var peer in status.Members.Where(member => member.Id != status.MemberId))
             {
-                yield return new(isSet(peer) ? 1 : 0, new("Local", $"{status.MemberId:x}"), new("Remote", $"{peer.Id:x}"));
+                yield return new(
+                    isSet(peer) ? 1 : 0,
+                    new("Local", $"{status.MemberId:x}"),
+                    new("Remote", $"{peer.Id:x}")
+                );
             }
         }
     }

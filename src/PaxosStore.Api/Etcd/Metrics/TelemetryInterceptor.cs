@@ -5,14 +5,21 @@ using PaxosStore.Api.Etcd.Callers;
 
 namespace PaxosStore.Api.Etcd.Metrics;
 
-/// <summary>Measures and traces calls. It is the outermost interceptor, so it sees the status that the client gets.</summary>
+/// <summary>
+/// Measures and traces calls. It is the outermost interceptor, so it sees the status that the client gets.
+/// </summary>
 internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
 {
     // Only existing methods reach an interceptor, so clients can't make the table grow.
     private readonly ConcurrentDictionary<string, KeyValuePair<string, object?>[]> _tags = new();
 
     /// <inheritdoc/>
-    protected override async Task<TReply> RunAsync<TReply>(MethodType kind, object? request, ServerCallContext context, Func<Task<TReply>> next)
+    protected override async Task<TReply> RunAsync<TReply>(
+        MethodType kind,
+        object? request,
+        ServerCallContext context,
+        Func<Task<TReply>> next
+    )
     {
         using var activity = ApiDiagnostics.StartRequest("etcd", context.Method, context.Http());
         var tags = _tags.GetOrAdd(context.Method, Tags, kind);
@@ -52,7 +59,12 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
             MethodType.ServerStreaming => "server_stream",
             _ => "bidi_stream",
         };
-        return [new("grpc_method", method[(slash + 1)..]), new("grpc_service", method[1..slash]), new("grpc_type", type)];
+        return
+        [
+            new("grpc_method", method[(slash + 1)..]),
+            new("grpc_service", method[1..slash]),
+            new("grpc_type", type),
+        ];
     }
 
     private static string GoName(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();

@@ -11,11 +11,17 @@ internal sealed class EventCursor(CallerStore store, WatchSpec spec) : IDisposab
     private readonly IKvWatcher _watcher = store.Watch(spec);
 
     /// <summary>Waits for the next events. Returns whole revisions in order, at least one event.</summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: the events are gone. Or the caller has lost its permission.</exception>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.Compacted"/>: the events are gone. Or the caller has lost its permission.
+    /// </exception>
     internal async ValueTask<IReadOnlyList<KvEvent>> NextAsync(CancellationToken cancellation)
     {
         var batch = await _watcher.ReadAsync(BatchBytes, cancellation);
-        if (batch.Auth is { } auth) GuardedStore.Demand(await store.CheckReadAsync(auth, spec.Range));
+        if (batch.Auth is { } auth)
+        {
+            GuardedStore.Demand(await store.CheckReadAsync(auth, spec.Range));
+        }
+
         return batch.Events;
     }
 

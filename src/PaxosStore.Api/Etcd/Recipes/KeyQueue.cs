@@ -5,15 +5,21 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Recipes;
 
 /// <summary>
-/// A queue of the keys below a prefix. The oldest key has its turn; each other one waits for those created before it. The keys are named as in etcd's client
-/// libraries, so that callers of this service and clients with their own recipes share a queue.
+/// A queue of the keys below a prefix. The oldest key has its turn; each other one waits for those created before it.
+/// The keys are named as in etcd's client libraries, so that callers of this service and clients with their own recipes
+/// share a queue.
 /// </summary>
 internal sealed class KeyQueue(CallerStore store)
 {
-    /// <summary>Returns the key that stands for <paramref name="lease"/> in the queue <paramref name="name"/>.</summary>
+    /// <summary>
+    /// Returns the key that stands for <paramref name="lease"/> in the queue <paramref name="name"/>.
+    /// </summary>
     internal static ReadOnlyMemory<byte> Key(ReadOnlyMemory<byte> name, long lease)
     {
-        var text = lease < 0 ? $"/-{UInt128.CreateChecked(-(Int128)lease):x}" : string.Create(CultureInfo.InvariantCulture, $"/{lease:x}");
+        var text =
+            lease < 0
+                ? $"/-{UInt128.CreateChecked(-(Int128)lease):x}"
+                : string.Create(CultureInfo.InvariantCulture, $"/{lease:x}");
         return (byte[])[.. name.Span, .. Encoding.ASCII.GetBytes(text)];
     }
 
@@ -21,43 +27,88 @@ internal sealed class KeyQueue(CallerStore store)
     internal static KeyRange Keys(ReadOnlyMemory<byte> name) =>
         new((byte[])[.. name.Span, (byte)'/'], (ReadOnlyMemory<byte>)(byte[])[.. name.Span, (byte)'/' + 1]);
 
-    /// <summary>True while <paramref name="key"/> is the one created at <paramref name="revision"/>. With revision 0, true while the key does not exist.</summary>
+    /// <summary>
+    /// True while <paramref name="key"/> is the one created at <paramref name="revision"/>. With revision 0, true while
+    /// the key does not exist.
+    /// </summary>
     internal static Comparison CreatedAt(ReadOnlyMemory<byte> key, long revision) =>
         new(KeyRange.SingleKey(key), CompareTarget.Create, CompareResult.Equal, revision, default);
 
     /// <summary>The oldest key of the queue <paramref name="name"/>.</summary>
-    internal static RangeOp Oldest(ReadOnlyMemory<byte> name) => new(Keys(name)) { Order = SortOrder.Ascend, Target = SortTarget.Create, Limit = 1 };
+    internal static RangeOp Oldest(ReadOnlyMemory<byte> name) =>
+        new(Keys(name))
+        {
+            Order = SortOrder.Ascend,
+            Target = SortTarget.Create,
+            Limit = 1,
+        };
 
-    /// <summary>Puts <paramref name="lease"/> at the end of the queue <paramref name="name"/>. A lease that has a place already keeps it.</summary>
+    /// <summary>
+    /// Puts <paramref name="lease"/> at the end of the queue <paramref name="name"/>. A lease that has a place already
+    /// keeps it.
+    /// </summary>
     /// <exception cref="KvException">The lease does not exist, or as for any write.</exception>
-    internal async ValueTask<QueuePlace> JoinAsync(ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, CancellationToken cancellation)
+    internal async ValueTask<QueuePlace> JoinAsync(
+        ReadOnlyMemory<byte> name,
+        long lease,
+        ReadOnlyMemory<byte> value,
+        CancellationToken cancellation
+    )
     {
         var key = Key(name, lease);
         var own = new RangeOp(KeyRange.SingleKey(key));
-        var txn = new TxnOp([CreatedAt(key, 0)], [new PutOp(key, value) { Lease = lease }, Oldest(name)], [own, Oldest(name)]);
+        var txn = new TxnOp(
+            [CreatedAt(key, 0)],
+            [new PutOp(key, value) { Lease = lease }, Oldest(name)],
+            [own, Oldest(name)]
+        );
         var result = (WriteResult)await store.ExecuteAsync(new WriteCommand(txn), cancellation);
         var outcome = (TxnResult)result.Op;
         var there = outcome.Succeeded ? null : ((RangeResult)outcome.Responses[0]).Kvs[0];
         var created = there?.CreateRevision ?? result.Revision;
         var first = ((RangeResult)outcome.Responses[1]).Kvs[0];
-        return new QueuePlace(name, key, lease, created, outcome.Succeeded, there?.Value ?? value, first.CreateRevision == created, result);
+        return new QueuePlace(
+            name,
+            key,
+            lease,
+            created,
+            outcome.Succeeded,
+            there?.Value ?? value,
+            first.CreateRevision == created,
+            result
+        );
     }
 
-    /// <summary>Waits until all keys created before the place's are gone, and checks in the same state that the place's own key still exists.</summary>
+    /// <summary>
+    /// Waits until all keys created before the place's are gone, and checks in the same state that the place's own key
+    /// still exists.
+    /// </summary>
     /// <returns>That state, or null when the place's key is gone.</returns>
     internal async ValueTask<KvView?> WaitTurnAsync(QueuePlace place, CancellationToken cancellation)
     {
         while (true)
         {
-            // The place's lease, and with it the key, may have ended during the wait. Its client must not believe that it holds the lock (etcd #11408).
+            // The place's lease, and with it the key, may have ended during the wait. Its client must not believe that
+            // it holds the lock (etcd #11408).
             var view = await store.ReadAsync(Oldest(place.Name), cancellation);
             var own = view.Range(new RangeOp(KeyRange.SingleKey(place.Key))).Kvs;
-            if (own is not [var mine] || mine.CreateRevision != place.Created) return null;
+            if (own is not [var mine] || mine.CreateRevision != place.Created)
+            {
+                return null;
+            }
+
             var before = new RangeOp(Keys(place.Name))
             {
-                Order = SortOrder.Descend, Target = SortTarget.Create, Limit = 1, MaxCreateRevision = place.Created - 1,
+                Order = SortOrder.Descend,
+                Target = SortTarget.Create,
+                Limit = 1,
+                MaxCreateRevision = place.Created - 1,
             };
-            if (view.Range(before).Kvs is not [var last]) return view;
+            if (view.Range(before).Kvs is not [var last])
+            {
+                return view;
+            }
+
             await WaitDeletedAsync(last.Key, place.Key, view.Revision + 1, cancellation);
         }
     }
@@ -76,7 +127,12 @@ internal sealed class KeyQueue(CallerStore store)
         }
     }
 
-    private async ValueTask WaitDeletedAsync(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other, long from, CancellationToken cancellation)
+    private async ValueTask WaitDeletedAsync(
+        ReadOnlyMemory<byte> one,
+        ReadOnlyMemory<byte> other,
+        long from,
+        CancellationToken cancellation
+    )
     {
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var first = WaitDeletedAsync(one, from, enough.Token);
@@ -112,4 +168,12 @@ internal sealed class KeyQueue(CallerStore store)
 /// <param name="IsFirst">Whether the place had its turn at once.</param>
 /// <param name="Result">The store's reply.</param>
 internal sealed record QueuePlace(
-    ReadOnlyMemory<byte> Name, ReadOnlyMemory<byte> Key, long Lease, long Created, bool IsNew, ReadOnlyMemory<byte> Value, bool IsFirst, KvResult Result);
+    ReadOnlyMemory<byte> Name,
+    ReadOnlyMemory<byte> Key,
+    long Lease,
+    long Created,
+    bool IsNew,
+    ReadOnlyMemory<byte> Value,
+    bool IsFirst,
+    KvResult Result
+);

@@ -1,6 +1,8 @@
 namespace PaxosStore.Api.Etcd.Recipes;
 
-/// <summary>A call that waits in a queue. When it fails, it removes what it has created: its place, and a lease granted for it.</summary>
+/// <summary>
+/// A call that waits in a queue. When it fails, it removes what it has created: its place, and a lease granted for it.
+/// </summary>
 internal sealed class QueueCall(CallerStore caller, TimeProvider time, CancellationToken cancellation)
 {
     /// <summary>Joins the queue and runs the call.</summary>
@@ -8,7 +10,12 @@ internal sealed class QueueCall(CallerStore caller, TimeProvider time, Cancellat
     /// <param name="lease">The client's lease, or 0 when it named none.</param>
     /// <param name="value">Value of the place's key.</param>
     /// <param name="serve">Waits for the turn if necessary, and returns the reply.</param>
-    internal async Task<T> RunAsync<T>(ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, Func<KeyQueue, QueuePlace, Task<T>> serve)
+    internal async Task<T> RunAsync<T>(
+        ReadOnlyMemory<byte> name,
+        long lease,
+        ReadOnlyMemory<byte> value,
+        Func<KeyQueue, QueuePlace, Task<T>> serve
+    )
     {
         await using var session = await SessionLease.OpenAsync(caller, lease, time, cancellation);
         var queue = new KeyQueue(caller);
@@ -22,7 +29,11 @@ internal sealed class QueueCall(CallerStore caller, TimeProvider time, Cancellat
         catch
         {
             // A place that existed before belongs to another call with the same lease.
-            if (place is { IsNew: true }) await queue.LeaveAsync(place);
+            if (place is { IsNew: true })
+            {
+                await queue.LeaveAsync(place);
+            }
+
             await session.GiveUpAsync();
             throw;
         }

@@ -3,8 +3,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Recipes;
 
 /// <summary>
-/// The lease of a place in a queue: the client's own, or one granted for this call because the client named none. A granted lease is kept alive while the call
-/// waits, and revoked when the call fails. After a success the client must renew it for as long as it needs its place.
+/// The lease of a place in a queue: the client's own, or one granted for this call because the client named none. A
+/// granted lease is kept alive while the call waits, and revoked when the call fails. After a success the client must
+/// renew it for as long as it needs its place.
 /// </summary>
 internal sealed class SessionLease : IAsyncDisposable
 {
@@ -16,8 +17,13 @@ internal sealed class SessionLease : IAsyncDisposable
 
     private SessionLease(CallerStore store, long id, TimeProvider? time)
     {
-        (_store, Id) = (store, id);
-        if (time is null) return;
+        _store = store;
+        Id = id;
+        if (time is null)
+        {
+            return;
+        }
+
         _done = new CancellationTokenSource();
         _keeping = KeepAliveAsync(time, _done.Token);
     }
@@ -30,9 +36,18 @@ internal sealed class SessionLease : IAsyncDisposable
     /// <param name="lease">The client's lease, or 0 when it named none.</param>
     /// <param name="time">Clock.</param>
     /// <param name="cancellation">The call's end.</param>
-    internal static async ValueTask<SessionLease> OpenAsync(CallerStore store, long lease, TimeProvider time, CancellationToken cancellation)
+    internal static async ValueTask<SessionLease> OpenAsync(
+        CallerStore store,
+        long lease,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
     {
-        if (lease != 0) return new SessionLease(store, lease, time: null);
+        if (lease != 0)
+        {
+            return new SessionLease(store, lease, time: null);
+        }
+
         var granted = (LeaseGrantResult)await store.ExecuteAsync(new LeaseGrantCommand(0, TtlSeconds), cancellation);
         return new SessionLease(store, granted.Id, time);
     }
@@ -40,7 +55,11 @@ internal sealed class SessionLease : IAsyncDisposable
     /// <summary>Revokes a lease that was granted for this call. The client's own lease stays.</summary>
     internal async ValueTask GiveUpAsync()
     {
-        if (_done is null) return;
+        if (_done is null)
+        {
+            return;
+        }
+
         try
         {
             await _store.UndoAsync(new LeaseRevokeCommand(Id));
@@ -54,7 +73,11 @@ internal sealed class SessionLease : IAsyncDisposable
     /// <summary>Stops renewing the lease.</summary>
     public async ValueTask DisposeAsync()
     {
-        if (_done is null) return;
+        if (_done is null)
+        {
+            return;
+        }
+
         await _done.CancelAsync();
         await _keeping;
         _done.Dispose();

@@ -11,34 +11,50 @@ using WirePermission = Authpb.Permission;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Users, roles and tokens.</summary>
-internal sealed class AuthService(GuardedStore guarded, Passwords passwords, ReplyHeaders headers, IKvStore store) : Auth.AuthBase
+internal sealed class AuthService(GuardedStore guarded, Passwords passwords, ReplyHeaders headers, IKvStore store)
+    : Auth.AuthBase
 {
     /// <inheritdoc/>
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
         new() { Header = await RunAsync(new AuthSwitchCommand(Enable: true), context) };
 
     /// <inheritdoc/>
-    public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context) =>
-        new() { Header = await RunAsync(new AuthSwitchCommand(Enable: false), context) };
+    public override async Task<AuthDisableResponse> AuthDisable(
+        AuthDisableRequest request,
+        ServerCallContext context
+    ) => new() { Header = await RunAsync(new AuthSwitchCommand(Enable: false), context) };
 
     /// <inheritdoc/>
     public override async Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context)
     {
         var view = await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        return new AuthStatusResponse { Header = headers.At(view), Enabled = view.Auth.Enabled, AuthRevision = (ulong)view.Auth.Revision };
+        return new AuthStatusResponse
+        {
+            Header = headers.At(view),
+            Enabled = view.Auth.Enabled,
+            AuthRevision = (ulong)view.Auth.Revision,
+        };
     }
 
     /// <summary>Issues a token for a password.</summary>
-    public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
+    public override async Task<AuthenticateResponse> Authenticate(
+        AuthenticateRequest request,
+        ServerCallContext context
+    )
     {
         try
         {
-            var (token, revision, term) = await guarded.SignInAsync(new Login(request.Name, request.Password), context.CancellationToken);
+            var (token, revision, term) = await guarded.SignInAsync(
+                new Login(request.Name, request.Password),
+                context.CancellationToken
+            );
             return new AuthenticateResponse { Header = headers.At(revision, term), Token = token };
         }
         catch (KvException e) when (e.Code == KvErrorCode.AuthFailed)
         {
-            throw store.View.Auth.Users.TryGetValue(request.Name, out var user) && user.PasswordHash is null ? EtcdErrors.NoPasswordUser : EtcdErrors.AuthFailed;
+            throw store.View.Auth.Users.TryGetValue(request.Name, out var user) && user.PasswordHash is null
+                ? EtcdErrors.NoPasswordUser
+                : EtcdErrors.AuthFailed;
         }
     }
 
@@ -46,7 +62,11 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     public override async Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
     {
         await DemandAdminAsync(context);
-        if (request.Name.Length == 0) throw EtcdErrors.UserEmpty;
+        if (request.Name.Length == 0)
+        {
+            throw EtcdErrors.UserEmpty;
+        }
+
         var hash = request.Options is { NoPassword: true } ? null : await HashAsync(request.Password, context);
         return new AuthUserAddResponse { Header = await RunAsync(new UserAddCommand(request.Name, hash), context) };
     }
@@ -56,7 +76,11 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
         GuardedStore.Demand(view.Auth.CheckUserGet(caller, request.Name));
-        if (!view.Auth.Users.TryGetValue(request.Name, out var user)) throw EtcdErrors.UserNotFound;
+        if (!view.Auth.Users.TryGetValue(request.Name, out var user))
+        {
+            throw EtcdErrors.UserNotFound;
+        }
+
         return new AuthUserGetResponse { Header = headers.At(view), Roles = { user.Roles } };
     }
 
@@ -68,24 +92,36 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     }
 
     /// <inheritdoc/>
-    public override async Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context) =>
-        new() { Header = await RunAsync(new UserDeleteCommand(request.Name), context) };
+    public override async Task<AuthUserDeleteResponse> UserDelete(
+        AuthUserDeleteRequest request,
+        ServerCallContext context
+    ) => new() { Header = await RunAsync(new UserDeleteCommand(request.Name), context) };
 
     /// <inheritdoc/>
-    public override async Task<AuthUserChangePasswordResponse> UserChangePassword(AuthUserChangePasswordRequest request, ServerCallContext context)
+    public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
+        AuthUserChangePasswordRequest request,
+        ServerCallContext context
+    )
     {
         await DemandAdminAsync(context);
         var hash = await HashAsync(request.Password, context);
-        return new AuthUserChangePasswordResponse { Header = await RunAsync(new UserPasswordCommand(request.Name, hash), context) };
+        return new AuthUserChangePasswordResponse
+        {
+            Header = await RunAsync(new UserPasswordCommand(request.Name, hash), context),
+        };
     }
 
     /// <inheritdoc/>
-    public override async Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, ServerCallContext context) =>
-        new() { Header = await RunAsync(new UserRoleCommand(request.User, request.Role, Grant: true), context) };
+    public override async Task<AuthUserGrantRoleResponse> UserGrantRole(
+        AuthUserGrantRoleRequest request,
+        ServerCallContext context
+    ) => new() { Header = await RunAsync(new UserRoleCommand(request.User, request.Role, Grant: true), context) };
 
     /// <inheritdoc/>
-    public override async Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, ServerCallContext context) =>
-        new() { Header = await RunAsync(new UserRoleCommand(request.Name, request.Role, Grant: false), context) };
+    public override async Task<AuthUserRevokeRoleResponse> UserRevokeRole(
+        AuthUserRevokeRoleRequest request,
+        ServerCallContext context
+    ) => new() { Header = await RunAsync(new UserRoleCommand(request.Name, request.Role, Grant: false), context) };
 
     /// <inheritdoc/>
     public override async Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context) =>
@@ -96,12 +132,27 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
         GuardedStore.Demand(view.Auth.CheckRoleGet(caller, request.Role));
-        if (!view.Auth.Roles.TryGetValue(request.Role, out var role)) throw EtcdErrors.RoleNotFound;
+        if (!view.Auth.Roles.TryGetValue(request.Role, out var role))
+        {
+            throw EtcdErrors.RoleNotFound;
+        }
+
         var reply = new AuthRoleGetResponse { Header = headers.At(view) };
 
         // The role root may do everything, whatever it was granted.
-        if (role.Name == AuthState.Root) reply.Perm.Add(new WirePermission { PermType = WirePermission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) });
-        else reply.Perm.AddRange(role.Permissions.Where(permission => permission.Range.Space == KeySpace.User).Select(Wire));
+        if (role.Name == AuthState.Root)
+        {
+            reply.Perm.Add(
+                new WirePermission { PermType = WirePermission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) }
+            );
+        }
+        else
+        {
+            reply.Perm.AddRange(
+                role.Permissions.Where(permission => permission.Range.Space == KeySpace.User).Select(Wire)
+            );
+        }
+
         return reply;
     }
 
@@ -113,33 +164,62 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
     }
 
     /// <inheritdoc/>
-    public override async Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context) =>
-        new() { Header = await RunAsync(new RoleDeleteCommand(request.Role), context) };
+    public override async Task<AuthRoleDeleteResponse> RoleDelete(
+        AuthRoleDeleteRequest request,
+        ServerCallContext context
+    ) => new() { Header = await RunAsync(new RoleDeleteCommand(request.Role), context) };
 
     /// <inheritdoc/>
-    public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(AuthRoleGrantPermissionRequest request, ServerCallContext context)
+    public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(
+        AuthRoleGrantPermissionRequest request,
+        ServerCallContext context
+    )
     {
-        if (request.Perm is null || request.Perm.PermType is < WirePermission.Types.Type.Read or > WirePermission.Types.Type.Readwrite)
+        if (
+            request.Perm is null
+            || request.Perm.PermType is < WirePermission.Types.Type.Read or > WirePermission.Types.Type.Readwrite
+        )
+        {
             throw EtcdErrors.PermissionNotGiven;
+        }
+
         var range = ToKv.Range(request.Perm.Key, request.Perm.RangeEnd);
-        if (request.Perm.Key.IsEmpty || (range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0))
+        if (
+            request.Perm.Key.IsEmpty
+            || (range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0)
+        )
         {
             await DemandAdminAsync(context);
             throw EtcdErrors.InvalidAuthManagement;
         }
 
-        var command = new RoleGrantCommand(request.Name, new Permission((Access)((int)request.Perm.PermType + 1), range));
+        var command = new RoleGrantCommand(
+            request.Name,
+            new Permission((Access)((int)request.Perm.PermType + 1), range)
+        );
         return new AuthRoleGrantPermissionResponse { Header = await RunAsync(command, context) };
     }
 
     /// <inheritdoc/>
-    public override async Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(AuthRoleRevokePermissionRequest request, ServerCallContext context) =>
-        new() { Header = await RunAsync(new RoleRevokeCommand(request.Role, ToKv.Range(request.Key, request.RangeEnd)), context) };
+    public override async Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(
+        AuthRoleRevokePermissionRequest request,
+        ServerCallContext context
+    ) =>
+        new()
+        {
+            Header = await RunAsync(
+                new RoleRevokeCommand(request.Role, ToKv.Range(request.Key, request.RangeEnd)),
+                context
+            ),
+        };
 
     private async Task<ResponseHeader> RunAsync(AuthCommand command, ServerCallContext context) =>
         headers.At(await context.Store().ExecuteAsync(command, context.CancellationToken));
 
-    /// <summary>Checks for the role <c>root</c>, for reads and before costly work. The state machine checks commands again when it applies them.</summary>
+    /// <summary>
+    /// Checks for the role <c>root</c>, for reads and before costly work. The state machine checks commands again when
+    /// it applies them.
+    /// </summary>
     private static async Task<KvView> DemandAdminAsync(ServerCallContext context)
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
@@ -159,10 +239,14 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         }
     }
 
-    private static WirePermission Wire(Permission permission) => new()
-    {
-        PermType = (WirePermission.Types.Type)((int)permission.Access - 1),
-        Key = UnsafeByteOperations.UnsafeWrap(permission.Range.Start),
-        RangeEnd = permission.Range.End is not { } end ? ByteString.Empty : end.IsEmpty ? ByteString.CopyFrom(0) : UnsafeByteOperations.UnsafeWrap(end),
-    };
+    private static WirePermission Wire(Permission permission) =>
+        new()
+        {
+            PermType = (WirePermission.Types.Type)((int)permission.Access - 1),
+            Key = UnsafeByteOperations.UnsafeWrap(permission.Range.Start),
+            RangeEnd =
+                permission.Range.End is not { } end ? ByteString.Empty
+                : end.IsEmpty ? ByteString.CopyFrom(0)
+                : UnsafeByteOperations.UnsafeWrap(end),
+        };
 }

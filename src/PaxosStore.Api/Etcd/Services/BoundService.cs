@@ -14,47 +14,69 @@ internal interface IBoundService
 }
 
 /// <summary>
-/// Registers a generated service with the gRPC server, so that a malformed message is the client's error. Unary requests are parsed before any interceptor
-/// runs, so an interceptor can't do this.
+/// Registers a generated service with the gRPC server, so that a malformed message is the client's error. Unary
+/// requests are parsed before any interceptor runs, so an interceptor can't do this.
 /// </summary>
-internal sealed class BoundService<TService>(TService service, Action<ServiceBinderBase, TService> bind, GrpcMetrics metrics)
-    : IServiceMethodProvider<BoundService<TService>>, IBoundService
+internal sealed class BoundService<TService>(
+    TService service,
+    Action<ServiceBinderBase, TService> bind,
+    GrpcMetrics metrics
+) : IServiceMethodProvider<BoundService<TService>>, IBoundService
     where TService : class
 {
     /// <inheritdoc/>
     public void Bind(GatewayMethods gateway) => bind(gateway, service);
 
-    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BoundService<TService>> context) => bind(new Binder(context, metrics), service);
+    public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BoundService<TService>> context) =>
+        bind(new Binder(context, metrics), service);
 
-    private sealed class Binder(ServiceMethodProviderContext<BoundService<TService>> context, GrpcMetrics metrics) : ServiceBinderBase
+    private sealed class Binder(ServiceMethodProviderContext<BoundService<TService>> context, GrpcMetrics metrics)
+        : ServiceBinderBase
     {
-        public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler)
+        public override void AddMethod<TRequest, TResponse>(
+            Method<TRequest, TResponse> method,
+            UnaryServerMethod<TRequest, TResponse>? handler
+        )
         {
             ArgumentNullException.ThrowIfNull(handler);
             context.AddUnaryMethod(Checked(method), [], (_, request, call) => handler(request, call));
         }
 
-        public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler)
+        public override void AddMethod<TRequest, TResponse>(
+            Method<TRequest, TResponse> method,
+            ServerStreamingServerMethod<TRequest, TResponse>? handler
+        )
         {
             ArgumentNullException.ThrowIfNull(handler);
-            context.AddServerStreamingMethod(Checked(method), [], (_, request, writer, call) => handler(request, writer, call));
+            context.AddServerStreamingMethod(Checked(method), [], (_, request, writer, call) =>
+                handler(request, writer, call)
+            );
         }
 
-        public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler)
+        public override void AddMethod<TRequest, TResponse>(
+            Method<TRequest, TResponse> method,
+            DuplexStreamingServerMethod<TRequest, TResponse>? handler
+        )
         {
             ArgumentNullException.ThrowIfNull(handler);
-            context.AddDuplexStreamingMethod(Checked(method), [], (_, reader, writer, call) => handler(reader, writer, call));
+            context.AddDuplexStreamingMethod(Checked(method), [], (_, reader, writer, call) =>
+                handler(reader, writer, call)
+            );
         }
 
         private Method<TRequest, TResponse> Checked<TRequest, TResponse>(Method<TRequest, TResponse> method)
             where TRequest : class
             where TResponse : class
         {
-            var (requests, replies) = (method.RequestMarshaller, method.ResponseMarshaller);
+            var requests = method.RequestMarshaller;
+            var replies = method.ResponseMarshaller;
             return new Method<TRequest, TResponse>(
-                method.Type, method.ServiceName, method.Name,
+                method.Type,
+                method.ServiceName,
+                method.Name,
                 Marshallers.Create(requests.ContextualSerializer, context => Parse(requests, context)),
-                Marshallers.Create(Write, replies.ContextualDeserializer));
+                Marshallers.Create(Write, replies.ContextualDeserializer)
+            );
         }
 
         private TRequest Parse<TRequest>(Marshaller<TRequest> marshaller, DeserializationContext context)

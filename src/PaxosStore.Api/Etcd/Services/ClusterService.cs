@@ -11,7 +11,11 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     /// <inheritdoc/>
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
     {
-        if (request.Linearizable) await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
+        if (request.Linearizable)
+        {
+            await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
+        }
+
         var status = store.Status;
         var reply = new MemberListResponse { Header = Header(status) };
         reply.Members.AddRange(status.Members.Select(Wire));
@@ -26,13 +30,17 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         var status = store.Status;
         var reply = new MemberAddResponse { Header = Header(status), Member = Wire(added) };
 
-        // The leader has confirmed the change, but this node may not have applied it yet. The client must see its own change all the same.
+        // The leader has confirmed the change, but this node may not have applied it yet. The client must see its own
+        // change all the same.
         reply.Members.AddRange(status.Members.Where(m => m.Id != added.Id).Append(added).Select(Wire));
         return reply;
     }
 
     /// <inheritdoc/>
-    public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
+    public override async Task<MemberRemoveResponse> MemberRemove(
+        MemberRemoveRequest request,
+        ServerCallContext context
+    )
     {
         await admin.RemoveMemberAsync(request.ID, context.CancellationToken);
         var status = store.Status;
@@ -42,7 +50,10 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     }
 
     /// <inheritdoc/>
-    public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
+    public override async Task<MemberUpdateResponse> MemberUpdate(
+        MemberUpdateRequest request,
+        ServerCallContext context
+    )
     {
         var url = PeerUrls.One(request.PeerURLs);
         await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken);
@@ -53,12 +64,17 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     }
 
     /// <inheritdoc/>
-    public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
+    public override async Task<MemberPromoteResponse> MemberPromote(
+        MemberPromoteRequest request,
+        ServerCallContext context
+    )
     {
         await admin.PromoteMemberAsync(request.ID, context.CancellationToken);
         var status = store.Status;
         var reply = new MemberPromoteResponse { Header = Header(status) };
-        reply.Members.AddRange(status.Members.Select(m => Wire(m.Id == request.ID ? m with { IsNonVoting = false } : m)));
+        reply.Members.AddRange(
+            status.Members.Select(m => Wire(m.Id == request.ID ? m with { IsNonVoting = false } : m))
+        );
         return reply;
     }
 
@@ -66,7 +82,12 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
 
     private static Member Wire(MemberInfo member)
     {
-        var wire = new Member { ID = member.Id, Name = member.Name, IsLearner = member.IsNonVoting };
+        var wire = new Member
+        {
+            ID = member.Id,
+            Name = member.Name,
+            IsLearner = member.IsNonVoting,
+        };
         wire.PeerURLs.AddRange(member.PeerUrls);
         wire.ClientURLs.AddRange(member.ClientUrls);
         return wire;

@@ -7,8 +7,12 @@ using V3Electionpb;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>Elections. Candidates queue up below the election's name. The oldest one leads, and may change the value that it proclaims.</summary>
-internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, StreamEnds ends, TimeProvider time) : Election.ElectionBase
+/// <summary>
+/// Elections. Candidates queue up below the election's name. The oldest one leads, and may change the value that it
+/// proclaims.
+/// </summary>
+internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, StreamEnds ends, TimeProvider time)
+    : Election.ElectionBase
 {
     /// <inheritdoc/>
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
@@ -18,9 +22,23 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         var call = new QueueCall(caller, time, end.Token);
         return await call.RunAsync(request.Name.Memory, request.Lease, request.Value.Memory, async (queue, place) =>
         {
-            var leader = new LeaderKey { Name = request.Name, Key = ByteString.CopyFrom(place.Key.Span), Rev = place.Created, Lease = place.Lease };
-            if (!place.Value.Span.SequenceEqual(request.Value.Span)) await ProclaimAsync(caller, leader, request.Value, end.Token);
-            if (!place.IsFirst && await queue.WaitTurnAsync(place, end.Token) is null) throw EtcdErrors.CandidateExpired;
+            var leader = new LeaderKey
+            {
+                Name = request.Name,
+                Key = ByteString.CopyFrom(place.Key.Span),
+                Rev = place.Created,
+                Lease = place.Lease,
+            };
+            if (!place.Value.Span.SequenceEqual(request.Value.Span))
+            {
+                await ProclaimAsync(caller, leader, request.Value, end.Token);
+            }
+
+            if (!place.IsFirst && await queue.WaitTurnAsync(place, end.Token) is null)
+            {
+                throw EtcdErrors.CandidateExpired;
+            }
+
             return new CampaignResponse { Header = headers.At(place.Result), Leader = leader };
         });
     }
@@ -28,8 +46,17 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
     /// <inheritdoc/>
     public override async Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context)
     {
-        if (request.Leader is null) throw EtcdErrors.MissingLeaderKey;
-        return new ProclaimResponse { Header = headers.At(await ProclaimAsync(context.Store(), request.Leader, request.Value, context.CancellationToken)) };
+        if (request.Leader is null)
+        {
+            throw EtcdErrors.MissingLeaderKey;
+        }
+
+        return new ProclaimResponse
+        {
+            Header = headers.At(
+                await ProclaimAsync(context.Store(), request.Leader, request.Value, context.CancellationToken)
+            ),
+        };
     }
 
     /// <inheritdoc/>
@@ -41,23 +68,42 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
     }
 
     /// <inheritdoc/>
-    public override async Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context)
+    public override async Task Observe(
+        LeaderRequest request,
+        IServerStreamWriter<LeaderResponse> responseStream,
+        ServerCallContext context
+    )
     {
         using var end = ends.Begin(context);
         var caller = context.Store();
-        while (true) await ObserveOneAsync(caller, request, responseStream, end.Token);
+        while (true)
+        {
+            await ObserveOneAsync(caller, request, responseStream, end.Token);
+        }
     }
 
     /// <inheritdoc/>
     public override async Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context)
     {
-        if (request.Leader is not { } leader) throw EtcdErrors.MissingLeaderKey;
+        if (request.Leader is not { } leader)
+        {
+            throw EtcdErrors.MissingLeaderKey;
+        }
+
         var delete = new DeleteRangeOp(KeyRange.SingleKey(leader.Key.Memory));
         var txn = new TxnOp([KeyQueue.CreatedAt(leader.Key.Memory, leader.Rev)], [delete], []);
-        return new ResignResponse { Header = headers.At(await context.Store().ExecuteAsync(new WriteCommand(txn), context.CancellationToken)) };
+        return new ResignResponse
+        {
+            Header = headers.At(await context.Store().ExecuteAsync(new WriteCommand(txn), context.CancellationToken)),
+        };
     }
 
-    private static async ValueTask<KvResult> ProclaimAsync(CallerStore caller, LeaderKey leader, ByteString value, CancellationToken cancellation)
+    private static async ValueTask<KvResult> ProclaimAsync(
+        CallerStore caller,
+        LeaderKey leader,
+        ByteString value,
+        CancellationToken cancellation
+    )
     {
         var put = new PutOp(leader.Key.Memory, value.Memory) { Lease = leader.Lease };
         var txn = new TxnOp([KeyQueue.CreatedAt(leader.Key.Memory, leader.Rev)], [put], []);
@@ -65,8 +111,15 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         return ((TxnResult)result.Op).Succeeded ? result : throw EtcdErrors.ElectionNotLeader;
     }
 
-    /// <summary>Sends the current or next leader and each value that it proclaims. Returns when that leader is gone.</summary>
-    private async Task ObserveOneAsync(CallerStore caller, LeaderRequest request, IServerStreamWriter<LeaderResponse> writer, CancellationToken cancellation)
+    /// <summary>
+    /// Sends the current or next leader and each value that it proclaims. Returns when that leader is gone.
+    /// </summary>
+    private async Task ObserveOneAsync(
+        CallerStore caller,
+        LeaderRequest request,
+        IServerStreamWriter<LeaderResponse> writer,
+        CancellationToken cancellation
+    )
     {
         var view = await caller.ReadAsync(KeyQueue.Oldest(request.Name.Memory), cancellation);
         var kv = Oldest(view, request);
@@ -75,7 +128,10 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         {
             if (kv is null)
             {
-                using var first = new EventCursor(caller, new WatchSpec(KeyQueue.Keys(request.Name.Memory), revision + 1, IncludeDeletes: false));
+                using var first = new EventCursor(
+                    caller,
+                    new WatchSpec(KeyQueue.Keys(request.Name.Memory), revision + 1, IncludeDeletes: false)
+                );
                 kv = (await first.NextAsync(cancellation))[0].Kv;
                 revision = kv.ModRevision;
             }
@@ -86,7 +142,11 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
             {
                 foreach (var change in await changes.NextAsync(cancellation))
                 {
-                    if (change.IsDelete) return;
+                    if (change.IsDelete)
+                    {
+                        return;
+                    }
+
                     await writer.WriteAsync(Reply(change.Kv, change.Kv.ModRevision), cancellation);
                 }
             }
@@ -98,7 +158,9 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         }
     }
 
-    private static KeyValue? Oldest(KvView view, LeaderRequest request) => view.Range(KeyQueue.Oldest(request.Name.Memory)).Kvs is [var oldest] ? oldest : null;
+    private static KeyValue? Oldest(KvView view, LeaderRequest request) =>
+        view.Range(KeyQueue.Oldest(request.Name.Memory)).Kvs is [var oldest] ? oldest : null;
 
-    private LeaderResponse Reply(KeyValue kv, long revision) => new() { Header = headers.At(revision, store.View.Term), Kv = Translation.FromKv.Wire(kv) };
+    private LeaderResponse Reply(KeyValue kv, long revision) =>
+        new() { Header = headers.At(revision, store.View.Term), Kv = Translation.FromKv.Wire(kv) };
 }

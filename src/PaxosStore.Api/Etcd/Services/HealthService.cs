@@ -4,28 +4,47 @@ using PaxosStore.Api.Etcd.Callers;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>gRPC's standard health check. As in etcd, a process that answers is serving; <c>/health</c> checks more.</summary>
+/// <summary>
+/// gRPC's standard health check. As in etcd, a process that answers is serving; <c>/health</c> checks more.
+/// </summary>
 internal sealed class HealthService(StreamEnds ends) : Health.HealthBase
 {
     /// <inheritdoc/>
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
     {
-        if (request.Service.Length > 0) throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
+        if (request.Service.Length > 0)
+        {
+            throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
+        }
+
         return Task.FromResult(new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.Serving });
     }
 
     /// <summary>Sends the status once, and again when the server stops.</summary>
     public override async Task Watch(
-        HealthCheckRequest request, IServerStreamWriter<HealthCheckResponse> responseStream, ServerCallContext context)
+        HealthCheckRequest request,
+        IServerStreamWriter<HealthCheckResponse> responseStream,
+        ServerCallContext context
+    )
     {
         using var end = ends.Begin(context);
         var known = request.Service.Length == 0;
-        await responseStream.WriteAsync(new HealthCheckResponse
-        {
-            Status = known ? HealthCheckResponse.Types.ServingStatus.Serving : HealthCheckResponse.Types.ServingStatus.ServiceUnknown,
-        });
+        await responseStream.WriteAsync(
+            new HealthCheckResponse
+            {
+                Status = known
+                    ? HealthCheckResponse.Types.ServingStatus.Serving
+                    : HealthCheckResponse.Types.ServingStatus.ServiceUnknown,
+            }
+        );
         await Task.Delay(Timeout.InfiniteTimeSpan, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (end.Reason() is null) return;
-        await responseStream.WriteAsync(new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.NotServing });
+        if (end.Reason() is null)
+        {
+            return;
+        }
+
+        await responseStream.WriteAsync(
+            new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.NotServing }
+        );
     }
 }

@@ -25,9 +25,14 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     }
 
     /// <summary>
-    /// Sends a range of one state in pieces. The last one has the header and the totals. Memory holds one piece at a time, however large the range is.
+    /// Sends a range of one state in pieces. The last one has the header and the totals. Memory holds one piece at a
+    /// time, however large the range is.
     /// </summary>
-    public override async Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream, ServerCallContext context)
+    public override async Task RangeStream(
+        RangeRequest request,
+        IServerStreamWriter<RangeStreamResponse> responseStream,
+        ServerCallContext context
+    )
     {
         RequestChecks.Check(request);
         RequestChecks.CheckStream(request);
@@ -37,8 +42,15 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         while (pieces.Next() is { } piece)
         {
             var reply = FromKv.Reply(piece);
-            if (pieces.AtEnd) reply.Header = headers.At(view);
-            await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = reply }, context.CancellationToken);
+            if (pieces.AtEnd)
+            {
+                reply.Header = headers.At(view);
+            }
+
+            await responseStream.WriteAsync(
+                new RangeStreamResponse { RangeResponse = reply },
+                context.CancellationToken
+            );
         }
     }
 
@@ -90,25 +102,35 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     /// <inheritdoc/>
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
-        // The field "physical" asks to wait until the space is free. The node frees it in the background soon, and Defragment waits for that.
-        var result = await context.Store().ExecuteAsync(new CompactCommand(request.Revision), context.CancellationToken);
+        // The field "physical" asks to wait until the space is free. The node frees it in the background soon, and
+        // Defragment waits for that.
+        var result = await context
+            .Store()
+            .ExecuteAsync(new CompactCommand(request.Revision), context.CancellationToken);
         return new CompactionResponse { Header = headers.At(result) };
     }
 
     private async ValueTask<WriteResult> WriteAsync(IMessage request, KvOp op, ServerCallContext context)
     {
-        if (request.CalculateSize() > _limits.MaxRequestBytes) throw EtcdErrors.RequestTooLarge;
+        if (request.CalculateSize() > _limits.MaxRequestBytes)
+        {
+            throw EtcdErrors.RequestTooLarge;
+        }
+
         return (WriteResult)await context.Store().ExecuteAsync(new WriteCommand(op), context.CancellationToken);
     }
 
-    // While the alarm CORRUPT is up, members have different states and nobody knows which is right. So linearizable reads fail.
+    // While the alarm CORRUPT is up, members have different states and nobody knows which is right. So linearizable
+    // reads fail.
     private static async ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context)
     {
         var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
         var seen = await context.Store().ReadAsync(consistency, context.CancellationToken);
         seen.Demand(op);
         var view = seen.View;
-        return !serializable && view.Alarms.Count > 0 && view.Alarms.Any(a => a.Kind == AlarmKind.Corrupt) ? throw EtcdErrors.CorruptCluster : view;
+        return !serializable && view.Alarms.Count > 0 && view.Alarms.Any(a => a.Kind == AlarmKind.Corrupt)
+            ? throw EtcdErrors.CorruptCluster
+            : view;
     }
 
     // False for a transaction of comparisons alone: nobody asked for a stale answer.
@@ -117,7 +139,11 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var any = false;
         foreach (var op in request.Success.Concat(request.Failure))
         {
-            if (op.RequestRange is not { Serializable: true }) return false;
+            if (op.RequestRange is not { Serializable: true })
+            {
+                return false;
+            }
+
             any = true;
         }
 

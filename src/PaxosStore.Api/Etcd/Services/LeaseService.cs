@@ -11,7 +11,11 @@ namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Key leases.</summary>
 internal sealed class LeaseService(
-    IKvStore store, ReplyHeaders headers, IOptions<EtcdApiOptions> options, StreamEnds ends) : Lease.LeaseBase
+    IKvStore store,
+    ReplyHeaders headers,
+    IOptions<EtcdApiOptions> options,
+    StreamEnds ends
+) : Lease.LeaseBase
 {
     // Most renewals in one command.
     private const int KeepAliveBatch = 1024;
@@ -21,10 +25,19 @@ internal sealed class LeaseService(
     /// <inheritdoc/>
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
-        if (request.TTL > _limits.MaxLeaseTtlSeconds) throw EtcdErrors.LeaseTtlTooLarge;
+        if (request.TTL > _limits.MaxLeaseTtlSeconds)
+        {
+            throw EtcdErrors.LeaseTtlTooLarge;
+        }
+
         var command = new LeaseGrantCommand(request.ID, Math.Max(request.TTL, _limits.MinLeaseTtlSeconds));
         var result = (LeaseGrantResult)await context.Store().ExecuteAsync(command, context.CancellationToken);
-        return new LeaseGrantResponse { Header = headers.At(result), ID = result.Id, TTL = result.TtlSeconds };
+        return new LeaseGrantResponse
+        {
+            Header = headers.At(result),
+            ID = result.Id,
+            TTL = result.TtlSeconds,
+        };
     }
 
     /// <inheritdoc/>
@@ -35,10 +48,15 @@ internal sealed class LeaseService(
     }
 
     /// <inheritdoc/>
-    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
+    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(
+        LeaseTimeToLiveRequest request,
+        ServerCallContext context
+    )
     {
         var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
-        GuardedStore.Demand(request.Keys ? view.CheckLease(caller, request.ID, Access.Read) : view.Auth.CheckUser(caller));
+        GuardedStore.Demand(
+            request.Keys ? view.CheckLease(caller, request.ID, Access.Read) : view.Auth.CheckUser(caller)
+        );
         var reply = new LeaseTimeToLiveResponse { Header = headers.At(view), ID = request.ID };
         if (view.Lease(request.ID, store.LogTimeEstimate) is not { } lease)
         {
@@ -48,7 +66,11 @@ internal sealed class LeaseService(
 
         reply.TTL = lease.RemainingSeconds;
         reply.GrantedTTL = lease.GrantedTtlSeconds;
-        if (request.Keys) reply.Keys.AddRange(lease.Keys.Select(k => UnsafeByteOperations.UnsafeWrap(k)));
+        if (request.Keys)
+        {
+            reply.Keys.AddRange(lease.Keys.Select(k => UnsafeByteOperations.UnsafeWrap(k)));
+        }
+
         return reply;
     }
 
@@ -60,7 +82,10 @@ internal sealed class LeaseService(
         if (view.Auth.Enabled && view.Auth.CheckAdmin(caller) != KvErrorCode.None)
         {
             // The existence of a lease tells something about its keys.
-            foreach (var id in view.LeaseIds()) GuardedStore.Demand(view.CheckLease(caller, id, Access.Read));
+            foreach (var id in view.LeaseIds())
+            {
+                GuardedStore.Demand(view.CheckLease(caller, id, Access.Read));
+            }
         }
 
         var reply = new LeaseLeasesResponse { Header = headers.At(view) };
@@ -69,26 +94,45 @@ internal sealed class LeaseService(
     }
 
     /// <summary>
-    /// Renews each lease that the client names, in order. Requests that arrive while a command is under way share the next one. The stream ends when the client
-    /// closes its side.
+    /// Renews each lease that the client names, in order. Requests that arrive while a command is under way share the
+    /// next one. The stream ends when the client closes its side.
     /// </summary>
     public override async Task LeaseKeepAlive(
-        IAsyncStreamReader<LeaseKeepAliveRequest> requestStream, IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
+        IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
+        IServerStreamWriter<LeaseKeepAliveResponse> responseStream,
+        ServerCallContext context
+    )
     {
         using var end = ends.Begin(context);
-        var asked = Channel.CreateBounded<long>(new BoundedChannelOptions(KeepAliveBatch) { SingleReader = true, SingleWriter = true });
+        var asked = Channel.CreateBounded<long>(
+            new BoundedChannelOptions(KeepAliveBatch) { SingleReader = true, SingleWriter = true }
+        );
         var reading = ReadIdsAsync(requestStream, asked.Writer, end.Token);
         try
         {
             while (await asked.Reader.WaitToReadAsync(end.Token))
             {
                 var ids = ImmutableArray.CreateBuilder<long>();
-                while (ids.Count < KeepAliveBatch && asked.Reader.TryRead(out var id)) ids.Add(id);
-                var result = (LeaseKeepAliveResult)await context.Store().ExecuteAsync(new LeaseKeepAliveCommand(ids.ToImmutable()), end.Token);
+                while (ids.Count < KeepAliveBatch && asked.Reader.TryRead(out var id))
+                {
+                    ids.Add(id);
+                }
+
+                var result = (LeaseKeepAliveResult)
+                    await context.Store().ExecuteAsync(new LeaseKeepAliveCommand(ids.ToImmutable()), end.Token);
                 for (var i = 0; i < ids.Count; i++)
                 {
-                    if (result.TtlSeconds[i] == LeaseKeepAliveResult.Denied) throw EtcdErrors.PermissionDenied;
-                    var reply = new LeaseKeepAliveResponse { Header = headers.At(result), ID = ids[i], TTL = result.TtlSeconds[i] };
+                    if (result.TtlSeconds[i] == LeaseKeepAliveResult.Denied)
+                    {
+                        throw EtcdErrors.PermissionDenied;
+                    }
+
+                    var reply = new LeaseKeepAliveResponse
+                    {
+                        Header = headers.At(result),
+                        ID = ids[i],
+                        TTL = result.TtlSeconds[i],
+                    };
                     await responseStream.WriteAsync(reply, end.Token);
                 }
             }
@@ -103,11 +147,17 @@ internal sealed class LeaseService(
     }
 
     private static async Task ReadIdsAsync(
-        IAsyncStreamReader<LeaseKeepAliveRequest> requests, ChannelWriter<long> asked, CancellationToken cancellation)
+        IAsyncStreamReader<LeaseKeepAliveRequest> requests,
+        ChannelWriter<long> asked,
+        CancellationToken cancellation
+    )
     {
         try
         {
-            while (await requests.MoveNext(cancellation)) await asked.WriteAsync(requests.Current.ID, cancellation);
+            while (await requests.MoveNext(cancellation))
+            {
+                await asked.WriteAsync(requests.Current.ID, cancellation);
+            }
         }
         finally
         {

@@ -8,8 +8,9 @@ using V3Lockpb;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// Locks. The client with the oldest key below the lock's name holds the lock, as long as its lease lives. A lock alone protects nothing outside the store: a
-/// holder that writes elsewhere must send the key's create revision along as a fencing token.
+/// Locks. The client with the oldest key below the lock's name holds the lock, as long as its lease lives. A lock alone
+/// protects nothing outside the store: a holder that writes elsewhere must send the key's create revision along as a
+/// fencing token.
 /// </summary>
 internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimeProvider time) : V3Lockpb.Lock.LockBase
 {
@@ -21,7 +22,11 @@ internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimePro
         return await call.RunAsync(request.Name.Memory, request.Lease, default, async (queue, place) =>
         {
             var header = headers.At(place.Result);
-            if (!place.IsFirst) header = headers.At(await queue.WaitTurnAsync(place, end.Token) ?? throw EtcdErrors.LockExpired);
+            if (!place.IsFirst)
+            {
+                header = headers.At(await queue.WaitTurnAsync(place, end.Token) ?? throw EtcdErrors.LockExpired);
+            }
+
             return new LockResponse { Header = header, Key = ByteString.CopyFrom(place.Key.Span) };
         });
     }
@@ -29,8 +34,15 @@ internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimePro
     /// <inheritdoc/>
     public override async Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context)
     {
-        if (request.Key.IsEmpty) throw EtcdErrors.OfRecipe(EtcdErrors.EmptyKey);
+        if (request.Key.IsEmpty)
+        {
+            throw EtcdErrors.OfRecipe(EtcdErrors.EmptyKey);
+        }
+
         var delete = new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(request.Key.Memory)));
-        return new UnlockResponse { Header = headers.At(await context.Store().ExecuteAsync(delete, context.CancellationToken)) };
+        return new UnlockResponse
+        {
+            Header = headers.At(await context.Store().ExecuteAsync(delete, context.CancellationToken)),
+        };
     }
 }

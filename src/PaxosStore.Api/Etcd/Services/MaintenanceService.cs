@@ -8,9 +8,17 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>Requests of operators to one member. The member answers from its own state, without a quorum, unless stated otherwise.</summary>
+/// <summary>
+/// Requests of operators to one member. The member answers from its own state, without a quorum, unless stated
+/// otherwise.
+/// </summary>
 internal sealed class MaintenanceService(
-    IKvStore store, IStoreAdmin admin, ReplyHeaders headers, IOptions<EtcdApiOptions> options, StreamEnds ends) : Maintenance.MaintenanceBase
+    IKvStore store,
+    IStoreAdmin admin,
+    ReplyHeaders headers,
+    IOptions<EtcdApiOptions> options,
+    StreamEnds ends
+) : Maintenance.MaintenanceBase
 {
     /// <summary>The version of etcd's data format. etcd reports it since 3.6.</summary>
     private string StorageVersion => options.Value.IsAtLeast36 ? options.Value.ClusterVersion : "";
@@ -21,14 +29,16 @@ internal sealed class MaintenanceService(
     /// <inheritdoc/>
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
-        var (status, view) = (store.Status, store.View);
+        var status = store.Status;
+        var view = store.View;
         var size = Math.Max(status.StorageBytesInUse, MinSize);
         var reply = new StatusResponse
         {
             Header = headers.At(view.Revision, status.Term),
             Version = options.Value.ReportedVersion,
 
-            // Tools compare DbSize with the quota, and defragment when DbSizeInUse is much smaller. Here that is never necessary, so the two are equal.
+            // Tools compare DbSize with the quota, and defragment when DbSizeInUse is much smaller. Here that is never
+            // necessary, so the two are equal.
             DbSize = size,
             DbSizeInUse = size,
             DbSizeQuota = view.Cluster.Settings.QuotaBytes is > 0 and var quota ? quota : -1,
@@ -39,31 +49,56 @@ internal sealed class MaintenanceService(
             IsLearner = status.IsNonVoting,
             StorageVersion = StorageVersion,
         };
-        if (status.LeaderId == 0) reply.Errors.Add(EtcdErrors.StatusNoLeader);
-        if (status.DiskProblem is { } problem) reply.Errors.Add(problem);
+        if (status.LeaderId == 0)
+        {
+            reply.Errors.Add(EtcdErrors.StatusNoLeader);
+        }
+
+        if (status.DiskProblem is { } problem)
+        {
+            reply.Errors.Add(problem);
+        }
+
         reply.Errors.AddRange(view.Alarms.Select(Text));
         return Task.FromResult(reply);
     }
 
     /// <summary>
-    /// Lists alarms by a linearizable read, or raises or disarms one by consensus. A list can be limited to one kind of alarm but, as in etcd, not to one
-    /// member.
+    /// Lists alarms by a linearizable read, or raises or disarms one by consensus. A list can be limited to one kind of
+    /// alarm but, as in etcd, not to one member.
     /// </summary>
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
-        if (request.Alarm is < AlarmType.None or > AlarmType.Corrupt) throw EtcdErrors.UnknownAlarm;
+        if (request.Alarm is < AlarmType.None or > AlarmType.Corrupt)
+        {
+            throw EtcdErrors.UnknownAlarm;
+        }
+
         var kind = (AlarmKind)request.Alarm;
         if (request.Action == AlarmRequest.Types.AlarmAction.Get)
         {
-            var (view, caller) = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
+            var (view, caller) = await context
+                .Store()
+                .ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
             GuardedStore.Demand(view.Auth.CheckUser(caller));
             return Reply(headers.At(view), view.Alarms.Where(a => kind == AlarmKind.None || a.Kind == kind));
         }
 
         var raise = request.Action == AlarmRequest.Types.AlarmAction.Activate;
-        if (!raise && request.Action != AlarmRequest.Types.AlarmAction.Deactivate) throw EtcdErrors.UnknownAlarm;
-        if (raise && kind == AlarmKind.None) throw EtcdErrors.UnknownAlarm;
-        var result = (AlarmResult)await context.Store().ExecuteAsync(new AlarmCommand(raise, request.MemberID, kind), context.CancellationToken);
+        if (!raise && request.Action != AlarmRequest.Types.AlarmAction.Deactivate)
+        {
+            throw EtcdErrors.UnknownAlarm;
+        }
+
+        if (raise && kind == AlarmKind.None)
+        {
+            throw EtcdErrors.UnknownAlarm;
+        }
+
+        var result = (AlarmResult)
+            await context
+                .Store()
+                .ExecuteAsync(new AlarmCommand(raise, request.MemberID, kind), context.CancellationToken);
         return Reply(headers.At(result), result.Changed);
     }
 
@@ -74,35 +109,50 @@ internal sealed class MaintenanceService(
         return new DefragmentResponse();
     }
 
-    /// <summary>Returns a hash of the whole replicated state. It is equal on members that have applied the same slots.</summary>
+    /// <summary>
+    /// Returns a hash of the whole replicated state. It is equal on members that have applied the same slots.
+    /// </summary>
     public override Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
         var (view, digest) = Newest(view => view.ComputeDigest());
-        return Task.FromResult(new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) });
+        return Task.FromResult(
+            new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) }
+        );
     }
 
-    /// <summary>Returns a hash of the keys and their history. It is equal on members with the same hash revision and compact revision.</summary>
+    /// <summary>
+    /// Returns a hash of the keys and their history. It is equal on members with the same hash revision and compact
+    /// revision.
+    /// </summary>
     public override Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
         var (view, hash) = Newest(view => view.HashKv(request.Revision));
-        return Task.FromResult(new HashKVResponse
-        {
-            Header = headers.At(view),
-            Hash = hash.Hash,
-            CompactRevision = hash.CompactRevision,
-            HashRevision = hash.HashRevision,
-        });
+        return Task.FromResult(
+            new HashKVResponse
+            {
+                Header = headers.At(view),
+                Hash = hash.Hash,
+                CompactRevision = hash.CompactRevision,
+                HashRevision = hash.HashRevision,
+            }
+        );
     }
 
     /// <summary>Streams a backup of this member's state.</summary>
-    public override async Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
+    public override async Task Snapshot(
+        SnapshotRequest request,
+        IServerStreamWriter<SnapshotResponse> responseStream,
+        ServerCallContext context
+    )
     {
         using var end = ends.Begin(context);
         using var backup = admin.OpenBackup();
         await SnapshotStream.SendAsync(backup, StorageVersion, responseStream, end.Token);
     }
 
-    /// <summary>Makes another member lead. Only the leader serves this request. As in etcd, the reply has no header.</summary>
+    /// <summary>
+    /// Makes another member lead. Only the leader serves this request. As in etcd, the reply has no header.
+    /// </summary>
     public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
     {
         await admin.MoveLeaderAsync(request.TargetID, context.CancellationToken);
@@ -112,11 +162,19 @@ internal sealed class MaintenanceService(
     /// <summary>Refuses every target, because no older version can read this store's data.</summary>
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context)
     {
-        if (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel) throw EtcdErrors.NoDowngrade;
-        throw Version.TryParse(request.Version, out _) ? EtcdErrors.DowngradeVersion : EtcdErrors.DowngradeVersionFormat;
+        if (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel)
+        {
+            throw EtcdErrors.NoDowngrade;
+        }
+
+        throw Version.TryParse(request.Version, out _)
+            ? EtcdErrors.DowngradeVersion
+            : EtcdErrors.DowngradeVersionFormat;
     }
 
-    /// <summary>Walks the newest view, and starts again with a newer one when a compaction overtakes the walk.</summary>
+    /// <summary>
+    /// Walks the newest view, and starts again with a newer one when a compaction overtakes the walk.
+    /// </summary>
     private (KvView View, T Result) Newest<T>(Func<KvView, T> walk)
     {
         while (true)
@@ -126,7 +184,8 @@ internal sealed class MaintenanceService(
             {
                 return (view, walk(view));
             }
-            catch (KvException e) when (e.Code == KvErrorCode.Compacted && store.View.CompactRevision > view.CompactRevision)
+            catch (KvException e)
+                when (e.Code == KvErrorCode.Compacted && store.View.CompactRevision > view.CompactRevision)
             {
                 // Try again. If the next view lacks the revision, too, the request fails.
             }
@@ -143,7 +202,8 @@ internal sealed class MaintenanceService(
     // Go's text form of the message, with the blank at its end.
     private static string Text(AlarmInfo alarm)
     {
-        var member = alarm.MemberId == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"memberID:{alarm.MemberId} ");
+        var member =
+            alarm.MemberId == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"memberID:{alarm.MemberId} ");
         return $"{member}alarm:{(alarm.Kind == AlarmKind.NoSpace ? "NOSPACE" : "CORRUPT")} ";
     }
 }

@@ -15,23 +15,39 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>Watch streams. The method is bound by hand because replies are <see cref="WatchFrame"/>s, not generated messages.</summary>
+/// <summary>
+/// Watch streams. The method is bound by hand because replies are <see cref="WatchFrame"/>s, not generated messages.
+/// </summary>
 internal sealed class WatchService(
-    IKvStore store, ReplyHeaders headers, IOptions<EtcdApiOptions> options, StreamEnds ends, GrpcMetrics metrics, TimeProvider time)
-    : IBoundService
+    IKvStore store,
+    ReplyHeaders headers,
+    IOptions<EtcdApiOptions> options,
+    StreamEnds ends,
+    GrpcMetrics metrics,
+    TimeProvider time
+) : IBoundService
 {
     private const int FlushBytes = 64 * 1024;
 
-    private Method<WatchRequest, WatchFrame> Method => new(
-        MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch",
-        Marshallers.Create((_, _) => throw new NotSupportedException(), Read),
-        Marshallers.Create<WatchFrame>(Write, _ => throw new NotSupportedException()));
+    private Method<WatchRequest, WatchFrame> Method =>
+        new(
+            MethodType.DuplexStreaming,
+            "etcdserverpb.Watch",
+            "Watch",
+            Marshallers.Create((_, _) => throw new NotSupportedException(), Read),
+            Marshallers.Create<WatchFrame>(Write, _ => throw new NotSupportedException())
+        );
 
     /// <inheritdoc/>
-    public void Bind(GatewayMethods gateway) => gateway.AddDuplex<WatchRequest, WatchFrame>(Method, WatchAsync, WriteJson);
+    public void Bind(GatewayMethods gateway) =>
+        gateway.AddDuplex<WatchRequest, WatchFrame>(Method, WatchAsync, WriteJson);
 
     private async Task WatchAsync(
-        IAsyncStreamReader<WatchRequest> reader, IServerStreamWriter<WatchFrame> writer, StreamFlush flush, ServerCallContext context)
+        IAsyncStreamReader<WatchRequest> reader,
+        IServerStreamWriter<WatchFrame> writer,
+        StreamFlush flush,
+        ServerCallContext context
+    )
     {
         using var end = ends.Begin(context);
         var sink = new FrameSink(writer, flush, FlushBytes);
@@ -83,7 +99,12 @@ internal sealed class WatchService(
             context.AddDuplexStreamingMethod(watch.Method, [], (service, reader, writer, call) =>
             {
                 var body = call.GetHttpContext().Response.BodyWriter;
-                return service.WatchAsync(reader, writer, async cancellation => await body.FlushAsync(cancellation), call);
+                return service.WatchAsync(
+                    reader,
+                    writer,
+                    async cancellation => await body.FlushAsync(cancellation),
+                    call
+                );
             });
     }
 }

@@ -4,11 +4,13 @@ using Google.Protobuf;
 namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
-/// etcd's rule that one branch of a transaction writes no key twice: it may neither put a key twice, nor put a key that it deletes. The rule applies to both
-/// branches, taken or not. The two branches of a nested transaction exclude each other, so they may overlap.
+/// etcd's rule that one branch of a transaction writes no key twice: it may neither put a key twice, nor put a key that
+/// it deletes. The rule applies to both branches, taken or not. The two branches of a nested transaction exclude each
+/// other, so they may overlap.
 /// <para>
-/// Two gaps are etcd's own. A nested put is compared with the deletes of its parents and of <em>earlier</em> siblings only, so a later sibling may delete the
-/// same key. And a range end of a single zero byte counts as an ordinary key, so a delete with an open end never conflicts.
+/// Two gaps are etcd's own. A nested put is compared with the deletes of its parents and of <em>earlier</em> siblings
+/// only, so a later sibling may delete the same key. And a range end of a single zero byte counts as an ordinary key,
+/// so a delete with an open end never conflicts.
 /// </para>
 /// </summary>
 internal static class DuplicateKeys
@@ -16,7 +18,11 @@ internal static class DuplicateKeys
     internal static void Check(IReadOnlyList<RequestOp> ops)
     {
         // The usual case: a single operation that is no transaction can't conflict.
-        if (ops.Count == 0 || (ops.Count == 1 && ops[0].RequestCase != RequestOp.RequestOneofCase.RequestTxn)) return;
+        if (ops.Count == 0 || (ops.Count == 1 && ops[0].RequestCase != RequestOp.RequestOneofCase.RequestTxn))
+        {
+            return;
+        }
+
         Collect(ops);
     }
 
@@ -25,18 +31,31 @@ internal static class DuplicateKeys
         var writes = new Writes([], []);
         foreach (var op in ops)
         {
-            if (op.RequestCase == RequestOp.RequestOneofCase.RequestDeleteRange) writes.Deletes.Add(op.RequestDeleteRange);
+            if (op.RequestCase == RequestOp.RequestOneofCase.RequestDeleteRange)
+            {
+                writes.Deletes.Add(op.RequestDeleteRange);
+            }
         }
 
         foreach (var op in ops)
         {
-            if (op.RequestCase == RequestOp.RequestOneofCase.RequestTxn) AddNested(writes, op.RequestTxn);
+            if (op.RequestCase == RequestOp.RequestOneofCase.RequestTxn)
+            {
+                AddNested(writes, op.RequestTxn);
+            }
         }
 
         foreach (var op in ops)
         {
-            if (op.RequestCase != RequestOp.RequestOneofCase.RequestPut) continue;
-            if (writes.Deleted(op.RequestPut.Key) || !writes.Puts.Add(op.RequestPut.Key)) throw EtcdErrors.DuplicateKey;
+            if (op.RequestCase != RequestOp.RequestOneofCase.RequestPut)
+            {
+                continue;
+            }
+
+            if (writes.Deleted(op.RequestPut.Key) || !writes.Puts.Add(op.RequestPut.Key))
+            {
+                throw EtcdErrors.DuplicateKey;
+            }
         }
 
         return writes;
@@ -48,13 +67,23 @@ internal static class DuplicateKeys
         var failure = Collect(nested.Failure);
         foreach (var key in success.Puts)
         {
-            if (writes.Deleted(key) || !writes.Puts.Add(key)) throw EtcdErrors.DuplicateKey;
+            if (writes.Deleted(key) || !writes.Puts.Add(key))
+            {
+                throw EtcdErrors.DuplicateKey;
+            }
         }
 
         foreach (var key in failure.Puts)
         {
-            if (writes.Deleted(key)) throw EtcdErrors.DuplicateKey;
-            if (!writes.Puts.Add(key) && !success.Puts.Contains(key)) throw EtcdErrors.DuplicateKey;
+            if (writes.Deleted(key))
+            {
+                throw EtcdErrors.DuplicateKey;
+            }
+
+            if (!writes.Puts.Add(key) && !success.Puts.Contains(key))
+            {
+                throw EtcdErrors.DuplicateKey;
+            }
         }
 
         writes.Deletes.AddRange(success.Deletes);
@@ -68,7 +97,14 @@ internal static class DuplicateKeys
             foreach (var delete in Deletes)
             {
                 var fromStart = key.Span.SequenceCompareTo(delete.Key.Span);
-                if (delete.RangeEnd.IsEmpty ? fromStart == 0 : fromStart >= 0 && key.Span.SequenceCompareTo(delete.RangeEnd.Span) < 0) return true;
+                if (
+                    delete.RangeEnd.IsEmpty
+                        ? fromStart == 0
+                        : fromStart >= 0 && key.Span.SequenceCompareTo(delete.RangeEnd.Span) < 0
+                )
+                {
+                    return true;
+                }
             }
 
             return false;

@@ -19,7 +19,11 @@ internal static class FromKv
     internal static PutResponse Reply(PutResult result)
     {
         var reply = new PutResponse();
-        if (result.Previous is { } previous) reply.PrevKv = Wire(previous);
+        if (result.Previous is { } previous)
+        {
+            reply.PrevKv = Wire(previous);
+        }
+
         return reply;
     }
 
@@ -31,8 +35,8 @@ internal static class FromKv
     }
 
     /// <summary>
-    /// Returns the reply to a whole transaction. Each inner reply carries the revision after its operation: the old one until the first change, then the new
-    /// one. Nested transactions carry none.
+    /// Returns the reply to a whole transaction. Each inner reply carries the revision after its operation: the old one
+    /// until the first change, then the new one. Nested transactions carry none.
     /// </summary>
     /// <param name="result">The transaction's result.</param>
     /// <param name="revision">The store's revision after the transaction.</param>
@@ -47,7 +51,11 @@ internal static class FromKv
         var reply = new TxnResponse { Header = new ResponseHeader(), Succeeded = result.Succeeded };
         foreach (var op in result.Responses)
         {
-            if (op is not TxnResult && Changes(op)) running = final;
+            if (op is not TxnResult && Changes(op))
+            {
+                running = final;
+            }
+
             reply.Responses.Add(Inner(op, ref running, final));
         }
 
@@ -77,28 +85,40 @@ internal static class FromKv
         }
     }
 
-    private static bool Changes(KvOpResult op) => op switch
-    {
-        PutResult => true,
-        DeleteRangeResult delete => delete.Deleted > 0,
-        TxnResult txn => txn.Responses.Any(Changes),
-        _ => false,
-    };
+    private static bool Changes(KvOpResult op) =>
+        op switch
+        {
+            PutResult => true,
+            DeleteRangeResult delete => delete.Deleted > 0,
+            TxnResult txn => txn.Responses.Any(Changes),
+            _ => false,
+        };
 
-    private static void Add(Google.Protobuf.Collections.RepeatedField<Mvccpb.KeyValue> target, ImmutableArray<KeyValue> kvs)
+    private static void Add(
+        Google.Protobuf.Collections.RepeatedField<Mvccpb.KeyValue> target,
+        ImmutableArray<KeyValue> kvs
+    )
     {
-        if (kvs.IsDefaultOrEmpty) return;
+        if (kvs.IsDefaultOrEmpty)
+        {
+            return;
+        }
+
         target.Capacity = kvs.Length;
-        foreach (var kv in kvs) target.Add(Wire(kv));
+        foreach (var kv in kvs)
+        {
+            target.Add(Wire(kv));
+        }
     }
 
-    internal static Mvccpb.KeyValue Wire(KeyValue kv) => new()
-    {
-        Key = UnsafeByteOperations.UnsafeWrap(kv.Key),
-        Value = UnsafeByteOperations.UnsafeWrap(kv.Value),
-        CreateRevision = kv.CreateRevision,
-        ModRevision = kv.ModRevision,
-        Version = kv.Version,
-        Lease = kv.Lease,
-    };
+    internal static Mvccpb.KeyValue Wire(KeyValue kv) =>
+        new()
+        {
+            Key = UnsafeByteOperations.UnsafeWrap(kv.Key),
+            Value = UnsafeByteOperations.UnsafeWrap(kv.Value),
+            CreateRevision = kv.CreateRevision,
+            ModRevision = kv.ModRevision,
+            Version = kv.Version,
+            Lease = kv.Lease,
+        };
 }

@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
-/// Cuts a range of one state into pieces of about <paramref name="pieceBytes"/> bytes. The first piece is small, so that the first keys arrive soon. The number
-/// of keys in later pieces follows the size of the keys.
+/// Cuts a range of one state into pieces of about <paramref name="pieceBytes"/> bytes. The first piece is small, so
+/// that the first keys arrive soon. The number of keys in later pieces follows the size of the keys.
 /// </summary>
 internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
 {
@@ -14,23 +14,47 @@ internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
     private readonly long _total = view.Range(op with { CountOnly = true }).Count;
     private readonly long _revision = op.Revision > 0 ? op.Revision : view.Revision;
     private ReadOnlyMemory<byte> _from = op.Range.Start;
-    private long _left = op.CountOnly ? 0 : op.Limit > 0 ? op.Limit : long.MaxValue;
+    private long _left =
+        op.CountOnly ? 0
+        : op.Limit > 0 ? op.Limit
+        : long.MaxValue;
     private long _keys = FirstKeys;
 
     /// <summary>Whether the last piece has been returned.</summary>
     internal bool AtEnd { get; private set; }
 
-    /// <summary>Returns the next piece, or null after the last. Only the last one has the total number of keys, and tells whether the limit left some out.</summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>.</exception>
+    /// <summary>
+    /// Returns the next piece, or null after the last. Only the last one has the total number of keys, and tells
+    /// whether the limit left some out.
+    /// </summary>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>.
+    /// </exception>
     internal RangeResult? Next()
     {
-        if (AtEnd) return null;
-        if (_left == 0) return End([], more: false);
+        if (AtEnd)
+        {
+            return null;
+        }
+
+        if (_left == 0)
+        {
+            return End([], more: false);
+        }
+
         var range = op.Range.IsSingle ? op.Range : op.Range with { Start = _from };
         var piece = view.Range(op with { Range = range, Revision = _revision, Limit = Math.Min(_keys, _left) });
         _left -= piece.Kvs.Length;
-        if (!piece.More) return End(piece.Kvs, more: false);
-        if (_left == 0) return End(piece.Kvs, more: true);
+        if (!piece.More)
+        {
+            return End(piece.Kvs, more: false);
+        }
+
+        if (_left == 0)
+        {
+            return End(piece.Kvs, more: true);
+        }
+
         _from = (byte[])[.. piece.Kvs[^1].Key.Span, 0];
         Adapt(piece);
         return piece with { More = false, Count = 0 };
@@ -45,8 +69,18 @@ internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
     private void Adapt(RangeResult piece)
     {
         long bytes = 0;
-        foreach (var kv in piece.Kvs) bytes += kv.Key.Length + kv.Value.Length;
-        if (bytes < pieceBytes / 2) _keys = Math.Min(_keys * 2, MaxKeys);
-        else if (bytes > pieceBytes) _keys = Math.Max(_keys / 2, 1);
+        foreach (var kv in piece.Kvs)
+        {
+            bytes += kv.Key.Length + kv.Value.Length;
+        }
+
+        if (bytes < pieceBytes / 2)
+        {
+            _keys = Math.Min(_keys * 2, MaxKeys);
+        }
+        else if (bytes > pieceBytes)
+        {
+            _keys = Math.Max(_keys / 2, 1);
+        }
     }
 }

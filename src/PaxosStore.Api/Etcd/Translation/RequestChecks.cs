@@ -7,9 +7,15 @@ internal static class RequestChecks
 {
     internal static void Check(RangeRequest request)
     {
-        if (request.Key.IsEmpty) throw EtcdErrors.EmptyKey;
-        if (request.SortOrder is < RangeRequest.Types.SortOrder.None or > RangeRequest.Types.SortOrder.Descend
-            || request.SortTarget is < RangeRequest.Types.SortTarget.Key or > RangeRequest.Types.SortTarget.Value)
+        if (request.Key.IsEmpty)
+        {
+            throw EtcdErrors.EmptyKey;
+        }
+
+        if (
+            request.SortOrder is < RangeRequest.Types.SortOrder.None or > RangeRequest.Types.SortOrder.Descend
+            || request.SortTarget is < RangeRequest.Types.SortTarget.Key or > RangeRequest.Types.SortTarget.Value
+        )
         {
             throw EtcdErrors.InvalidSort;
         }
@@ -18,21 +24,49 @@ internal static class RequestChecks
     /// <summary>Checks that a range in pieces is in key order and has no filters.</summary>
     internal static void CheckStream(RangeRequest request)
     {
-        if (request.SortTarget != RangeRequest.Types.SortTarget.Key || request.SortOrder == RangeRequest.Types.SortOrder.Descend) throw EtcdErrors.StreamSort;
-        if (request.MinModRevision != 0 || request.MaxModRevision != 0 || request.MinCreateRevision != 0 || request.MaxCreateRevision != 0)
+        if (
+            request.SortTarget != RangeRequest.Types.SortTarget.Key
+            || request.SortOrder == RangeRequest.Types.SortOrder.Descend
+        )
+        {
+            throw EtcdErrors.StreamSort;
+        }
+
+        if (
+            request.MinModRevision != 0
+            || request.MaxModRevision != 0
+            || request.MinCreateRevision != 0
+            || request.MaxCreateRevision != 0
+        )
+        {
             throw EtcdErrors.StreamFilter;
+        }
     }
 
     internal static void Check(PutRequest request)
     {
-        if (request.Key.IsEmpty) throw EtcdErrors.EmptyKey;
-        if (request.IgnoreValue && !request.Value.IsEmpty) throw EtcdErrors.ValueProvided;
-        if (request.IgnoreLease && request.Lease != 0) throw EtcdErrors.LeaseProvided;
+        if (request.Key.IsEmpty)
+        {
+            throw EtcdErrors.EmptyKey;
+        }
+
+        if (request.IgnoreValue && !request.Value.IsEmpty)
+        {
+            throw EtcdErrors.ValueProvided;
+        }
+
+        if (request.IgnoreLease && request.Lease != 0)
+        {
+            throw EtcdErrors.LeaseProvided;
+        }
     }
 
     internal static void Check(DeleteRangeRequest request)
     {
-        if (request.Key.IsEmpty) throw EtcdErrors.EmptyKey;
+        if (request.Key.IsEmpty)
+        {
+            throw EtcdErrors.EmptyKey;
+        }
     }
 
     /// <summary>Checks the form of a transaction, then that it writes no key twice.</summary>
@@ -47,19 +81,36 @@ internal static class RequestChecks
     private static void CheckShape(TxnRequest request, int maxOps)
     {
         var ops = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
-        if (ops > maxOps) throw EtcdErrors.TooManyOps;
+        if (ops > maxOps)
+        {
+            throw EtcdErrors.TooManyOps;
+        }
+
         foreach (var compare in request.Compare)
         {
-            if (compare.Key.IsEmpty) throw EtcdErrors.EmptyKey;
-            if (compare.Result is < Compare.Types.CompareResult.Equal or > Compare.Types.CompareResult.NotEqual
-                || compare.Target is < Compare.Types.CompareTarget.Version or > Compare.Types.CompareTarget.Lease)
+            if (compare.Key.IsEmpty)
+            {
+                throw EtcdErrors.EmptyKey;
+            }
+
+            if (
+                compare.Result is < Compare.Types.CompareResult.Equal or > Compare.Types.CompareResult.NotEqual
+                || compare.Target is < Compare.Types.CompareTarget.Version or > Compare.Types.CompareTarget.Lease
+            )
             {
                 throw EtcdErrors.InvalidCompare;
             }
         }
 
-        foreach (var op in request.Success) CheckShape(op, maxOps - ops);
-        foreach (var op in request.Failure) CheckShape(op, maxOps - ops);
+        foreach (var op in request.Success)
+        {
+            CheckShape(op, maxOps - ops);
+        }
+
+        foreach (var op in request.Failure)
+        {
+            CheckShape(op, maxOps - ops);
+        }
     }
 
     private static void CheckShape(RequestOp op, int maxOps)

@@ -4,8 +4,8 @@ using PaxosStore.Api.Etcd.Json;
 namespace PaxosStore.Api.Etcd.Watching;
 
 /// <summary>
-/// The only writer of a watch stream. It gathers frames and flushes them together, so that many ready watchers cost one flush. The wait for the flush is the
-/// back-pressure of a slow client.
+/// The only writer of a watch stream. It gathers frames and flushes them together, so that many ready watchers cost one
+/// flush. The wait for the flush is the back-pressure of a slow client.
 /// </summary>
 internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFlush flush, int flushBytes)
 {
@@ -18,12 +18,19 @@ internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFl
         writer.WriteOptions = Gather;
         await writer.WriteAsync(frame, cancellation);
         _gathered += WatchFrameWriter.Size(frame);
-        if (_gathered >= flushBytes) await FlushAsync(cancellation);
+        if (_gathered >= flushBytes)
+        {
+            await FlushAsync(cancellation);
+        }
     }
 
     internal async ValueTask FlushAsync(CancellationToken cancellation)
     {
-        if (_gathered == 0) return;
+        if (_gathered == 0)
+        {
+            return;
+        }
+
         _gathered = 0;
         await flush(cancellation);
     }

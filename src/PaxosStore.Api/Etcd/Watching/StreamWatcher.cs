@@ -13,14 +13,22 @@ internal sealed class StreamWatcher : IDisposable
     private AuthState? _judged;
     private int _queued;
 
-    internal StreamWatcher(long id, WatchCreateRequest request, KeyRange range, IKvWatcher cursor, Action<StreamWatcher> enqueue)
+    internal StreamWatcher(
+        long id,
+        WatchCreateRequest request,
+        KeyRange range,
+        IKvWatcher cursor,
+        Action<StreamWatcher> enqueue
+    )
     {
         Id = id;
         PreviousKv = request.PrevKv;
         Fragment = request.Fragment;
         ProgressNotify = request.ProgressNotify;
         StartRevision = request.StartRevision == 0 ? cursor.CreatedRevision + 1 : request.StartRevision;
-        (_range, _cursor, _enqueue) = (range, cursor, enqueue);
+        _range = range;
+        _cursor = cursor;
+        _enqueue = enqueue;
         cursor.OnReady(MarkReady);
     }
 
@@ -50,19 +58,26 @@ internal sealed class StreamWatcher : IDisposable
     /// <summary>Puts the watcher into the ready queue unless it is there already. Any thread may call this.</summary>
     internal void MarkReady()
     {
-        if (Interlocked.Exchange(ref _queued, 1) == 0) _enqueue(this);
+        if (Interlocked.Exchange(ref _queued, 1) == 0)
+        {
+            _enqueue(this);
+        }
     }
 
     /// <summary>Reports that the watcher has left the ready queue. Later events put it back.</summary>
     internal void LeftQueue() => Interlocked.Exchange(ref _queued, 0);
 
     /// <summary>
-    /// Checks whether <paramref name="caller"/> may still read the watcher's keys, by the users and roles that came with a batch of events. Repeats the check only
-    /// when those have changed.
+    /// Checks whether <paramref name="caller"/> may still read the watcher's keys, by the users and roles that came
+    /// with a batch of events. Repeats the check only when those have changed.
     /// </summary>
     internal async ValueTask<KvErrorCode> CheckAsync(AuthState auth, CallerStore caller)
     {
-        if (ReferenceEquals(auth, _judged)) return KvErrorCode.None;
+        if (ReferenceEquals(auth, _judged))
+        {
+            return KvErrorCode.None;
+        }
+
         _judged = auth;
         return await caller.CheckReadAsync(auth, _range);
     }

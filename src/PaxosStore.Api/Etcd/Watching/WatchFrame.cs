@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Watching;
 
 /// <summary>
-/// One response of a watch stream: etcd's WatchResponse with the store's own events. <see cref="WatchFrameWriter"/> encodes the events themselves, so an event
-/// costs no object for each watcher that sees it.
+/// One response of a watch stream: etcd's WatchResponse with the store's own events. <see cref="WatchFrameWriter"/>
+/// encodes the events themselves, so an event costs no object for each watcher that sees it.
 /// </summary>
 internal sealed record WatchFrame(ulong ClusterId, ulong MemberId, long Revision, ulong Term, long WatchId)
 {

@@ -4,30 +4,59 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Watching;
 
-/// <summary>Writes a <see cref="WatchFrame"/> as protobuf. The field numbers are those of WatchResponse, Event and KeyValue.</summary>
+/// <summary>
+/// Writes a <see cref="WatchFrame"/> as protobuf. The field numbers are those of WatchResponse, Event and KeyValue.
+/// </summary>
 internal static class WatchFrameWriter
 {
     // Tags: field number << 3 | wire type (0 = varint, 2 = length-delimited).
-    private const byte FrameHeader = (1 << 3) | 2, FrameWatchId = 2 << 3, FrameCreated = 3 << 3, FrameCanceled = 4 << 3;
-    private const byte FrameCompactRevision = 5 << 3, FrameCancelReason = (6 << 3) | 2, FrameFragment = 7 << 3, FrameEvent = (11 << 3) | 2;
-    private const byte HeaderCluster = 1 << 3, HeaderMember = 2 << 3, HeaderRevision = 3 << 3, HeaderTerm = 4 << 3;
-    private const byte EventType = 1 << 3, EventKv = (2 << 3) | 2, EventPrevious = (3 << 3) | 2;
-    private const byte KvKey = (1 << 3) | 2, KvCreate = 2 << 3, KvMod = 3 << 3, KvVersion = 4 << 3, KvValue = (5 << 3) | 2, KvLease = 6 << 3;
+    private const byte FrameHeader = (1 << 3) | 2,
+        FrameWatchId = 2 << 3,
+        FrameCreated = 3 << 3,
+        FrameCanceled = 4 << 3;
+    private const byte FrameCompactRevision = 5 << 3,
+        FrameCancelReason = (6 << 3) | 2,
+        FrameFragment = 7 << 3,
+        FrameEvent = (11 << 3) | 2;
+    private const byte HeaderCluster = 1 << 3,
+        HeaderMember = 2 << 3,
+        HeaderRevision = 3 << 3,
+        HeaderTerm = 4 << 3;
+    private const byte EventType = 1 << 3,
+        EventKv = (2 << 3) | 2,
+        EventPrevious = (3 << 3) | 2;
+    private const byte KvKey = (1 << 3) | 2,
+        KvCreate = 2 << 3,
+        KvMod = 3 << 3,
+        KvVersion = 4 << 3,
+        KvValue = (5 << 3) | 2,
+        KvLease = 6 << 3;
 
     /// <summary>Encoded size of the whole frame.</summary>
     internal static int Size(WatchFrame frame)
     {
         var size = HeadSize(frame);
-        foreach (var item in frame.Events.Span) size += EventFieldSize(item, frame.PreviousKv);
+        foreach (var item in frame.Events.Span)
+        {
+            size += EventFieldSize(item, frame.PreviousKv);
+        }
+
         return size;
     }
 
     /// <summary>Encoded size of all but the events.</summary>
     internal static int HeadSize(WatchFrame frame)
     {
-        var size = BytesField(HeaderSize(frame)) + Field((ulong)frame.WatchId) + Field((ulong)frame.CompactRevision)
-            + Flag(frame.Created) + Flag(frame.Canceled) + Flag(frame.Fragment);
-        return frame.CancelReason.Length == 0 ? size : size + BytesField(Encoding.UTF8.GetByteCount(frame.CancelReason));
+        var size =
+            BytesField(HeaderSize(frame))
+            + Field((ulong)frame.WatchId)
+            + Field((ulong)frame.CompactRevision)
+            + Flag(frame.Created)
+            + Flag(frame.Canceled)
+            + Flag(frame.Fragment);
+        return frame.CancelReason.Length == 0
+            ? size
+            : size + BytesField(Encoding.UTF8.GetByteCount(frame.CancelReason));
     }
 
     /// <summary>Encoded size that one event adds to a frame.</summary>
@@ -60,7 +89,11 @@ internal static class WatchFrameWriter
         to.Field(FrameCreated, frame.Created ? 1u : 0u);
         to.Field(FrameCanceled, frame.Canceled ? 1u : 0u);
         to.Field(FrameCompactRevision, (ulong)frame.CompactRevision);
-        if (frame.CancelReason.Length > 0) to.Bytes(FrameCancelReason, Encoding.UTF8.GetBytes(frame.CancelReason));
+        if (frame.CancelReason.Length > 0)
+        {
+            to.Bytes(FrameCancelReason, Encoding.UTF8.GetBytes(frame.CancelReason));
+        }
+
         to.Field(FrameFragment, frame.Fragment ? 1u : 0u);
     }
 
@@ -70,7 +103,10 @@ internal static class WatchFrameWriter
         to.Varint((ulong)EventSize(item, previous));
         to.Field(EventType, item.IsDelete ? 1u : 0u);
         WriteKv(ref to, EventKv, item.Kv);
-        if (previous && Previous(item) is { } before) WriteKv(ref to, EventPrevious, before);
+        if (previous && Previous(item) is { } before)
+        {
+            WriteKv(ref to, EventPrevious, before);
+        }
     }
 
     private static void WriteKv(ref Cursor to, byte tag, KeyValue kv)
@@ -99,8 +135,12 @@ internal static class WatchFrameWriter
         !item.IsDelete && item.Kv.CreateRevision == item.Kv.ModRevision ? null : item.Previous;
 
     private static int KvSize(KeyValue kv) =>
-        (kv.Key.IsEmpty ? 0 : BytesField(kv.Key.Length)) + (kv.Value.IsEmpty ? 0 : BytesField(kv.Value.Length))
-        + Field((ulong)kv.CreateRevision) + Field((ulong)kv.ModRevision) + Field((ulong)kv.Version) + Field((ulong)kv.Lease);
+        (kv.Key.IsEmpty ? 0 : BytesField(kv.Key.Length))
+        + (kv.Value.IsEmpty ? 0 : BytesField(kv.Value.Length))
+        + Field((ulong)kv.CreateRevision)
+        + Field((ulong)kv.ModRevision)
+        + Field((ulong)kv.Version)
+        + Field((ulong)kv.Lease);
 
     // Every tag here is one byte long. Zeros are not written.
     private static int Field(ulong value) => value == 0 ? 0 : 1 + VarintSize(value);
@@ -132,14 +172,22 @@ internal static class WatchFrameWriter
 
         internal void Field(byte tag, ulong value)
         {
-            if (value == 0) return;
+            if (value == 0)
+            {
+                return;
+            }
+
             Byte(tag);
             Varint(value);
         }
 
         internal void Bytes(byte tag, ReadOnlySpan<byte> value)
         {
-            if (value.IsEmpty) return;
+            if (value.IsEmpty)
+            {
+                return;
+            }
+
             Byte(tag);
             Varint((ulong)value.Length);
             value.CopyTo(_span[Position..]);

@@ -10,26 +10,36 @@ using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 namespace PaxosStore.Api.Etcd.Watching;
 
 /// <summary>
-/// One watch stream with any number of watchers. A single pump owns the watchers and is the only writer, so replies, events and progress can't overtake each
-/// other. Watchers with new events put themselves into the ready queue, so idle ones cost nothing. Each ready watcher gets one read per turn, so one that
-/// catches up can't starve the others. Watchers have no queues of events: a slow client costs only its cursors.
+/// One watch stream with any number of watchers. A single pump owns the watchers and is the only writer, so replies,
+/// events and progress can't overtake each other. Watchers with new events put themselves into the ready queue, so idle
+/// ones cost nothing. Each ready watcher gets one read per turn, so one that catches up can't starve the others.
+/// Watchers have no queues of events: a slow client costs only its cursors.
 /// </summary>
-internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeaders headers, EtcdApiOptions options, FrameSink sink)
+internal sealed class WatchStream(
+    IKvStore store,
+    CallerStore caller,
+    ReplyHeaders headers,
+    EtcdApiOptions options,
+    FrameSink sink
+)
 {
     private const int MaxBatchBytes = 512 * 1024;
     private const int MaxPendingRequests = 64;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
-    // Ids of watchers that a compaction has ended. As in etcd they stay taken until the client cancels them, which many clients do in reply.
+    // Ids of watchers that a compaction has ended. As in etcd they stay taken until the client cancels them, which many
+    // clients do in reply.
     private readonly HashSet<long> _lost = [];
     private readonly ConcurrentQueue<StreamWatcher> _ready = new();
-    private readonly Channel<WatchRequest> _requests =
-        Channel.CreateBounded<WatchRequest>(new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true, SingleWriter = true });
+    private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(
+        new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true, SingleWriter = true }
+    );
 
     // One pending wake-up is enough: the pump looks for all work itself.
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { SingleReader = true, FullMode = BoundedChannelFullMode.DropWrite });
+        new BoundedChannelOptions(1) { SingleReader = true, FullMode = BoundedChannelFullMode.DropWrite }
+    );
 
     private long _nextId;
     private int _progressDue;
@@ -51,17 +61,22 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
                 {
                     more = await TurnAsync(cancellation);
                     await sink.FlushAsync(cancellation);
-                }
-                while (more);
+                } while (more);
 
-                if (_requests.Reader.Completion.IsFaulted) await reading;
+                if (_requests.Reader.Completion.IsFaulted)
+                {
+                    await reading;
+                }
             }
         }
         finally
         {
             end.Cancel();
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            foreach (var watcher in _watchers.Values) watcher.Dispose();
+            foreach (var watcher in _watchers.Values)
+            {
+                watcher.Dispose();
+            }
         }
     }
 
@@ -101,37 +116,63 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
     // Serves one request, then one read for each ready watcher. Returns whether there may be more to do.
     private async ValueTask<bool> TurnAsync(CancellationToken cancellation)
     {
-        if (_requests.Reader.TryRead(out var request)) await HandleAsync(request, cancellation);
+        if (_requests.Reader.TryRead(out var request))
+        {
+            await HandleAsync(request, cancellation);
+        }
+
         for (var n = _ready.Count; n > 0 && _ready.TryDequeue(out var watcher); n--)
         {
             watcher.LeftQueue();
-            if (watcher.Active) await DeliverAsync(watcher, cancellation);
+            if (watcher.Active)
+            {
+                await DeliverAsync(watcher, cancellation);
+            }
         }
 
-        if (Interlocked.Exchange(ref _progressDue, 0) == 1) await SendPeriodicProgressAsync(cancellation);
+        if (Interlocked.Exchange(ref _progressDue, 0) == 1)
+        {
+            await SendPeriodicProgressAsync(cancellation);
+        }
+
         return !_ready.IsEmpty || _requests.Reader.TryPeek(out _);
     }
 
-    private ValueTask HandleAsync(WatchRequest request, CancellationToken cancellation) => request.RequestUnionCase switch
-    {
-        WatchRequest.RequestUnionOneofCase.CreateRequest => CreateAsync(request.CreateRequest, cancellation),
-        WatchRequest.RequestUnionOneofCase.CancelRequest => CancelAsync(request.CancelRequest.WatchId, cancellation),
-        WatchRequest.RequestUnionOneofCase.ProgressRequest => SendProgressAsync(cancellation),
-        _ => ValueTask.CompletedTask,
-    };
+    private ValueTask HandleAsync(WatchRequest request, CancellationToken cancellation) =>
+        request.RequestUnionCase switch
+        {
+            WatchRequest.RequestUnionOneofCase.CreateRequest => CreateAsync(request.CreateRequest, cancellation),
+            WatchRequest.RequestUnionOneofCase.CancelRequest => CancelAsync(
+                request.CancelRequest.WatchId,
+                cancellation
+            ),
+            WatchRequest.RequestUnionOneofCase.ProgressRequest => SendProgressAsync(cancellation),
+            _ => ValueTask.CompletedTask,
+        };
 
     private async ValueTask CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
         if ((await caller.WatchRefusalAsync(Range(request), cancellation) ?? Refusal(request)) is { } reason)
         {
-            await sink.WriteAsync(Frame(-1, store.View.Revision) with { Created = true, Canceled = true, CancelReason = reason }, cancellation);
+            await sink.WriteAsync(
+                Frame(-1, store.View.Revision) with
+                {
+                    Created = true,
+                    Canceled = true,
+                    CancelReason = reason,
+                },
+                cancellation
+            );
             return;
         }
 
         var id = request.WatchId != 0 ? request.WatchId : AutomaticId();
         var spec = new WatchSpec(
-            Range(request), request.StartRevision,
-            IncludePuts: !request.Filters.Contains(CreateFilter.Noput), IncludeDeletes: !request.Filters.Contains(CreateFilter.Nodelete))
+            Range(request),
+            request.StartRevision,
+            IncludePuts: !request.Filters.Contains(CreateFilter.Noput),
+            IncludeDeletes: !request.Filters.Contains(CreateFilter.Nodelete)
+        )
         {
             Progress = request.ProgressNotify,
         };
@@ -143,9 +184,17 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
 
     private string? Refusal(WatchCreateRequest request)
     {
-        if (request.StartRevision < 0) return EtcdErrors.WatchCompacted;
+        if (request.StartRevision < 0)
+        {
+            return EtcdErrors.WatchCompacted;
+        }
+
         var range = Range(request);
-        if (range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0) return EtcdErrors.WatchEmptyRange;
+        if (range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0)
+        {
+            return EtcdErrors.WatchEmptyRange;
+        }
+
         return request.WatchId != 0 && IsTaken(request.WatchId) ? EtcdErrors.WatchDuplicateId : null;
     }
 
@@ -159,18 +208,30 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
 
     private long AutomaticId()
     {
-        while (IsTaken(_nextId)) _nextId++;
+        while (IsTaken(_nextId))
+        {
+            _nextId++;
+        }
+
         return _nextId++;
     }
 
     private async ValueTask CancelAsync(long id, CancellationToken cancellation)
     {
-        if (_watchers.Remove(id, out var watcher)) watcher.Dispose();
-        else if (!_lost.Remove(id)) return;
+        if (_watchers.Remove(id, out var watcher))
+        {
+            watcher.Dispose();
+        }
+        else if (!_lost.Remove(id))
+        {
+            return;
+        }
+
         await sink.WriteAsync(Frame(id, store.View.Revision) with { Canceled = true }, cancellation);
     }
 
-    // Sends the watcher's next events. Returns the revision up to which its client has seen everything, or −1 when more may follow.
+    // Sends the watcher's next events. Returns the revision up to which its client has seen everything, or −1 when more
+    // may follow.
     private async ValueTask<long> DeliverAsync(StreamWatcher watcher, CancellationToken cancellation)
     {
         WatchBatch batch;
@@ -193,7 +254,11 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
 
         if (batch.Events.Count > 0)
         {
-            if (batch.Auth is { } auth && await watcher.CheckAsync(auth, caller) is var refusal && refusal != KvErrorCode.None)
+            if (
+                batch.Auth is { } auth
+                && await watcher.CheckAsync(auth, caller) is var refusal
+                && refusal != KvErrorCode.None
+            )
             {
                 await RefuseAsync(watcher, refusal, cancellation);
                 return -1;
@@ -203,21 +268,41 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
-        if (batch.TellProgress) await sink.WriteAsync(Frame(watcher.Id, batch.Revision), cancellation);
-        if (batch.CaughtUp) return batch.Revision;
+        if (batch.TellProgress)
+        {
+            await sink.WriteAsync(Frame(watcher.Id, batch.Revision), cancellation);
+        }
 
-        // A watcher of a future revision has not caught up either, but another read would not help: it waits for the store.
-        if (batch.Events.Count > 0 || watcher.DeliveredThrough > before) watcher.MarkReady();
+        if (batch.CaughtUp)
+        {
+            return batch.Revision;
+        }
+
+        // A watcher of a future revision has not caught up either, but another read would not help: it waits for the
+        // store.
+        if (batch.Events.Count > 0 || watcher.DeliveredThrough > before)
+        {
+            watcher.MarkReady();
+        }
+
         return -1;
     }
 
-    // Users or roles have changed, and the client may not read these keys any more. It gets the reason and none of the events.
+    // Users or roles have changed, and the client may not read these keys any more. It gets the reason and none of the
+    // events.
     private ValueTask RefuseAsync(StreamWatcher watcher, KvErrorCode refusal, CancellationToken cancellation)
     {
         _watchers.Remove(watcher.Id);
         watcher.Dispose();
         var reason = EtcdErrors.WatchRefused(EtcdErrors.FromStore(refusal));
-        return sink.WriteAsync(Frame(watcher.Id, store.View.Revision) with { Canceled = true, CancelReason = reason }, cancellation);
+        return sink.WriteAsync(
+            Frame(watcher.Id, store.View.Revision) with
+            {
+                Canceled = true,
+                CancelReason = reason,
+            },
+            cancellation
+        );
     }
 
     private async ValueTask SendEventsAsync(StreamWatcher watcher, WatchBatch batch, CancellationToken cancellation)
@@ -228,7 +313,11 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
         if (watcher.Fragment)
         {
             var head = WatchFrameWriter.HeadSize(frame with { Fragment = true });
-            for (var n = FirstFragment(rest.Span, head, watcher.PreviousKv); n < rest.Length; n = FirstFragment(rest.Span, head, watcher.PreviousKv))
+            for (
+                var n = FirstFragment(rest.Span, head, watcher.PreviousKv);
+                n < rest.Length;
+                n = FirstFragment(rest.Span, head, watcher.PreviousKv)
+            )
             {
                 await sink.WriteAsync(frame with { Events = rest[..n], Fragment = true }, cancellation);
                 rest = rest[n..];
@@ -245,25 +334,41 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
         for (var n = 0; n < events.Length; n++)
         {
             size += WatchFrameWriter.EventFieldSize(events[n], previous);
-            if (n > 0 && size >= options.MaxRequestBytes) return n;
+            if (n > 0 && size >= options.MaxRequestBytes)
+            {
+                return n;
+            }
         }
 
         return events.Length;
     }
 
-    // The reply to a progress request holds for all watchers. So it is sent only when each of them has sent everything up to the reply's revision.
+    // The reply to a progress request holds for all watchers. So it is sent only when each of them has sent everything
+    // up to the reply's revision.
     private async ValueTask SendProgressAsync(CancellationToken cancellation)
     {
         var revision = store.View.Revision;
         foreach (var watcher in _watchers.Values.ToArray())
         {
             var through = await DeliverAsync(watcher, cancellation);
-            if (!watcher.Active) continue;
-            if (through < 0 || through < watcher.StartRevision - 1) return;
+            if (!watcher.Active)
+            {
+                continue;
+            }
+
+            if (through < 0 || through < watcher.StartRevision - 1)
+            {
+                return;
+            }
+
             revision = Math.Min(revision, through);
         }
 
-        if (_watchers.Values.Any(w => revision < w.StartRevision - 1)) return;
+        if (_watchers.Values.Any(w => revision < w.StartRevision - 1))
+        {
+            return;
+        }
+
         await sink.WriteAsync(Frame(-1, revision), cancellation);
     }
 
@@ -278,10 +383,15 @@ internal sealed class WatchStream(IKvStore store, CallerStore caller, ReplyHeade
             }
 
             var through = await DeliverAsync(watcher, cancellation);
-            if (through < watcher.StartRevision - 1 || watcher.SentEvents || !watcher.Active) continue;
+            if (through < watcher.StartRevision - 1 || watcher.SentEvents || !watcher.Active)
+            {
+                continue;
+            }
+
             await sink.WriteAsync(Frame(watcher.Id, through), cancellation);
         }
     }
 
-    private WatchFrame Frame(long id, long revision) => new(headers.ClusterId, headers.MemberId, revision, store.View.Term, id);
+    private WatchFrame Frame(long id, long revision) =>
+        new(headers.ClusterId, headers.MemberId, revision, store.View.Term, id);
 }

@@ -4,7 +4,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>The commands for operators. Each is a four-letter word on the client port, and a JSON page below <c>/commands</c>.</summary>
+/// <summary>
+/// The commands for operators. Each is a four-letter word on the client port, and a JSON page below <c>/commands</c>.
+/// </summary>
 internal sealed class AdminCommands(IKvStore store, Reports reports)
 {
     private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true };
@@ -31,15 +33,22 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     ];
 
     /// <summary>The answer to a four-letter word; null when there is no such word.</summary>
-    public string? Word(string word) => Array.Find(_commands, command => command.Word == word) is { } found ? Run(found).Text : null;
+    public string? Word(string word) =>
+        Array.Find(_commands, command => command.Word == word) is { } found ? Run(found).Text : null;
 
-    /// <summary>Answers <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, the status is 200 for an error too.</summary>
+    /// <summary>
+    /// Answers <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, the status is 200 for an error too.
+    /// </summary>
     public Task PageAsync(HttpContext http)
     {
         if (http.Request.RouteValues["name"] is not string name)
         {
             http.Response.ContentType = "text/html";
-            return http.Response.WriteAsync(string.Concat(_commands.Select(command => $"<a href=\"/commands/{command.Name}\">{command.Name}</a><br/>\n")));
+            return http.Response.WriteAsync(
+                string.Concat(
+                    _commands.Select(command => $"<a href=\"/commands/{command.Name}\">{command.Name}</a><br/>\n")
+                )
+            );
         }
 
         var found = Array.Find(_commands, command => command.Name == name || command.Word == name);
@@ -55,7 +64,10 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         try
         {
             return command.IsPrivate && store.View.Auth.Enabled
-                ? Report.Failure($"{command.Word} is not executed because the store checks its callers, and this command carries no credentials.")
+                ? Report.Failure(
+                    $"{command.Word} is not executed because the store checks its callers, and this command "
+                        + "carries no credentials."
+                )
                 : command.Run();
         }
         catch (KvException e) when (e.Code == KvErrorCode.NotReady)
@@ -74,6 +86,9 @@ internal sealed record Report(string Text, OrderedDictionary<string, object?> Fi
     public static Report Failure(string reason) => new(reason + "\n", new() { ["error"] = reason });
 
     /// <summary>A report whose text has one line for each field.</summary>
-    public static Report Of(OrderedDictionary<string, object?> fields, Func<string, object?, string> line, string heading = "") =>
-        new(heading + string.Concat(fields.Select(field => line(field.Key, field.Value) + "\n")), fields);
+    public static Report Of(
+        OrderedDictionary<string, object?> fields,
+        Func<string, object?, string> line,
+        string heading = ""
+    ) => new(heading + string.Concat(fields.Select(field => line(field.Key, field.Value) + "\n")), fields);
 }

@@ -5,46 +5,61 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>What the commands for operators show, with the names and in the forms that ZooKeeper's tools parse.</summary>
-internal sealed class Reports(IKvStore store, Clients clients, WatchTable watches, ZooKeeperOptions options, ZooKeeperMetrics metrics)
+/// <summary>
+/// What the commands for operators show, with the names and in the forms that ZooKeeper's tools parse.
+/// </summary>
+internal sealed class Reports(
+    IKvStore store,
+    Clients clients,
+    WatchTable watches,
+    ZooKeeperOptions options,
+    ZooKeeperMetrics metrics
+)
 {
     /// <summary>Clients choose features by the number; some tools insist on the date.</summary>
     private const string Version = "3.8.4-PaxosStore, built on 2026-01-01 00:00 UTC";
 
     private const string Looking = "looking";
 
-    private string Mode => store.Status switch
-    {
-        var status when status.LeaderId == 0 || !store.HasState => Looking,
-        { IsNonVoting: true } => "observer",
-        { Members.Count: 1 } => "standalone",
-        var status => status.LeaderId == status.MemberId ? "leader" : "follower",
-    };
+    private string Mode =>
+        store.Status switch
+        {
+            var status when status.LeaderId == 0 || !store.HasState => Looking,
+            { IsNonVoting: true } => "observer",
+            { Members.Count: 1 } => "standalone",
+            var status => status.LeaderId == status.MemberId ? "leader" : "follower",
+        };
 
     private long NodeCount => ZooKeeperMetrics.CountZnodes(store.View);
 
-    public static Report Environment() => Report.Of(
-        new()
-        {
-            ["zookeeper.version"] = Version,
-            ["host.name"] = System.Environment.MachineName,
-            ["os.name"] = RuntimeInformation.OSDescription,
-            ["os.arch"] = RuntimeInformation.OSArchitecture.ToString(),
-        },
-        (name, value) => $"{name}={value}",
-        "Environment:\n");
+    public static Report Environment() =>
+        Report.Of(
+            new()
+            {
+                ["zookeeper.version"] = Version,
+                ["host.name"] = System.Environment.MachineName,
+                ["os.name"] = RuntimeInformation.OSDescription,
+                ["os.arch"] = RuntimeInformation.OSArchitecture.ToString(),
+            },
+            (name, value) => $"{name}={value}",
+            "Environment:\n"
+        );
 
-    public Report Configuration() => Report.Of(
-        new()
-        {
-            ["client_port"] = options.ClientPort,
-            ["tick_time"] = options.TickMs,
-            ["max_client_cnxns"] = 0,
-            ["min_session_timeout"] = options.MinTimeoutMs,
-            ["max_session_timeout"] = options.MaxTimeoutMs,
-            ["server_id"] = store.Status.MemberId,
-        },
-        (name, value) => $"{JsonNamingPolicy.CamelCase.ConvertName(string.Concat(name.Split('_').Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase)))}={value}");
+    public Report Configuration() =>
+        Report.Of(
+            new()
+            {
+                ["client_port"] = options.ClientPort,
+                ["tick_time"] = options.TickMs,
+                ["max_client_cnxns"] = 0,
+                ["min_session_timeout"] = options.MinTimeoutMs,
+                ["max_session_timeout"] = options.MaxTimeoutMs,
+                ["server_id"] = store.Status.MemberId,
+            },
+            (name, value) =>
+                $"{JsonNamingPolicy.CamelCase.ConvertName(string.Concat(name.Split('_').Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase)))}"
+                + $"={value}"
+        );
 
     public Report IsReadOnly()
     {
@@ -59,78 +74,153 @@ internal sealed class Reports(IKvStore store, Clients clients, WatchTable watche
 
     /// <summary>Journal and snapshots share one directory, for which ZooKeeper shows the same size twice.</summary>
     public Report Directories() =>
-        Report.Of(new() { ["datadir_size"] = store.Status.StorageBytes, ["logdir_size"] = store.Status.StorageBytes }, (name, value) => $"{name}: {value}");
+        Report.Of(
+            new() { ["datadir_size"] = store.Status.StorageBytes, ["logdir_size"] = store.Status.StorageBytes },
+            (name, value) => $"{name}: {value}"
+        );
 
     public Report Leader()
     {
         var status = store.Status;
-        var host = status.Members.Where(member => member.Id == status.LeaderId).Select(member => new Uri(member.PeerUrls[0]).Host).FirstOrDefault("");
+        var host = status
+            .Members.Where(member => member.Id == status.LeaderId)
+            .Select(member => new Uri(member.PeerUrls[0]).Host)
+            .FirstOrDefault("");
         return Report.Of(
-            new() { ["is_leader"] = status.LeaderId == status.MemberId, ["leader_id"] = status.LeaderId, ["leader_ip"] = host }, (name, value) => $"{name}: {value}");
+            new()
+            {
+                ["is_leader"] = status.LeaderId == status.MemberId,
+                ["leader_id"] = status.LeaderId,
+                ["leader_ip"] = host,
+            },
+            (name, value) => $"{name}: {value}"
+        );
     }
 
     public Report Voters()
     {
-        var voters = store.Status.Members.Where(member => !member.IsNonVoting).ToDictionary(member => member.Id, member => new Uri(member.PeerUrls[0]).Authority);
-        var shown = voters.ToDictionary(voter => voter.Key, voter => new { server_addresses = new[] { voter.Value }, learner_type = "participant" });
-        return new(Lines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"), new() { ["current_config"] = shown });
+        var voters = store
+            .Status.Members.Where(member => !member.IsNonVoting)
+            .ToDictionary(member => member.Id, member => new Uri(member.PeerUrls[0]).Authority);
+        var shown = voters.ToDictionary(
+            voter => voter.Key,
+            voter => new { server_addresses = new[] { voter.Value }, learner_type = "participant" }
+        );
+        return new(
+            Lines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"),
+            new() { ["current_config"] = shown }
+        );
     }
 
-    /// <summary>Probes take the line with the mode as a sign of health, so a member without a leader answers in ZooKeeper's words instead.</summary>
+    /// <summary>
+    /// Probes take the line with the mode as a sign of health, so a member without a leader answers in ZooKeeper's
+    /// words instead.
+    /// </summary>
     public Report Server(bool listsClients)
     {
-        var (mode, all, traffic, zxid, nodes) = (Mode, clients.All(), clients.Total.Figures, store.View.Revision, NodeCount);
-        if (mode == Looking) return Report.Failure("This ZooKeeper instance is not currently serving requests");
+        var mode = Mode;
+        var all = clients.All();
+        var traffic = clients.Total.Figures;
+        var zxid = store.View.Revision;
+        var nodes = NodeCount;
+        if (mode == Looking)
+        {
+            return Report.Failure("This ZooKeeper instance is not currently serving requests");
+        }
+
         var outstanding = all.Sum(client => client.Traffic.Outstanding);
         var stats = TrafficFields(traffic, outstanding);
-        (stats["num_alive_client_connections"], stats["last_processed_zxid"], stats["server_state"]) = (all.Length, zxid, mode);
+        stats["num_alive_client_connections"] = all.Length;
+        stats["last_processed_zxid"] = zxid;
+        stats["server_state"] = mode;
         var report = new Report(
-            $"Zookeeper version: {Version}\n{(listsClients ? $"Clients:\n{Lines(all, client => Line(client, ""))}\n" : "")}" +
-            $"Latency min/avg/max: {traffic.MinMs}/{traffic.AverageMs:0.0###}/{traffic.MaxMs}\nReceived: {traffic.Received}\nSent: {traffic.Sent}\n" +
-            $"Connections: {all.Length}\nOutstanding: {outstanding}\nZxid: 0x{zxid:x}\nMode: {mode}\nNode count: {nodes}\n",
-            new() { ["version"] = Version, ["read_only"] = false, ["server_stats"] = stats, ["node_count"] = nodes });
-        if (listsClients) report.Fields["connections"] = all.Select(Fields);
+            $"Zookeeper version: {Version}\n"
+                + $"{(listsClients ? $"Clients:\n{Lines(all, client => Line(client, ""))}\n" : "")}Latency "
+                + $"min/avg/max: {traffic.MinMs}/{traffic.AverageMs:0.0###}/{traffic.MaxMs}\nReceived: "
+                + $"{traffic.Received}\nSent: {traffic.Sent}\nConnections: {all.Length}\nOutstanding: "
+                + $"{outstanding}\nZxid: 0x{zxid:x}\nMode: {mode}\nNode count: {nodes}\n",
+            new()
+            {
+                ["version"] = Version,
+                ["read_only"] = false,
+                ["server_stats"] = stats,
+                ["node_count"] = nodes,
+            }
+        );
+        if (listsClients)
+        {
+            report.Fields["connections"] = all.Select(Fields);
+        }
+
         return report;
     }
 
     public Report Connections()
     {
         var all = clients.All();
-        return new(Lines(all, client => Line(client, Details(client, client.Traffic.Figures))) + "\n", new() { ["connections"] = all.Select(Fields) });
+        return new(
+            Lines(all, client => Line(client, Details(client, client.Traffic.Figures))) + "\n",
+            new() { ["connections"] = all.Select(Fields) }
+        );
 
         static string Details(Client client, TrafficFigures traffic) =>
-            $",sid=0x{client.Lease.Session.Id:x},lop=NA,est={client.Since.ToUnixTimeMilliseconds()},to={client.Lease.TimeoutMs}," +
-            $"minlat={traffic.MinMs},avglat={traffic.AverageMs:0},maxlat={traffic.MaxMs}";
+            $",sid=0x{client.Lease.Session.Id:x},lop=NA,est={client.Since.ToUnixTimeMilliseconds()},to"
+            + $"={client.Lease.TimeoutMs},minlat={traffic.MinMs},avglat={traffic.AverageMs:0},maxlat="
+            + $"{traffic.MaxMs}";
     }
 
     public Report Monitor()
     {
         var fields = new OrderedDictionary<string, object?> { ["version"] = Version, ["server_state"] = Mode };
-        foreach (var (name, value) in metrics.Observe()) fields[name] = value;
+        foreach (var (name, value) in metrics.Observe())
+        {
+            fields[name] = value;
+        }
+
         return Report.Of(fields, (name, value) => $"zk_{name}\t{value}");
     }
 
     public Report Ephemerals()
     {
         var view = store.View;
-        var owners = ZnodeSession.All(view).SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path)).ToLookup(e => e.id, e => e.path);
+        var owners = ZnodeSession
+            .All(view)
+            .SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path))
+            .ToLookup(e => e.id, e => e.path);
         var report = Groups("session_id_to_ephemeral_paths", owners, id => $"0x{id:x}:", path => path);
         return report with { Text = $"Sessions with Ephemerals ({owners.Count}):\n{report.Text}" };
     }
 
     public Report WatchesBySession() =>
-        Groups("session_id_to_watched_paths", watches.List().ToLookup(watch => watch.SessionId, watch => watch.Path), id => $"0x{id:x}", path => path);
+        Groups(
+            "session_id_to_watched_paths",
+            watches.List().ToLookup(watch => watch.SessionId, watch => watch.Path),
+            id => $"0x{id:x}",
+            path => path
+        );
 
     public Report WatchesByPath() =>
-        Groups("path_to_session_ids", watches.List().ToLookup(watch => watch.Path, watch => watch.SessionId), path => path, id => $"0x{id:x}");
+        Groups(
+            "path_to_session_ids",
+            watches.List().ToLookup(watch => watch.Path, watch => watch.SessionId),
+            path => path,
+            id => $"0x{id:x}"
+        );
 
     public Report WatchSummary()
     {
         var all = watches.List();
-        var (connections, paths) = (all.DistinctBy(watch => watch.SessionId).Count(), all.DistinctBy(watch => watch.Path).Count());
+        var connections = all.DistinctBy(watch => watch.SessionId).Count();
+        var paths = all.DistinctBy(watch => watch.Path).Count();
         return new(
             $"{connections} connections watching {paths} paths\nTotal watches:{all.Count}\n",
-            new() { ["num_connections"] = connections, ["num_paths"] = paths, ["num_total_watches"] = all.Count });
+            new()
+            {
+                ["num_connections"] = connections,
+                ["num_paths"] = paths,
+                ["num_total_watches"] = all.Count,
+            }
+        );
     }
 
     public Report ResetServer()
@@ -141,35 +231,52 @@ internal sealed class Reports(IKvStore store, Clients clients, WatchTable watche
 
     public Report ResetConnections()
     {
-        foreach (var client in clients.All()) client.Traffic.Reset();
+        foreach (var client in clients.All())
+        {
+            client.Traffic.Reset();
+        }
+
         return new("Connection stats reset.\n", []);
     }
 
-    private static string Lines<T>(IEnumerable<T> items, Func<T, string> line) => string.Concat(items.Select(item => line(item) + "\n"));
+    private static string Lines<T>(IEnumerable<T> items, Func<T, string> line) =>
+        string.Concat(items.Select(item => line(item) + "\n"));
 
-    private static Report Groups<TKey, TItem>(string name, ILookup<TKey, TItem> groups, Func<TKey, string> heading, Func<TItem, string> line)
-        where TKey : notnull => new(
-        string.Concat(groups.Select(group => $"{heading(group.Key)}\n{Lines(group, item => "\t" + line(item))}")) + "\n",
-        new() { [name] = groups.ToDictionary(group => group.Key, group => group.ToArray()) });
+    private static Report Groups<TKey, TItem>(
+        string name,
+        ILookup<TKey, TItem> groups,
+        Func<TKey, string> heading,
+        Func<TItem, string> line
+    )
+        where TKey : notnull =>
+        new(
+            string.Concat(groups.Select(group => $"{heading(group.Key)}\n{Lines(group, item => "\t" + line(item))}"))
+                + "\n",
+            new() { [name] = groups.ToDictionary(group => group.Key, group => group.ToArray()) }
+        );
 
     private static string Line(Client client, string details) =>
-        $" /{client.Address}[1](queued={client.Traffic.Outstanding},recved={client.Traffic.Figures.Received},sent={client.Traffic.Figures.Sent}{details})";
+        " "
+        + $"/{client.Address}[1](queued={client.Traffic.Outstanding},recved={client.Traffic.Figures.Received},se"
+        + $"nt={client.Traffic.Figures.Sent}{details})";
 
-    private static OrderedDictionary<string, object?> Fields(Client client) => new(TrafficFields(client.Traffic.Figures, client.Traffic.Outstanding))
-    {
-        ["remote_socket_address"] = client.Address.ToString(),
-        ["session_id"] = client.Lease.Session.Id,
-        ["established"] = client.Since.ToUnixTimeMilliseconds(),
-        ["session_timeout"] = client.Lease.TimeoutMs,
-    };
+    private static OrderedDictionary<string, object?> Fields(Client client) =>
+        new(TrafficFields(client.Traffic.Figures, client.Traffic.Outstanding))
+        {
+            ["remote_socket_address"] = client.Address.ToString(),
+            ["session_id"] = client.Lease.Session.Id,
+            ["established"] = client.Since.ToUnixTimeMilliseconds(),
+            ["session_timeout"] = client.Lease.TimeoutMs,
+        };
 
-    private static OrderedDictionary<string, object?> TrafficFields(TrafficFigures traffic, int outstanding) => new()
-    {
-        ["avg_latency"] = traffic.AverageMs,
-        ["max_latency"] = traffic.MaxMs,
-        ["min_latency"] = traffic.MinMs,
-        ["packets_received"] = traffic.Received,
-        ["packets_sent"] = traffic.Sent,
-        ["outstanding_requests"] = outstanding,
-    };
+    private static OrderedDictionary<string, object?> TrafficFields(TrafficFigures traffic, int outstanding) =>
+        new()
+        {
+            ["avg_latency"] = traffic.AverageMs,
+            ["max_latency"] = traffic.MaxMs,
+            ["min_latency"] = traffic.MinMs,
+            ["packets_received"] = traffic.Received,
+            ["packets_sent"] = traffic.Sent,
+            ["outstanding_requests"] = outstanding,
+        };
 }

@@ -3,12 +3,20 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>The numbers of the command <c>mntr</c>. Each is also a gauge, named as ZooKeeper's exporters name it.</summary>
+/// <summary>
+/// The numbers of the command <c>mntr</c>. Each is also a gauge, named as ZooKeeper's exporters name it.
+/// </summary>
 internal sealed class ZooKeeperMetrics
 {
     private readonly OrderedDictionary<string, Func<double>> _figures;
 
-    public ZooKeeperMetrics(IKvStore store, Clients clients, WatchTable watches, TimeProvider time, IMeterFactory meters)
+    public ZooKeeperMetrics(
+        IKvStore store,
+        Clients clients,
+        WatchTable watches,
+        TimeProvider time,
+        IMeterFactory meters
+    )
     {
         var started = time.GetTimestamp();
         _figures = new()
@@ -38,7 +46,9 @@ internal sealed class ZooKeeperMetrics
     /// <summary>Counts the znodes as ZooKeeper does, with the root twice.</summary>
     public static long CountZnodes(KvView view) => new ZnodeTree(view).CountDescendants("/") + 2;
 
-    public IEnumerable<(string Name, double Value)> Observe() => _figures.Select(figure => (figure.Key, figure.Value()));
+    public IEnumerable<(string Name, double Value)> Observe() =>
+        _figures.Select(figure => (figure.Key, figure.Value()));
 
-    private static int CountEphemerals(KvView view) => ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());
+    private static int CountEphemerals(KvView view) =>
+        ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());
 }

@@ -6,13 +6,20 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Reads a frame in Jute, ZooKeeper's encoding: big-endian numbers, and lengths with −1 for null. Each method throws a <see cref="FormatException"/> when the
-/// frame does not hold what it reads.
+/// Reads a frame in Jute, ZooKeeper's encoding: big-endian numbers, and lengths with −1 for null. Each method throws a
+/// <see cref="FormatException"/> when the frame does not hold what it reads.
 /// </summary>
 internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
 {
-    /// <summary>An invalid byte becomes one byte that no path may hold. The usual U+FFFD has three, and would triple the size of a command.</summary>
-    private static readonly Encoding Utf8 = Encoding.GetEncoding("utf-8", EncoderFallback.ExceptionFallback, new DecoderReplacementFallback("\u007F"));
+    /// <summary>
+    /// An invalid byte becomes one byte that no path may hold. The usual U+FFFD has three, and would triple the size of
+    /// a command.
+    /// </summary>
+    private static readonly Encoding Utf8 = Encoding.GetEncoding(
+        "utf-8",
+        EncoderFallback.ExceptionFallback,
+        new DecoderReplacementFallback("\u007F")
+    );
 
     public int Remaining => frame.Length;
 
@@ -23,7 +30,8 @@ internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
     public long Long() => BinaryPrimitives.ReadInt64BigEndian(Take(8).Span);
 
     /// <summary>Returns a slice of the frame.</summary>
-    public ReadOnlyMemory<byte>? Buffer() => Int() is not -1 and var length ? Take(length) : default(ReadOnlyMemory<byte>?);
+    public ReadOnlyMemory<byte>? Buffer() =>
+        Int() is not -1 and var length ? Take(length) : default(ReadOnlyMemory<byte>?);
 
     public string? OptionalText() => Buffer() is { } bytes ? Utf8.GetString(bytes.Span) : null;
 
@@ -33,24 +41,37 @@ internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
     public ImmutableArray<T> Vector<T>(Func<JuteReader, T> read)
     {
         var items = ImmutableArray.CreateBuilder<T>(1);
-        for (var count = Int(); count > 0; count--) items.Add(read(this));
+        for (var count = Int(); count > 0; count--)
+        {
+            items.Add(read(this));
+        }
+
         return items.DrainToImmutable();
     }
 
     public ImmutableArray<string> Texts() => Vector(static reader => reader.Text());
 
     /// <summary>kazoo sends null for an empty text, and the id of an <c>auth</c> entry is usually empty.</summary>
-    public ImmutableArray<AclEntry> Acl() => Vector(static reader =>
-    {
-        var (rights, scheme) = ((ZnodeRights)reader.Int(), reader.OptionalText() ?? "");
-        return new AclEntry(rights, new AclId(scheme, scheme == "auth" ? reader.OptionalText() ?? "" : reader.Text()));
-    });
+    public ImmutableArray<AclEntry> Acl() =>
+        Vector(static reader =>
+        {
+            var rights = (ZnodeRights)reader.Int();
+            var scheme = reader.OptionalText() ?? "";
+            return new AclEntry(
+                rights,
+                new AclId(scheme, scheme == "auth" ? reader.OptionalText() ?? "" : reader.Text())
+            );
+        });
 
     public ZnodeStat Stat() => new(Long(), Long(), Long(), Long(), Int(), Int(), Int(), Long(), Int(), Int(), Long());
 
     private ReadOnlyMemory<byte> Take(int length)
     {
-        if ((uint)length > (uint)frame.Length) throw new FormatException("the frame ends too early");
+        if ((uint)length > (uint)frame.Length)
+        {
+            throw new FormatException("the frame ends too early");
+        }
+
         var taken = frame[..length];
         frame = frame[length..];
         return taken;

@@ -5,7 +5,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>Writes frames in Jute, ZooKeeper's encoding. The buffer is pooled, so an idle connection holds none.</summary>
+/// <summary>
+/// Writes frames in Jute, ZooKeeper's encoding. The buffer is pooled, so an idle connection holds none.
+/// </summary>
 internal sealed class JuteWriter
 {
     private byte[] _buffer = [];
@@ -36,7 +38,10 @@ internal sealed class JuteWriter
     public void Clear()
     {
         ArrayPool<byte>.Shared.Return(_buffer);
-        (_buffer, _frame, Length, Frames) = ([], 0, 0, 0);
+        _buffer = [];
+        _frame = 0;
+        Length = 0;
+        Frames = 0;
     }
 
     public JuteWriter Bool(bool value)
@@ -59,14 +64,22 @@ internal sealed class JuteWriter
 
     public JuteWriter Buffer(ReadOnlyMemory<byte>? value)
     {
-        if (value is not { } bytes) return Int(-1);
+        if (value is not { } bytes)
+        {
+            return Int(-1);
+        }
+
         bytes.Span.CopyTo(Int(bytes.Length).Take(bytes.Length));
         return this;
     }
 
     public JuteWriter Text(string? text)
     {
-        if (text is null) return Int(-1);
+        if (text is null)
+        {
+            return Int(-1);
+        }
+
         var length = Encoding.UTF8.GetByteCount(text);
         Encoding.UTF8.GetBytes(text, Int(length).Take(length));
         return this;
@@ -75,14 +88,29 @@ internal sealed class JuteWriter
     public JuteWriter Vector<T>(IReadOnlyCollection<T> items, Action<JuteWriter, T> write)
     {
         Int(items.Count);
-        foreach (var item in items) write(this, item);
+        foreach (var item in items)
+        {
+            write(this, item);
+        }
+
         return this;
     }
 
-    public JuteWriter Acl(IReadOnlyCollection<AclEntry> acl) => Vector(acl, static (w, entry) => w.Int((int)entry.Rights).Text(entry.Id.Scheme).Text(entry.Id.Id));
+    public JuteWriter Acl(IReadOnlyCollection<AclEntry> acl) =>
+        Vector(acl, static (w, entry) => w.Int((int)entry.Rights).Text(entry.Id.Scheme).Text(entry.Id.Id));
 
-    public JuteWriter Stat(in ZnodeStat stat) => Long(stat.Czxid).Long(stat.Mzxid).Long(stat.Ctime).Long(stat.Mtime)
-        .Int(stat.Version).Int(stat.Cversion).Int(stat.Aversion).Long(stat.EphemeralOwner).Int(stat.DataLength).Int(stat.NumChildren).Long(stat.Pzxid);
+    public JuteWriter Stat(in ZnodeStat stat) =>
+        Long(stat.Czxid)
+            .Long(stat.Mzxid)
+            .Long(stat.Ctime)
+            .Long(stat.Mtime)
+            .Int(stat.Version)
+            .Int(stat.Cversion)
+            .Int(stat.Aversion)
+            .Long(stat.EphemeralOwner)
+            .Int(stat.DataLength)
+            .Int(stat.NumChildren)
+            .Long(stat.Pzxid);
 
     private Span<byte> Take(int length)
     {

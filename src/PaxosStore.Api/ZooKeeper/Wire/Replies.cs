@@ -7,11 +7,23 @@ internal static class Replies
 {
     private const int SyncConnected = 3;
 
-    /// <summary>Writes the reply to the first frame. A time-out of 0 tells the client that its session has expired.</summary>
-    public static void Connected(this JuteWriter writer, ConnectRequest request, int timeoutMs, long sessionId, ReadOnlyMemory<byte> password)
+    /// <summary>
+    /// Writes the reply to the first frame. A time-out of 0 tells the client that its session has expired.
+    /// </summary>
+    public static void Connected(
+        this JuteWriter writer,
+        ConnectRequest request,
+        int timeoutMs,
+        long sessionId,
+        ReadOnlyMemory<byte> password
+    )
     {
         writer.Begin().Int(0).Int(timeoutMs).Long(sessionId).Buffer(password);
-        if (request.HasReadOnly) writer.Bool(false);
+        if (request.HasReadOnly)
+        {
+            writer.Bool(false);
+        }
+
         writer.End();
     }
 
@@ -26,21 +38,31 @@ internal static class Replies
     /// <summary>Begins the result of one operation of a multi.</summary>
     public static JuteWriter Item(this JuteWriter writer, OpCode type) => writer.Int((int)type).Bool(false).Int(0);
 
-    public static JuteWriter FailedItem(this JuteWriter writer, ZnodeError error) => writer.Int((int)OpCode.Error).Bool(false).Int((int)error).Int((int)error);
+    public static JuteWriter FailedItem(this JuteWriter writer, ZnodeError error) =>
+        writer.Int((int)OpCode.Error).Bool(false).Int((int)error).Int((int)error);
 
     public static JuteWriter EndOfItems(this JuteWriter writer) => writer.Int(-1).Bool(true).Int(-1);
 
-    /// <summary>Writes the reply to a write. A failed multi has no error in its header, but one for each operation.</summary>
+    /// <summary>
+    /// Writes the reply to a write. A failed multi has no error in its header, but one for each operation.
+    /// </summary>
     public static void Result(this JuteWriter writer, int xid, Request.Write write, ZnodeWriteResult result)
     {
-        var (outcomes, failed) = (result.Outcomes, result.Error != ZnodeError.None);
+        var outcomes = result.Outcomes;
+        var failed = result.Error != ZnodeError.None;
         writer.Reply(xid, result.Revision, write.IsMulti ? ZnodeError.None : result.Error);
         if (write.IsMulti)
         {
             for (var i = 0; i < write.Ops.Length; i++)
             {
-                if (failed) writer.FailedItem(i < outcomes.Length ? outcomes[i].Error : ZnodeError.RuntimeInconsistency);
-                else writer.Item(write.Types[i]).Outcome(write.Types[i], outcomes[i]);
+                if (failed)
+                {
+                    writer.FailedItem(i < outcomes.Length ? outcomes[i].Error : ZnodeError.RuntimeInconsistency);
+                }
+                else
+                {
+                    writer.Item(write.Types[i]).Outcome(write.Types[i], outcomes[i]);
+                }
             }
 
             writer.EndOfItems();
@@ -53,11 +75,12 @@ internal static class Replies
         writer.End();
     }
 
-    private static JuteWriter Outcome(this JuteWriter writer, OpCode type, in ZnodeOutcome outcome) => type switch
-    {
-        OpCode.Delete or OpCode.Check or OpCode.Restore => writer,
-        OpCode.SetData or OpCode.SetAcl => writer.Stat(outcome.Stat),
-        OpCode.Create => writer.Text(outcome.Path),
-        _ => writer.Text(outcome.Path).Stat(outcome.Stat),
-    };
+    private static JuteWriter Outcome(this JuteWriter writer, OpCode type, in ZnodeOutcome outcome) =>
+        type switch
+        {
+            OpCode.Delete or OpCode.Check or OpCode.Restore => writer,
+            OpCode.SetData or OpCode.SetAcl => writer.Stat(outcome.Stat),
+            OpCode.Create => writer.Text(outcome.Path),
+            _ => writer.Text(outcome.Path).Stat(outcome.Stat),
+        };
 }

@@ -3,7 +3,9 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>Cuts the bytes of one connection into requests. It skips a request above the size limit without buffering it.</summary>
+/// <summary>
+/// Cuts the bytes of one connection into requests. It skips a request above the size limit without buffering it.
+/// </summary>
 internal sealed class RequestFrames(int maxRequestBytes)
 {
     private const int HeaderBytes = 8;
@@ -14,28 +16,46 @@ internal sealed class RequestFrames(int maxRequestBytes)
     /// <summary>Whether the bytes after the last request are no frame. The connection must end then.</summary>
     public bool IsBroken { get; private set; }
 
-    /// <summary>Takes the next request from the start of <paramref name="bytes"/>; null when it is not complete yet.</summary>
+    /// <summary>
+    /// Takes the next request from the start of <paramref name="bytes"/>; null when it is not complete yet.
+    /// </summary>
     public Call? Take(ref ReadOnlySequence<byte> bytes)
     {
         var skipped = Math.Min(_toSkip, bytes.Length);
-        (bytes, _toSkip) = (bytes.Slice(skipped), _toSkip - skipped);
+        bytes = bytes.Slice(skipped);
+        _toSkip = _toSkip - skipped;
 
         var header = new SequenceReader<byte>(bytes);
-        if (!header.TryReadBigEndian(out int length)) return null;
+        if (!header.TryReadBigEndian(out int length))
+        {
+            return null;
+        }
+
         IsBroken = length < HeaderBytes;
-        if (IsBroken || !header.TryReadBigEndian(out int xid) || !header.TryReadBigEndian(out int type)) return null;
+        if (IsBroken || !header.TryReadBigEndian(out int xid) || !header.TryReadBigEndian(out int type))
+        {
+            return null;
+        }
 
         // Clients ignore an error of setWatches, and would wait for ever on watches that the server does not hold.
         var setsWatches = (OpCode)type is OpCode.SetWatches or OpCode.SetWatches2;
         IsBroken = setsWatches && length > LargestSetWatches;
-        if (IsBroken) return null;
+        if (IsBroken)
+        {
+            return null;
+        }
+
         if (length > maxRequestBytes && !setsWatches)
         {
             _toSkip = 4L + length;
             return new Call(xid, new Request.Refused(ZnodeError.ConnectionLoss), HeaderBytes);
         }
 
-        if (header.Remaining < length - HeaderBytes) return null;
+        if (header.Remaining < length - HeaderBytes)
+        {
+            return null;
+        }
+
         var body = bytes.Slice(header.Position, length - HeaderBytes);
         bytes = bytes.Slice(body.End);
         return new Call(xid, Request.Decode((OpCode)type, new JuteReader(body.ToArray())), length);

@@ -6,14 +6,26 @@ namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>The first frame of a connection.</summary>
 /// <param name="HasReadOnly">Whether the frame ends with the read-only flag. Only then does the reply.</param>
-internal sealed record ConnectRequest(long LastZxid, int TimeoutMs, long SessionId, ReadOnlyMemory<byte> Password, bool HasReadOnly)
+internal sealed record ConnectRequest(
+    long LastZxid,
+    int TimeoutMs,
+    long SessionId,
+    ReadOnlyMemory<byte> Password,
+    bool HasReadOnly
+)
 {
     /// <exception cref="FormatException">The frame is too short.</exception>
     public static ConnectRequest Decode(ReadOnlyMemory<byte> frame)
     {
         var reader = new JuteReader(frame);
         reader.Int();
-        return new ConnectRequest(reader.Long(), reader.Int(), reader.Long(), reader.Buffer().GetValueOrDefault(), reader.Remaining > 0);
+        return new ConnectRequest(
+            reader.Long(),
+            reader.Int(),
+            reader.Long(),
+            reader.Buffer().GetValueOrDefault(),
+            reader.Remaining > 0
+        );
     }
 }
 
@@ -48,61 +60,106 @@ internal abstract record Request
         }
     }
 
-    private static Request Parse(OpCode type, JuteReader body) => type switch
-    {
-        OpCode.Create or OpCode.Create2 or OpCode.CreateContainer or OpCode.CreateTtl or OpCode.Delete or OpCode.SetData or OpCode.Check =>
-            new Write([ParseOp(type, body)], [type], IsMulti: false),
-        OpCode.SetAcl => new Write([new ZnodeSetAcl(body.Text(), body.Acl(), body.Int())], [type], IsMulti: false),
-        OpCode.Restore => new Write([new ZnodeRestore(body.Text(), body.Stat())], [type], IsMulti: false),
-        OpCode.Multi => ParseMulti(body),
-        OpCode.Exists or OpCode.GetData or OpCode.GetChildren or OpCode.GetChildren2 => new Read(type, body.Text(), body.Bool()),
-        OpCode.GetAcl or OpCode.GetAllChildrenNumber => new Read(type, body.Text(), Watches: false),
-        OpCode.MultiRead => new MultiRead([.. Items(body).Select(item =>
-            item is OpCode.GetData or OpCode.GetChildren ? new Read(item, body.Text(), body.Bool()) : throw new FormatException("a multiRead holds no read"))]),
-        OpCode.Sync => new Sync(body.OptionalText()),
-        OpCode.Ping => new Ping(),
-        OpCode.CheckWatches or OpCode.RemoveWatches => new CheckWatches(body.Text(), WatchType(body.Int()), Removes: type == OpCode.RemoveWatches),
-        OpCode.AddWatch => new AddWatch(body.Text(), WatchMode(body.Int())),
-        OpCode.SetWatches => new SetWatches(body.Long(), body.Texts(), body.Texts(), body.Texts(), [], []),
-        OpCode.SetWatches2 => new SetWatches(body.Long(), body.Texts(), body.Texts(), body.Texts(), body.Texts(), body.Texts()),
-        OpCode.Auth => ParseAuth(body),
-        OpCode.Sasl => new Sasl(),
-        OpCode.GetEphemerals => new GetEphemerals(body.OptionalText() is { } prefix && prefix.Trim() is not ("" or "/") ? prefix : ""),
-        OpCode.WhoAmI => new WhoAmI(),
-        OpCode.CloseSession => new CloseSession(),
+    private static Request Parse(OpCode type, JuteReader body) =>
+        type switch
+        {
+            OpCode.Create
+            or OpCode.Create2
+            or OpCode.CreateContainer
+            or OpCode.CreateTtl
+            or OpCode.Delete
+            or OpCode.SetData
+            or OpCode.Check => new Write([ParseOp(type, body)], [type], IsMulti: false),
+            OpCode.SetAcl => new Write([new ZnodeSetAcl(body.Text(), body.Acl(), body.Int())], [type], IsMulti: false),
+            OpCode.Restore => new Write([new ZnodeRestore(body.Text(), body.Stat())], [type], IsMulti: false),
+            OpCode.Multi => ParseMulti(body),
+            OpCode.Exists or OpCode.GetData or OpCode.GetChildren or OpCode.GetChildren2 => new Read(
+                type,
+                body.Text(),
+                body.Bool()
+            ),
+            OpCode.GetAcl or OpCode.GetAllChildrenNumber => new Read(type, body.Text(), Watches: false),
+            OpCode.MultiRead => new MultiRead([
+                .. Items(body)
+                    .Select(item =>
+                        item is OpCode.GetData or OpCode.GetChildren
+                            ? new Read(item, body.Text(), body.Bool())
+                            : throw new FormatException("a multiRead holds no read")
+                    ),
+            ]),
+            OpCode.Sync => new Sync(body.OptionalText()),
+            OpCode.Ping => new Ping(),
+            OpCode.CheckWatches or OpCode.RemoveWatches => new CheckWatches(
+                body.Text(),
+                WatchType(body.Int()),
+                Removes: type == OpCode.RemoveWatches
+            ),
+            OpCode.AddWatch => new AddWatch(body.Text(), WatchMode(body.Int())),
+            OpCode.SetWatches => new SetWatches(body.Long(), body.Texts(), body.Texts(), body.Texts(), [], []),
+            OpCode.SetWatches2 => new SetWatches(
+                body.Long(),
+                body.Texts(),
+                body.Texts(),
+                body.Texts(),
+                body.Texts(),
+                body.Texts()
+            ),
+            OpCode.Auth => ParseAuth(body),
+            OpCode.Sasl => new Sasl(),
+            OpCode.GetEphemerals => new GetEphemerals(
+                body.OptionalText() is { } prefix && prefix.Trim() is not ("" or "/") ? prefix : ""
+            ),
+            OpCode.WhoAmI => new WhoAmI(),
+            OpCode.CloseSession => new CloseSession(),
 
-        // This includes reconfig. Old clients do not know its own error, ReconfigDisabled, and do not survive it.
-        _ => new Refused(ZnodeError.Unimplemented),
-    };
+            // This includes reconfig. Old clients do not know its own error, ReconfigDisabled, and do not survive it.
+            _ => new Refused(ZnodeError.Unimplemented),
+        };
 
-    private static ZnodeOp ParseOp(OpCode type, JuteReader body) => type switch
-    {
-        OpCode.Create or OpCode.Create2 or OpCode.CreateContainer or OpCode.CreateTtl =>
-            new ZnodeCreate(body.Text(), body.Buffer(), body.Acl(), (CreateMode)body.Int(), type == OpCode.CreateTtl ? body.Long() : -1),
-        OpCode.Delete => new ZnodeDelete(body.Text(), body.Int()),
-        OpCode.SetData => new ZnodeSetData(body.Text(), body.Buffer(), body.Int()),
-        OpCode.Check => new ZnodeCheck(body.Text(), body.Int()),
-        _ => throw new FormatException("a multi holds no write"),
-    };
+    private static ZnodeOp ParseOp(OpCode type, JuteReader body) =>
+        type switch
+        {
+            OpCode.Create or OpCode.Create2 or OpCode.CreateContainer or OpCode.CreateTtl => new ZnodeCreate(
+                body.Text(),
+                body.Buffer(),
+                body.Acl(),
+                (CreateMode)body.Int(),
+                type == OpCode.CreateTtl ? body.Long() : -1
+            ),
+            OpCode.Delete => new ZnodeDelete(body.Text(), body.Int()),
+            OpCode.SetData => new ZnodeSetData(body.Text(), body.Buffer(), body.Int()),
+            OpCode.Check => new ZnodeCheck(body.Text(), body.Int()),
+            _ => throw new FormatException("a multi holds no write"),
+        };
 
     private static Write ParseMulti(JuteReader body)
     {
-        var (ops, types) = (ImmutableArray.CreateBuilder<ZnodeOp>(), ImmutableArray.CreateBuilder<OpCode>());
+        var ops = ImmutableArray.CreateBuilder<ZnodeOp>();
+        var types = ImmutableArray.CreateBuilder<OpCode>();
         foreach (var type in Items(body))
         {
             ops.Add(ParseOp(type, body));
 
             // The result of a create has one of two types: with a Stat, or without.
-            types.Add(ops[^1] is not ZnodeCreate create ? type : type == OpCode.Create2 || create.Mode >= CreateMode.Container ? OpCode.Create2 : OpCode.Create);
+            types.Add(
+                ops[^1] is not ZnodeCreate create ? type
+                : type == OpCode.Create2 || create.Mode >= CreateMode.Container ? OpCode.Create2
+                : OpCode.Create
+            );
         }
 
         return new Write(ops.DrainToImmutable(), types.DrainToImmutable(), IsMulti: true);
     }
 
-    /// <summary>Reads the header of each item of a multi. The caller reads the item's body before it asks for the next.</summary>
+    /// <summary>
+    /// Reads the header of each item of a multi. The caller reads the item's body before it asks for the next.
+    /// </summary>
     private static IEnumerable<OpCode> Items(JuteReader body)
     {
-        while ((body.Int(), body.Bool(), body.Int()) is (var type, false, _)) yield return (OpCode)type;
+        while ((body.Int(), body.Bool(), body.Int()) is (var type, false, _))
+        {
+            yield return (OpCode)type;
+        }
     }
 
     private static Auth ParseAuth(JuteReader body)
@@ -110,25 +167,30 @@ internal abstract record Request
         body.Int();
 
         // Java decodes a password this way before it hashes it.
-        return new Auth(body.OptionalText() ?? "", body.Buffer() is { } bytes ? Encoding.UTF8.GetString(bytes.Span) : null);
+        return new Auth(
+            body.OptionalText() ?? "",
+            body.Buffer() is { } bytes ? Encoding.UTF8.GetString(bytes.Span) : null
+        );
     }
 
-    private static WatchKinds WatchType(int type) => type switch
-    {
-        1 => WatchKinds.Children,
-        2 => WatchKinds.Data,
-        3 => WatchKinds.Any,
-        4 => WatchKinds.Persistent,
-        5 => WatchKinds.Recursive,
-        _ => throw new FormatException("the type of watch is unknown"),
-    };
+    private static WatchKinds WatchType(int type) =>
+        type switch
+        {
+            1 => WatchKinds.Children,
+            2 => WatchKinds.Data,
+            3 => WatchKinds.Any,
+            4 => WatchKinds.Persistent,
+            5 => WatchKinds.Recursive,
+            _ => throw new FormatException("the type of watch is unknown"),
+        };
 
-    private static WatchKinds WatchMode(int mode) => mode switch
-    {
-        0 => WatchKinds.Persistent,
-        1 => WatchKinds.Recursive,
-        _ => throw new FormatException("the mode of the watch is unknown"),
-    };
+    private static WatchKinds WatchMode(int mode) =>
+        mode switch
+        {
+            0 => WatchKinds.Persistent,
+            1 => WatchKinds.Recursive,
+            _ => throw new FormatException("the mode of the watch is unknown"),
+        };
 
     /// <param name="Types">For each operation, the type that decides the form of its result.</param>
     internal sealed record Write(ImmutableArray<ZnodeOp> Ops, ImmutableArray<OpCode> Types, bool IsMulti) : Request;
@@ -145,14 +207,17 @@ internal abstract record Request
 
     internal sealed record AddWatch(string Path, WatchKinds Kind) : Request;
 
-    /// <summary>The watches that a client held on its last connection, which had seen <paramref name="Zxid"/>.</summary>
+    /// <summary>
+    /// The watches that a client held on its last connection, which had seen <paramref name="Zxid"/>.
+    /// </summary>
     internal sealed record SetWatches(
         long Zxid,
         ImmutableArray<string> Data,
         ImmutableArray<string> Exist,
         ImmutableArray<string> Children,
         ImmutableArray<string> Persistent,
-        ImmutableArray<string> Recursive) : Request;
+        ImmutableArray<string> Recursive
+    ) : Request;
 
     internal sealed record Auth(string Scheme, string? Credential) : Request;
 

@@ -2,17 +2,28 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>A command on tokens and policies. It changes their records, and in the same step the users and roles that they stand for.</summary>
+/// <summary>
+/// A command on tokens and policies. It changes their records, and in the same step the users and roles that they stand
+/// for.
+/// </summary>
 public abstract record AclCommand : CatalogCommand
 {
     internal sealed override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Acl, "");
 
     internal sealed override KvResult Change(CatalogEdit edit)
     {
-        if (!edit.State.Auth.Enabled) return new RefusedResult(KvErrorCode.AuthNotEnabled);
+        if (!edit.State.Auth.Enabled)
+        {
+            return new RefusedResult(KvErrorCode.AuthNotEnabled);
+        }
+
         var acl = new AclEdit(edit);
         var refusal = Change(acl);
-        if (refusal == KvErrorCode.None) acl.Commit();
+        if (refusal == KvErrorCode.None)
+        {
+            acl.Commit();
+        }
+
         return KvResult.Of(refusal);
     }
 
@@ -37,9 +48,21 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
 
     internal override KvErrorCode Change(AclEdit acl)
     {
-        if (Policy.Id == AclPolicy.Management.Id) return KvErrorCode.InvalidAuthManagement;
-        if (!IsNew && acl.Policy(Policy.Id) is null) return KvErrorCode.RoleNotFound;
-        if (acl.Policies.Any(other => other.Id != Policy.Id && CatalogEdit.IsSame(other.Name, Policy.Name))) return KvErrorCode.RoleExists;
+        if (Policy.Id == AclPolicy.Management.Id)
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!IsNew && acl.Policy(Policy.Id) is null)
+        {
+            return KvErrorCode.RoleNotFound;
+        }
+
+        if (acl.Policies.Any(other => other.Id != Policy.Id && CatalogEdit.IsSame(other.Name, Policy.Name)))
+        {
+            return KvErrorCode.RoleExists;
+        }
+
         acl.SetPolicy(Policy.Id, Policy);
         return KvErrorCode.None;
     }
@@ -66,19 +89,43 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
 {
     internal const byte Tag = 36;
 
-    internal static AclTokenCommand Read(ref ByteReader reader) => new(reader.Enum<AclTokenMode>(), reader.Texts(), AclToken.Read(ref reader));
+    internal static AclTokenCommand Read(ref ByteReader reader) =>
+        new(reader.Enum<AclTokenMode>(), reader.Texts(), AclToken.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Token.Write(writer.Byte(Tag).Byte((byte)Mode).Texts(Roles));
 
     internal override KvErrorCode Change(AclEdit acl)
     {
-        if (!KvBackup.FitsKey(Token.User)) return KvErrorCode.InvalidAuthManagement;
+        if (!KvBackup.FitsKey(Token.User))
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
         var known = acl.Token(Token.Accessor);
-        if (Mode == AclTokenMode.Bootstrap && !acl.TryBootstrap()) return KvErrorCode.InvalidAuthManagement;
-        if (Mode == AclTokenMode.Update && known is null) return KvErrorCode.UserNotFound;
-        if (Mode != AclTokenMode.Update && (known is not null || acl.IsTaken(Token))) return KvErrorCode.UserExists;
-        if (!Roles.All(acl.HasRole)) return KvErrorCode.RoleNotFound;
-        acl.Put(known is null ? Token : known with { Description = Token.Description, Policies = Token.Policies }, Roles);
+        if (Mode == AclTokenMode.Bootstrap && !acl.TryBootstrap())
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (Mode == AclTokenMode.Update && known is null)
+        {
+            return KvErrorCode.UserNotFound;
+        }
+
+        if (Mode != AclTokenMode.Update && (known is not null || acl.IsTaken(Token)))
+        {
+            return KvErrorCode.UserExists;
+        }
+
+        if (!Roles.All(acl.HasRole))
+        {
+            return KvErrorCode.RoleNotFound;
+        }
+
+        acl.Put(
+            known is null ? Token : known with { Description = Token.Description, Policies = Token.Policies },
+            Roles
+        );
         return KvErrorCode.None;
     }
 }
@@ -97,9 +144,20 @@ public sealed record AclDeleteCommand(bool IsToken, string Id) : AclCommand
 
     internal override KvErrorCode Change(AclEdit acl)
     {
-        if (Id == (IsToken ? AclToken.Anonymous.Accessor : AclPolicy.Management.Id)) return KvErrorCode.InvalidAuthManagement;
-        if (!IsToken) acl.SetPolicy(Id, null);
-        else if (acl.Token(Id) is { } token) acl.Remove(token);
+        if (Id == (IsToken ? AclToken.Anonymous.Accessor : AclPolicy.Management.Id))
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!IsToken)
+        {
+            acl.SetPolicy(Id, null);
+        }
+        else if (acl.Token(Id) is { } token)
+        {
+            acl.Remove(token);
+        }
+
         return KvErrorCode.None;
     }
 }

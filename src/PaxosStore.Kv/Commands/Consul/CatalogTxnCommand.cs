@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>As <see cref="ConsulTxnCommand"/>, with operations on nodes, services and checks among those on keys.</summary>
+/// <summary>
+/// As <see cref="ConsulTxnCommand"/>, with operations on nodes, services and checks among those on keys.
+/// </summary>
 public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 {
     internal const byte Tag = 34;
@@ -13,7 +15,8 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     internal static CatalogTxnCommand Read(ref ByteReader reader) =>
         new(reader.List<ConsulOp>(static (ref r) => r.Flag() ? ConsulKvOp.Read(ref r) : CatalogOp.Read(ref r)));
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
 
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
@@ -39,7 +42,11 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     {
         var edit = new CatalogEdit(state);
         var result = Prepare(edit, state.Authorise(by), ops);
-        if (result is CatalogTxnResult { Failures.IsEmpty: true }) edit.Commit();
+        if (result is CatalogTxnResult { Failures.IsEmpty: true })
+        {
+            edit.Commit();
+        }
+
         return result;
     }
 
@@ -49,11 +56,22 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
         for (var i = 0; i < ops.Count; i++)
         {
-            if (edit.IsTooCostly) return new RefusedResult(KvErrorCode.TooCostly);
-            if (ops[i].Run(edit, caller, entries) is { } failure) failures.Add(failure with { Op = i });
+            if (edit.IsTooCostly)
+            {
+                return new RefusedResult(KvErrorCode.TooCostly);
+            }
+
+            if (ops[i].Run(edit, caller, entries) is { } failure)
+            {
+                failures.Add(failure with { Op = i });
+            }
         }
 
-        if (failures.Count > 0) return new CatalogTxnResult([], failures.ToImmutable());
+        if (failures.Count > 0)
+        {
+            return new CatalogTxnResult([], failures.ToImmutable());
+        }
+
         return new CatalogTxnResult(entries.ToImmutable(), []);
     }
 }
@@ -67,7 +85,11 @@ public abstract record ConsulOp(ConsulVerb Verb)
     internal abstract void Write(ByteWriter writer);
 
     /// <summary>Prepares the change and adds what is to be answered, or says why it fails.</summary>
-    internal abstract ConsulFailure? Run(CatalogEdit edit, in Authorisation caller, ImmutableArray<TxnEntry>.Builder entries);
+    internal abstract ConsulFailure? Run(
+        CatalogEdit edit,
+        in Authorisation caller,
+        ImmutableArray<TxnEntry>.Builder entries
+    );
 
     private protected static ConsulFailure Fails(ConsulError error, long found = 0) => new(0, error, found);
 }
@@ -81,19 +103,26 @@ public abstract record TxnEntry
 /// <summary>A node, a service or a check in the reply of a transaction.</summary>
 public sealed record CatalogEntry(long CreateRevision, long ModRevision, CatalogItem Item) : TxnEntry
 {
-    internal static CatalogEntry Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed(), CatalogItem.ReadAny(ref reader));
+    internal static CatalogEntry Read(ref ByteReader reader) =>
+        new(reader.Signed(), reader.Signed(), CatalogItem.ReadAny(ref reader));
 
     internal override void Write(ByteWriter writer) => Item.WriteAny(writer.Signed(CreateRevision).Signed(ModRevision));
 }
 
 /// <summary>Reply to <see cref="CatalogTxnCommand"/>: what was asked for, or all that failed.</summary>
-public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, ImmutableArray<ConsulFailure> Failures) : KvResult
+public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, ImmutableArray<ConsulFailure> Failures)
+    : KvResult
 {
     internal const byte Tag = 11;
 
     internal static CatalogTxnResult Read(ref ByteReader reader) =>
-        new(reader.List<TxnEntry>(static (ref r) => r.Flag() ? ConsulEntry.Read(ref r) : CatalogEntry.Read(ref r)), reader.List(ConsulFailure.Read));
+        new(
+            reader.List<TxnEntry>(static (ref r) => r.Flag() ? ConsulEntry.Read(ref r) : CatalogEntry.Read(ref r)),
+            reader.List(ConsulFailure.Read)
+        );
 
-    internal override void Write(ByteWriter writer) => WriteHead(writer, Tag)
-        .List(Entries, static (w, entry) => entry.Write(w.Flag(entry is ConsulEntry))).List(Failures, static (w, failure) => failure.Write(w));
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer, Tag)
+            .List(Entries, static (w, entry) => entry.Write(w.Flag(entry is ConsulEntry)))
+            .List(Failures, static (w, failure) => failure.Write(w));
 }

@@ -52,48 +52,94 @@ public enum ConsulVerb : byte
 /// <param name="Flags">A number of the client's, kept beside the value.</param>
 /// <param name="Index">The revision that is expected.</param>
 /// <param name="Session">The session that locks.</param>
-public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value = default, ulong Flags = 0, long Index = 0, long Session = 0)
-    : ConsulOp(Verb)
+public sealed record ConsulKvOp(
+    ConsulVerb Verb,
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Value = default,
+    ulong Flags = 0,
+    long Index = 0,
+    long Session = 0
+) : ConsulOp(Verb)
 {
     private bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
 
-    private KeyRange Range => Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(Key) : KeyRange.SingleKey(Key);
+    private KeyRange Range =>
+        Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(Key) : KeyRange.SingleKey(Key);
 
     internal override long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;
 
     internal static ConsulKvOp Read(ref ByteReader reader) =>
-        new(reader.Enum<ConsulVerb>(), reader.Bytes(), reader.Bytes(), reader.Unsigned(), reader.Signed(), reader.Signed());
+        new(
+            reader.Enum<ConsulVerb>(),
+            reader.Bytes(),
+            reader.Bytes(),
+            reader.Unsigned(),
+            reader.Signed(),
+            reader.Signed()
+        );
 
     internal override void Write(ByteWriter writer) =>
         writer.Byte((byte)Verb).Bytes(Key.Span).Bytes(Value.Span).Unsigned(Flags).Signed(Index).Signed(Session);
 
-    internal override ConsulFailure? Run(CatalogEdit edit, in Authorisation caller, ImmutableArray<TxnEntry>.Builder entries)
+    internal override ConsulFailure? Run(
+        CatalogEdit edit,
+        in Authorisation caller,
+        ImmutableArray<TxnEntry>.Builder entries
+    )
     {
         var key = KeyRange.Inner(KeySpace.User, Key.Span);
         if (Verb == ConsulVerb.GetTree)
         {
-            if (!caller.MayReadAny(Range)) return null;
+            if (!caller.MayReadAny(Range))
+            {
+                return null;
+            }
+
             foreach (var found in edit.Keys.KeysUnder(key))
             {
-                if (caller.Check(Access.Read, KeyRange.SingleKey(found.AsMemory(1))) == KvErrorCode.None) entries.Add(Entry(edit, found, withValue: true));
+                if (caller.Check(Access.Read, KeyRange.SingleKey(found.AsMemory(1))) == KvErrorCode.None)
+                {
+                    entries.Add(Entry(edit, found, withValue: true));
+                }
             }
 
             return null;
         }
 
         if (caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None)
+        {
             return Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.PermissionDenied);
-        return Reads ? Query(edit, key, entries) : Verb >= ConsulVerb.Delete ? Delete(edit, key) : Put(edit, key, entries);
+        }
+
+        return Reads ? Query(edit, key, entries)
+            : Verb >= ConsulVerb.Delete ? Delete(edit, key)
+            : Put(edit, key, entries);
     }
 
     private ConsulFailure? Query(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
         var now = edit.Keys.Find(key);
-        if (Verb == ConsulVerb.CheckNotExists) return now is null ? null : Fails(ConsulError.KeyExists);
-        if (now is not { } content) return Verb == ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.KeyMissing);
+        if (Verb == ConsulVerb.CheckNotExists)
+        {
+            return now is null ? null : Fails(ConsulError.KeyExists);
+        }
+
+        if (now is not { } content)
+        {
+            return Verb == ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.KeyMissing);
+        }
+
         var mod = edit.Keys.Revisions(key).Mod;
-        if (Verb == ConsulVerb.CheckIndex && mod != Index) return Fails(ConsulError.StaleIndex, mod);
-        if (Verb == ConsulVerb.CheckSession && edit.HolderOf(content) is var holder && holder != Session) return Fails(ConsulError.OtherSession, holder);
+        if (Verb == ConsulVerb.CheckIndex && mod != Index)
+        {
+            return Fails(ConsulError.StaleIndex, mod);
+        }
+
+        if (Verb == ConsulVerb.CheckSession && edit.HolderOf(content) is var holder && holder != Session)
+        {
+            return Fails(ConsulError.OtherSession, holder);
+        }
+
         entries.Add(Entry(edit, key, withValue: Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty));
         return null;
     }
@@ -101,7 +147,8 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
     private ConsulFailure? Put(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
         var now = edit.Keys.Find(key);
-        var (lease, lockIndex) = (now?.Lease ?? 0, now?.Attributes?.LockIndex ?? 0);
+        var lease = now?.Lease ?? 0;
+        var lockIndex = now?.Attributes?.LockIndex ?? 0;
         var holder = now is { } held ? edit.HolderOf(held) : 0;
         switch (Verb)
         {
@@ -113,8 +160,13 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
             case ConsulVerb.Lock when edit.Session(Session) is null:
                 return Fails(ConsulError.InvalidSession);
             case ConsulVerb.Lock when holder != Session:
-                if (lease != 0 || edit.IsDelayed(key)) return Fails(ConsulError.LockHeld, holder);
-                (lease, lockIndex) = (Session, lockIndex + 1);
+                if (lease != 0 || edit.IsDelayed(key))
+                {
+                    return Fails(ConsulError.LockHeld, holder);
+                }
+
+                lease = Session;
+                lockIndex = lockIndex + 1;
                 break;
             case ConsulVerb.Unlock when holder == 0 || holder != Session:
                 return Fails(ConsulError.NotHolder, holder);
@@ -132,21 +184,41 @@ public sealed record ConsulKvOp(ConsulVerb Verb, ReadOnlyMemory<byte> Key, ReadO
     {
         if (Verb == ConsulVerb.DeleteTree)
         {
-            foreach (var found in edit.Keys.KeysUnder(key)) edit.Keys.Delete(found);
+            foreach (var found in edit.Keys.KeysUnder(key))
+            {
+                edit.Keys.Delete(found);
+            }
+
             return null;
         }
 
-        if (edit.Keys.Find(key) is null) return null;
-        if (Verb == ConsulVerb.DeleteCas && edit.Keys.Revisions(key).Mod != Index) return Fails(ConsulError.StaleIndex);
+        if (edit.Keys.Find(key) is null)
+        {
+            return null;
+        }
+
+        if (Verb == ConsulVerb.DeleteCas && edit.Keys.Revisions(key).Mod != Index)
+        {
+            return Fails(ConsulError.StaleIndex);
+        }
+
         edit.Keys.Delete(key);
         return null;
     }
 
     private static ConsulEntry Entry(CatalogEdit edit, byte[] key, bool withValue)
     {
-        var (content, revisions) = (edit.Keys.Find(key)!.Value, edit.Keys.Revisions(key));
+        var content = edit.Keys.Find(key)!.Value;
+        var revisions = edit.Keys.Revisions(key);
         edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
         return new ConsulEntry(
-            key.AsMemory(1), withValue ? content.Value : (ReadOnlyMemory<byte>?)null, content.Attributes?.Flags ?? 0, content.Attributes?.LockIndex ?? 0, edit.HolderOf(content), revisions.Create, revisions.Mod);
+            key.AsMemory(1),
+            withValue ? content.Value : (ReadOnlyMemory<byte>?)null,
+            content.Attributes?.Flags ?? 0,
+            content.Attributes?.LockIndex ?? 0,
+            edit.HolderOf(content),
+            revisions.Create,
+            revisions.Mod
+        );
     }
 }

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Operations of Consul's API on keys, locks included: all of them or none, at one revision. Each sees what those before it have changed; all are tried, so that the client
-/// hears of everything that fails.
+/// Operations of Consul's API on keys, locks included: all of them or none, at one revision. Each sees what those
+/// before it have changed; all are tried, so that the client hears of everything that fails.
 /// </summary>
 public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvCommand
 {
@@ -23,20 +23,28 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
     internal override KvResult Apply(KvState state)
     {
         var result = CatalogTxnCommand.Run(state, Caller, Ops);
-        if (result is not CatalogTxnResult txn) return result;
+        if (result is not CatalogTxnResult txn)
+        {
+            return result;
+        }
+
         return new ConsulTxnResult([.. txn.Entries.Cast<ConsulEntry>()], txn.Failures);
     }
 }
 
 /// <summary>Reply to <see cref="ConsulTxnCommand"/>: what was asked for, or all that failed.</summary>
-public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, ImmutableArray<ConsulFailure> Failures) : KvResult
+public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, ImmutableArray<ConsulFailure> Failures)
+    : KvResult
 {
     internal const byte Tag = 9;
 
-    internal static ConsulTxnResult Read(ref ByteReader reader) => new(reader.List(ConsulEntry.Read), reader.List(ConsulFailure.Read));
+    internal static ConsulTxnResult Read(ref ByteReader reader) =>
+        new(reader.List(ConsulEntry.Read), reader.List(ConsulFailure.Read));
 
     internal override void Write(ByteWriter writer) =>
-        WriteHead(writer, Tag).List(Entries, static (w, entry) => entry.Write(w)).List(Failures, static (w, failure) => failure.Write(w));
+        WriteHead(writer, Tag)
+            .List(Entries, static (w, entry) => entry.Write(w))
+            .List(Failures, static (w, failure) => failure.Write(w));
 }
 
 /// <summary>A key as Consul's API shows it.</summary>
@@ -47,16 +55,35 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
 /// <param name="Session">The session that holds the lock, or 0.</param>
 /// <param name="CreateRevision">Revision of its creation.</param>
 /// <param name="ModRevision">Revision of its last change.</param>
-public sealed record ConsulEntry(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, ulong Flags, long LockIndex, long Session, long CreateRevision, long ModRevision)
-    : TxnEntry
+public sealed record ConsulEntry(
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte>? Value,
+    ulong Flags,
+    long LockIndex,
+    long Session,
+    long CreateRevision,
+    long ModRevision
+) : TxnEntry
 {
-    internal static ConsulEntry Read(ref ByteReader reader) => new(
-        reader.Bytes(), reader.Flag() ? reader.Bytes() : (ReadOnlyMemory<byte>?)null, reader.Unsigned(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
+    internal static ConsulEntry Read(ref ByteReader reader) =>
+        new(
+            reader.Bytes(),
+            reader.Flag() ? reader.Bytes() : (ReadOnlyMemory<byte>?)null,
+            reader.Unsigned(),
+            reader.Signed(),
+            reader.Signed(),
+            reader.Signed(),
+            reader.Signed()
+        );
 
     internal override void Write(ByteWriter writer)
     {
         writer.Bytes(Key.Span).Flag(Value is not null);
-        if (Value is { } value) writer.Bytes(value.Span);
+        if (Value is { } value)
+        {
+            writer.Bytes(value.Span);
+        }
+
         writer.Unsigned(Flags).Signed(LockIndex).Signed(Session).Signed(CreateRevision).Signed(ModRevision);
     }
 }
@@ -98,10 +125,13 @@ public enum ConsulError : byte
 /// <summary>A failed operation.</summary>
 /// <param name="Op">Its place in the transaction.</param>
 /// <param name="Error">Why.</param>
-/// <param name="Found">What was found instead: the revision of the last change, or the session that holds the lock.</param>
+/// <param name="Found">
+/// What was found instead: the revision of the last change, or the session that holds the lock.
+/// </param>
 public readonly record struct ConsulFailure(long Op, ConsulError Error, long Found)
 {
-    internal static ConsulFailure Read(ref ByteReader reader) => new(reader.Signed(), reader.Enum<ConsulError>(), reader.Signed());
+    internal static ConsulFailure Read(ref ByteReader reader) =>
+        new(reader.Signed(), reader.Enum<ConsulError>(), reader.Signed());
 
     internal void Write(ByteWriter writer) => writer.Signed(Op).Byte((byte)Error).Signed(Found);
 }

@@ -16,12 +16,23 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
     internal override KvResult Change(CatalogEdit edit)
     {
-        if (edit.Node(Session.Node) is null) return new RefusedResult(KvErrorCode.NodeNotFound);
+        if (edit.Node(Session.Node) is null)
+        {
+            return new RefusedResult(KvErrorCode.NodeNotFound);
+        }
+
         foreach (var id in Session.NodeChecks.Concat(Session.ServiceChecks))
         {
             var check = edit.Check(Session.Node, id);
-            if (check is null && id != CatalogCheck.NodeAlive) return new RefusedResult(KvErrorCode.CheckNotFound);
-            if (check?.Status == CheckStatus.Critical) return new RefusedResult(KvErrorCode.CheckCritical);
+            if (check is null && id != CatalogCheck.NodeAlive)
+            {
+                return new RefusedResult(KvErrorCode.CheckNotFound);
+            }
+
+            if (check?.Status == CheckStatus.Critical)
+            {
+                return new RefusedResult(KvErrorCode.CheckCritical);
+            }
         }
 
         var session = Session with { Id = edit.NewLease() };
@@ -46,7 +57,11 @@ public sealed record SessionRenewCommand(long Id) : CatalogCommand
 
     internal override KvResult Change(CatalogEdit edit)
     {
-        if (edit.Session(Id) is not { } session) return new RefusedResult(KvErrorCode.SessionNotFound);
+        if (edit.Session(Id) is not { } session)
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
         edit.Renew(session);
         return new SessionResult(session);
     }
@@ -68,7 +83,11 @@ public sealed record SessionDestroyCommand(long Id) : CatalogCommand
 
     internal override KvResult Change(CatalogEdit edit)
     {
-        if (edit.Session(Id) is { } session) edit.End(session);
+        if (edit.Session(Id) is { } session)
+        {
+            edit.End(session);
+        }
+
         return new DoneResult();
     }
 }

@@ -14,13 +14,21 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Range(Range).Flag(PreviousKvs);
 
-    internal override KvErrorCode Check(in Authorisation caller) => caller.Check(PreviousKvs ? Access.ReadWrite : Access.Write, Range);
+    internal override KvErrorCode Check(in Authorisation caller) =>
+        caller.Check(PreviousKvs ? Access.ReadWrite : Access.Write, Range);
 
     internal override KvOpResult Run(Transaction transaction)
     {
         var doomed = transaction.Now.Live(Range);
-        foreach (var version in doomed) transaction.Store.Delete(version);
-        return new DeleteRangeResult(doomed.Count, PreviousKvs ? [.. doomed.Select(version => version.ToKeyValue())] : []);
+        foreach (var version in doomed)
+        {
+            transaction.Store.Delete(version);
+        }
+
+        return new DeleteRangeResult(
+            doomed.Count,
+            PreviousKvs ? [.. doomed.Select(version => version.ToKeyValue())] : []
+        );
     }
 }
 
@@ -29,5 +37,6 @@ public sealed record DeleteRangeResult(long Deleted, ImmutableArray<KeyValue> Pr
 {
     internal static DeleteRangeResult Read(ref ByteReader reader) => new(reader.Signed(), reader.List(KeyValue.Read));
 
-    internal override void Write(ByteWriter writer) => writer.Byte(DeleteRangeOp.Tag).Signed(Deleted).List(Previous, static (w, kv) => kv.Write(w));
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(DeleteRangeOp.Tag).Signed(Deleted).List(Previous, static (w, kv) => kv.Write(w));
 }

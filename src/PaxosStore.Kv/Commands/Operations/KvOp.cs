@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// An operation on keys, alone in a <see cref="WriteCommand"/> or among others in a <see cref="TxnOp"/>. Like a command, each operation is one class with one
-/// row in <see cref="CommandTable"/>.
+/// An operation on keys, alone in a <see cref="WriteCommand"/> or among others in a <see cref="TxnOp"/>. Like a
+/// command, each operation is one class with one row in <see cref="CommandTable"/>.
 /// </summary>
 public abstract record KvOp
 {
@@ -16,12 +16,15 @@ public abstract record KvOp
     internal abstract void Write(ByteWriter writer);
 
     /// <summary>
-    /// Whether the caller may do all that the operation does or would do. Branches that will not run are checked too, so that the answer never depends on
-    /// what the caller may not see.
+    /// Whether the caller may do all that the operation does or would do. Branches that will not run are checked too,
+    /// so that the answer never depends on what the caller may not see.
     /// </summary>
     internal abstract KvErrorCode Check(in Authorisation caller);
 
-    /// <summary>Why the state before the transaction refuses the operation. Asked before anything is written: after that, nothing can fail.</summary>
+    /// <summary>
+    /// Why the state before the transaction refuses the operation. Asked before anything is written: after that,
+    /// nothing can fail.
+    /// </summary>
     internal virtual KvErrorCode Refusal(Transaction transaction) => KvErrorCode.None;
 
     /// <summary>Reads and changes the state as the operations before this one have left it.</summary>

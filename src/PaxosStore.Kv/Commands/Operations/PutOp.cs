@@ -12,12 +12,16 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
     /// <summary>The space of the key.</summary>
     public KeySpace Space { get; init; }
+
     /// <summary>The key lease to attach; 0 detaches.</summary>
     public long Lease { get; init; }
+
     /// <summary>Whether to return the previous key-value.</summary>
     public bool PreviousKv { get; init; }
+
     /// <summary>Whether to keep the current value; the key must exist.</summary>
     public bool IgnoreValue { get; init; }
+
     /// <summary>Whether to keep the current lease; the key must exist.</summary>
     public bool IgnoreLease { get; init; }
 
@@ -26,22 +30,40 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
     internal static PutOp Read(ref ByteReader reader)
     {
-        var (key, value, lease, flags) = (reader.Bytes(), reader.Bytes(), reader.Signed(), reader.Byte());
+        var key = reader.Bytes();
+        var value = reader.Bytes();
+        var lease = reader.Signed();
+        var flags = reader.Byte();
         return new PutOp(key, value)
         {
-            Space = ByteReader.Space(flags >> 3), Lease = lease, PreviousKv = (flags & 1) != 0, IgnoreValue = (flags & 2) != 0, IgnoreLease = (flags & 4) != 0,
+            Space = ByteReader.Space(flags >> 3),
+            Lease = lease,
+            PreviousKv = (flags & 1) != 0,
+            IgnoreValue = (flags & 2) != 0,
+            IgnoreLease = (flags & 4) != 0,
         };
     }
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Bytes(Key.Span).Bytes(Value.Span).Signed(Lease)
+        writer
+            .Byte(Tag)
+            .Bytes(Key.Span)
+            .Bytes(Value.Span)
+            .Signed(Lease)
             .Byte((byte)(((int)Space << 3) | (PreviousKv ? 1 : 0) | (IgnoreValue ? 2 : 0) | (IgnoreLease ? 4 : 0)));
 
     internal override KvErrorCode Check(in Authorisation caller)
     {
-        // Where the value or the lease is kept or returned, the caller learns whether the key exists, so it needs the permission to read it.
+        // Where the value or the lease is kept or returned, the caller learns whether the key exists, so it needs the
+        // permission to read it.
         var reads = PreviousKv || IgnoreValue || IgnoreLease;
-        var error = caller.Check(reads ? Access.ReadWrite : Access.Write, KeyRange.SingleKey(Key) with { Space = Space });
+        var error = caller.Check(
+            reads ? Access.ReadWrite : Access.Write,
+            KeyRange.SingleKey(Key) with
+            {
+                Space = Space,
+            }
+        );
 
         // The end of a lease deletes or rewrites all its keys, so the caller needs the permission to write them.
         return error != KvErrorCode.None || Lease == 0 ? error : caller.CheckLease(Lease, Access.Write);
@@ -49,17 +71,29 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
     internal override KvErrorCode Refusal(Transaction transaction)
     {
-        if (transaction.HasBranches) transaction.Reads.Add(this);
+        if (transaction.HasBranches)
+        {
+            transaction.Reads.Add(this);
+        }
+
         var lacksLease = Lease != 0 && !transaction.Store.Leases.IsOfClient(Lease);
-        var lacksKey = (IgnoreValue || IgnoreLease) && KeyTree.Find(transaction.Before.Root, KeyRange.Inner(Space, Key.Span)) is not { IsTombstone: false };
+        var lacksKey =
+            (IgnoreValue || IgnoreLease)
+            && KeyTree.Find(transaction.Before.Root, KeyRange.Inner(Space, Key.Span)) is not { IsTombstone: false };
 
         // If both are missing, etcd reports the lease for a put that stands alone, else the key.
-        if (lacksLease && !(lacksKey && transaction.HasBranches)) return KvErrorCode.LeaseNotFound;
+        if (lacksLease && !(lacksKey && transaction.HasBranches))
+        {
+            return KvErrorCode.LeaseNotFound;
+        }
+
         return lacksKey ? KvErrorCode.KeyNotFound : KvErrorCode.None;
     }
 
     internal override KvOpResult Run(Transaction transaction) =>
-        transaction.Store.Put(this) is { } previous && PreviousKv ? new PutResult(previous.ToKeyValue()) : PutResult.Nothing;
+        transaction.Store.Put(this) is { } previous && PreviousKv
+            ? new PutResult(previous.ToKeyValue())
+            : PutResult.Nothing;
 }
 
 /// <summary>Reply to <see cref="PutOp"/>.</summary>

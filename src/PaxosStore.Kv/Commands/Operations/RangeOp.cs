@@ -3,10 +3,22 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv;
 
 /// <summary>Sort order of a range's result.</summary>
-public enum SortOrder { None, Ascend, Descend }
+public enum SortOrder
+{
+    None,
+    Ascend,
+    Descend,
+}
 
 /// <summary>The field that a range's result is sorted by.</summary>
-public enum SortTarget { Key, Version, Create, Mod, Value }
+public enum SortTarget
+{
+    Key,
+    Version,
+    Create,
+    Mod,
+    Value,
+}
 
 /// <summary>Reads keys. Each option means exactly what it means in etcd's RangeRequest.</summary>
 public sealed record RangeOp(KeyRange Range) : KvOp
@@ -15,22 +27,31 @@ public sealed record RangeOp(KeyRange Range) : KvOp
 
     /// <summary>Most keys returned; 0 = all.</summary>
     public long Limit { get; init; }
+
     /// <summary>Revision to read at; ≤ 0 = newest.</summary>
     public long Revision { get; init; }
+
     /// <summary>Sort order.</summary>
     public SortOrder Order { get; init; }
+
     /// <summary>Sort target.</summary>
     public SortTarget Target { get; init; }
+
     /// <summary>Whether to leave out the values.</summary>
     public bool KeysOnly { get; init; }
+
     /// <summary>Whether to return only the count.</summary>
     public bool CountOnly { get; init; }
+
     /// <summary>Lower bound of mod revision, 0 = none.</summary>
     public long MinModRevision { get; init; }
+
     /// <summary>Upper bound of mod revision, 0 = none.</summary>
     public long MaxModRevision { get; init; }
+
     /// <summary>Lower bound of create revision, 0 = none.</summary>
     public long MinCreateRevision { get; init; }
+
     /// <summary>Upper bound of create revision, 0 = none.</summary>
     public long MaxCreateRevision { get; init; }
 
@@ -58,8 +79,18 @@ public sealed record RangeOp(KeyRange Range) : KvOp
     }
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Range(Range).Signed(Limit).Signed(Revision).Byte((byte)Order).Byte((byte)Target).Flags(KeysOnly, CountOnly)
-            .Signed(MinModRevision).Signed(MaxModRevision).Signed(MinCreateRevision).Signed(MaxCreateRevision);
+        writer
+            .Byte(Tag)
+            .Range(Range)
+            .Signed(Limit)
+            .Signed(Revision)
+            .Byte((byte)Order)
+            .Byte((byte)Target)
+            .Flags(KeysOnly, CountOnly)
+            .Signed(MinModRevision)
+            .Signed(MaxModRevision)
+            .Signed(MinCreateRevision)
+            .Signed(MaxCreateRevision);
 
     internal override KvErrorCode Check(in Authorisation caller) => caller.Check(Access.Read, Range);
 
@@ -78,7 +109,9 @@ public sealed record RangeOp(KeyRange Range) : KvOp
 /// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>
 public sealed record RangeResult(ImmutableArray<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
-    internal static RangeResult Read(ref ByteReader reader) => new(reader.List(KeyValue.Read), reader.Flag(), reader.Signed());
+    internal static RangeResult Read(ref ByteReader reader) =>
+        new(reader.List(KeyValue.Read), reader.Flag(), reader.Signed());
 
-    internal override void Write(ByteWriter writer) => writer.Byte(RangeOp.Tag).List(Kvs, static (w, kv) => kv.Write(w)).Flag(More).Signed(Count);
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(RangeOp.Tag).List(Kvs, static (w, kv) => kv.Write(w)).Flag(More).Signed(Count);
 }

@@ -2,15 +2,24 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv;
 
-/// <summary>Runs the success operations in order if all comparisons hold against the state before the transaction, else the failure operations.</summary>
-public sealed record TxnOp(ImmutableArray<Comparison> Compare, ImmutableArray<KvOp> Success, ImmutableArray<KvOp> Failure) : KvOp
+/// <summary>
+/// Runs the success operations in order if all comparisons hold against the state before the transaction, else the
+/// failure operations.
+/// </summary>
+public sealed record TxnOp(
+    ImmutableArray<Comparison> Compare,
+    ImmutableArray<KvOp> Success,
+    ImmutableArray<KvOp> Failure
+) : KvOp
 {
     internal const byte Tag = 4;
 
     /// <summary>The conditions; empty when not given, like the branches.</summary>
     public ImmutableArray<Comparison> Compare { get; init; } = Compare.IsDefault ? [] : Compare;
+
     /// <summary>The operations that run when all conditions hold.</summary>
     public ImmutableArray<KvOp> Success { get; init; } = Success.IsDefault ? [] : Success;
+
     /// <summary>The operations that run when a condition does not hold.</summary>
     public ImmutableArray<KvOp> Failure { get; init; } = Failure.IsDefault ? [] : Failure;
 
@@ -21,33 +30,54 @@ public sealed record TxnOp(ImmutableArray<Comparison> Compare, ImmutableArray<Kv
 
     private IEnumerable<KvOp> Both => Success.Concat(Failure);
 
-    /// <summary>The size of the larger branch, taken or not, so that the answer does not depend on the comparisons.</summary>
+    /// <summary>
+    /// The size of the larger branch, taken or not, so that the answer does not depend on the comparisons.
+    /// </summary>
     public override long AddedBytes() => Math.Max(Sum(Success), Sum(Failure));
 
     internal static TxnOp Read(ref ByteReader reader)
     {
         reader.Enter();
-        var txn = new TxnOp(reader.List(Comparison.Read), reader.List(CommandTable.ReadOp), reader.List(CommandTable.ReadOp));
+        var txn = new TxnOp(
+            reader.List(Comparison.Read),
+            reader.List(CommandTable.ReadOp),
+            reader.List(CommandTable.ReadOp)
+        );
         reader.Leave();
         return txn;
     }
 
     internal override void Write(ByteWriter writer) =>
-        writer.Enter().Byte(Tag).List(Compare, static (w, comparison) => comparison.Write(w))
-            .List(Success, static (w, op) => op.Write(w)).List(Failure, static (w, op) => op.Write(w)).Leave();
+        writer
+            .Enter()
+            .Byte(Tag)
+            .List(Compare, static (w, comparison) => comparison.Write(w))
+            .List(Success, static (w, op) => op.Write(w))
+            .List(Failure, static (w, op) => op.Write(w))
+            .Leave();
 
     internal override KvErrorCode Check(in Authorisation caller)
     {
         var error = caller.CheckUser();
-        if (error != KvErrorCode.None || caller.IsRoot) return error;
+        if (error != KvErrorCode.None || caller.IsRoot)
+        {
+            return error;
+        }
+
         foreach (var comparison in Compare)
         {
-            if (error == KvErrorCode.None) error = caller.Check(Access.Read, comparison.Range);
+            if (error == KvErrorCode.None)
+            {
+                error = caller.Check(Access.Read, comparison.Range);
+            }
         }
 
         foreach (var op in Both)
         {
-            if (error == KvErrorCode.None) error = op.Check(caller);
+            if (error == KvErrorCode.None)
+            {
+                error = op.Check(caller);
+            }
         }
 
         return error;
@@ -55,13 +85,19 @@ public sealed record TxnOp(ImmutableArray<Comparison> Compare, ImmutableArray<Kv
 
     /// <summary>Reports the errors of writes before those of reads, as etcd does.</summary>
     internal override KvErrorCode Refusal(Transaction transaction) =>
-        Refusal(transaction, ofWrites: true) is var error && error != KvErrorCode.None ? error : Refusal(transaction, ofWrites: false);
+        Refusal(transaction, ofWrites: true) is var error && error != KvErrorCode.None
+            ? error
+            : Refusal(transaction, ofWrites: false);
 
     internal override KvOpResult Run(Transaction transaction)
     {
         var ops = Taken(transaction);
         var results = ImmutableArray.CreateBuilder<KvOpResult>(ops.Length);
-        foreach (var op in ops) results.Add(op.Run(transaction));
+        foreach (var op in ops)
+        {
+            results.Add(op.Run(transaction));
+        }
+
         return new TxnResult(transaction.Holds(this), results.MoveToImmutable());
     }
 
@@ -69,10 +105,14 @@ public sealed record TxnOp(ImmutableArray<Comparison> Compare, ImmutableArray<Kv
     {
         foreach (var op in Taken(transaction))
         {
-            var error = op is TxnOp nested ? nested.Refusal(transaction, ofWrites)
+            var error =
+                op is TxnOp nested ? nested.Refusal(transaction, ofWrites)
                 : op.Writes == ofWrites ? op.Refusal(transaction)
                 : KvErrorCode.None;
-            if (error != KvErrorCode.None) return error;
+            if (error != KvErrorCode.None)
+            {
+                return error;
+            }
         }
 
         return KvErrorCode.None;
@@ -81,7 +121,11 @@ public sealed record TxnOp(ImmutableArray<Comparison> Compare, ImmutableArray<Kv
     private static long Sum(ImmutableArray<KvOp> ops)
     {
         var sum = 0L;
-        foreach (var op in ops) sum += op.AddedBytes();
+        foreach (var op in ops)
+        {
+            sum += op.AddedBytes();
+        }
+
         return sum;
     }
 
@@ -100,25 +144,59 @@ public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Respon
     }
 
     internal override void Write(ByteWriter writer) =>
-        writer.Enter().Byte(TxnOp.Tag).Flag(Succeeded).List(Responses, static (w, response) => response.Write(w)).Leave();
+        writer
+            .Enter()
+            .Byte(TxnOp.Tag)
+            .Flag(Succeeded)
+            .List(Responses, static (w, response) => response.Write(w))
+            .Leave();
 }
 
 /// <summary>Field a comparison looks at.</summary>
-public enum CompareTarget { Version, Create, Mod, Value, Lease }
+public enum CompareTarget
+{
+    Version,
+    Create,
+    Mod,
+    Value,
+    Lease,
+}
 
 /// <summary>Relation a comparison demands: <c>actual RELATION operand</c>.</summary>
-public enum CompareResult { Equal, Greater, Less, NotEqual }
+public enum CompareResult
+{
+    Equal,
+    Greater,
+    Less,
+    NotEqual,
+}
 
-/// <summary>One condition; over a range it must hold for every key in it. A missing key compares as zero, and never satisfies a value comparison.</summary>
+/// <summary>
+/// One condition; over a range it must hold for every key in it. A missing key compares as zero, and never satisfies a
+/// value comparison.
+/// </summary>
 /// <param name="Range">Key or keys.</param>
 /// <param name="Target">Field.</param>
 /// <param name="Result">Relation.</param>
 /// <param name="Number">Operand for all targets but <see cref="CompareTarget.Value"/>.</param>
 /// <param name="Value">Operand for <see cref="CompareTarget.Value"/>.</param>
-public sealed record Comparison(KeyRange Range, CompareTarget Target, CompareResult Result, long Number, ReadOnlyMemory<byte> Value)
+public sealed record Comparison(
+    KeyRange Range,
+    CompareTarget Target,
+    CompareResult Result,
+    long Number,
+    ReadOnlyMemory<byte> Value
+)
 {
     internal static Comparison Read(ref ByteReader reader) =>
-        new(reader.Range(), reader.Enum<CompareTarget>(), reader.Enum<CompareResult>(), reader.Signed(), reader.Bytes());
+        new(
+            reader.Range(),
+            reader.Enum<CompareTarget>(),
+            reader.Enum<CompareResult>(),
+            reader.Signed(),
+            reader.Bytes()
+        );
 
-    internal void Write(ByteWriter writer) => writer.Range(Range).Byte((byte)Target).Byte((byte)Result).Signed(Number).Bytes(Value.Span);
+    internal void Write(ByteWriter writer) =>
+        writer.Range(Range).Byte((byte)Target).Byte((byte)Result).Signed(Number).Bytes(Value.Span);
 }

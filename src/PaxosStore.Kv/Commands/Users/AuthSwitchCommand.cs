@@ -1,6 +1,9 @@
 namespace PaxosStore.Kv;
 
-/// <summary>Switches the checking of callers on or off. On needs a user <c>root</c> with the role <c>root</c>; off ends all tokens.</summary>
+/// <summary>
+/// Switches the checking of callers on or off. On needs a user <c>root</c> with the role <c>root</c>; off ends all
+/// tokens.
+/// </summary>
 public sealed record AuthSwitchCommand(bool Enable) : AuthCommand
 {
     internal const byte Tag = 10;
@@ -11,9 +14,21 @@ public sealed record AuthSwitchCommand(bool Enable) : AuthCommand
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        if (auth.Enabled == Enable) return KvErrorCode.None;
-        if (Enable && !auth.Users.ContainsKey(AuthState.Root)) return KvErrorCode.RootUserNotExist;
-        if (Enable && !auth.Users[AuthState.Root].IsRoot) return KvErrorCode.RootRoleNotExist;
+        if (auth.Enabled == Enable)
+        {
+            return KvErrorCode.None;
+        }
+
+        if (Enable && !auth.Users.ContainsKey(AuthState.Root))
+        {
+            return KvErrorCode.RootUserNotExist;
+        }
+
+        if (Enable && !auth.Users[AuthState.Root].IsRoot)
+        {
+            return KvErrorCode.RootRoleNotExist;
+        }
+
         auth = auth.Switch(Enable);
         return KvErrorCode.None;
     }

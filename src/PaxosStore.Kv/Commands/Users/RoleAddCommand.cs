@@ -11,9 +11,21 @@ public sealed record RoleAddCommand(string Name) : AuthCommand
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        if (Name.Length == 0) return KvErrorCode.RoleEmpty;
-        if (!KvBackup.FitsKey(Name)) return KvErrorCode.InvalidAuthManagement;
-        if (auth.Roles.ContainsKey(Name)) return KvErrorCode.RoleExists;
+        if (Name.Length == 0)
+        {
+            return KvErrorCode.RoleEmpty;
+        }
+
+        if (!KvBackup.FitsKey(Name))
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (auth.Roles.ContainsKey(Name))
+        {
+            return KvErrorCode.RoleExists;
+        }
+
         auth = auth.With(new AuthRole(Name, []));
         return KvErrorCode.None;
     }

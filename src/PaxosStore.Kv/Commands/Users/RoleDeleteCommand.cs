@@ -11,9 +11,19 @@ public sealed record RoleDeleteCommand(string Name) : AuthCommand
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        if (auth.Enabled && Name == AuthState.Root) return KvErrorCode.InvalidAuthManagement;
-        if (!auth.Roles.ContainsKey(Name)) return KvErrorCode.RoleNotFound;
-        var losers = auth.Users.Values.Where(user => user.Roles.Contains(Name)).Select(user => user with { Roles = user.Roles.Remove(Name) });
+        if (auth.Enabled && Name == AuthState.Root)
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!auth.Roles.ContainsKey(Name))
+        {
+            return KvErrorCode.RoleNotFound;
+        }
+
+        var losers = auth
+            .Users.Values.Where(user => user.Roles.Contains(Name))
+            .Select(user => user with { Roles = user.Roles.Remove(Name) });
         var users = auth.Users.SetItems(losers.Select(user => KeyValuePair.Create(user.Name, user)));
         auth = auth.Changed(users, auth.Roles.Remove(Name));
         return KvErrorCode.None;

@@ -12,8 +12,16 @@ public sealed record RoleGrantCommand(string Role, Permission Permission) : Auth
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
         // In a backup, an end of one zero byte means no end, and every permission allows something.
-        if (Permission.Range.End is { Span: [0] }) return KvErrorCode.InvalidAuthManagement;
-        if (!auth.Roles.TryGetValue(Role, out var role)) return KvErrorCode.RoleNotFound;
+        if (Permission.Range.End is { Span: [0] })
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!auth.Roles.TryGetValue(Role, out var role))
+        {
+            return KvErrorCode.RoleNotFound;
+        }
+
         var others = role.Permissions.RemoveAll(p => AuthState.Compare(p.Range, Permission.Range) == 0);
         var place = others.Count(p => AuthState.Compare(p.Range, Permission.Range) < 0);
         var permissions = Permission.Access == Access.None ? others : others.Insert(place, Permission);

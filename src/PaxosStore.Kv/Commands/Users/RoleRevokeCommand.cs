@@ -11,9 +11,17 @@ public sealed record RoleRevokeCommand(string Role, KeyRange Range) : AuthComman
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        if (!auth.Roles.TryGetValue(Role, out var role)) return KvErrorCode.RoleNotFound;
+        if (!auth.Roles.TryGetValue(Role, out var role))
+        {
+            return KvErrorCode.RoleNotFound;
+        }
+
         var others = role.Permissions.RemoveAll(p => AuthState.Compare(p.Range, Range) == 0);
-        if (others.Length == role.Permissions.Length) return KvErrorCode.PermissionNotGranted;
+        if (others.Length == role.Permissions.Length)
+        {
+            return KvErrorCode.PermissionNotGranted;
+        }
+
         auth = auth.With(role with { Permissions = others });
         return KvErrorCode.None;
     }

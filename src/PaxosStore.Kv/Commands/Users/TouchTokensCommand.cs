@@ -16,7 +16,10 @@ public sealed record TouchTokensCommand(ImmutableArray<string> TokenIds) : AuthC
         var tokens = auth.Tokens;
         foreach (var id in TokenIds)
         {
-            if (tokens.Find(id) is { } token) tokens = tokens.Set(id, token with { Deadline = KeyLeases.After(now, token.TtlSeconds) });
+            if (tokens.Find(id) is { } token)
+            {
+                tokens = tokens.Set(id, token with { Deadline = KeyLeases.After(now, token.TtlSeconds) });
+            }
         }
 
         auth = auth.With(tokens);

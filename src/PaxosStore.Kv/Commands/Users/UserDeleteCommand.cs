@@ -11,8 +11,16 @@ public sealed record UserDeleteCommand(string Name) : AuthCommand
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        if (auth.Enabled && Name == AuthState.Root) return KvErrorCode.InvalidAuthManagement;
-        if (!auth.Users.ContainsKey(Name)) return KvErrorCode.UserNotFound;
+        if (auth.Enabled && Name == AuthState.Root)
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!auth.Users.ContainsKey(Name))
+        {
+            return KvErrorCode.UserNotFound;
+        }
+
         auth = auth.Changed(users: auth.Users.Remove(Name), tokens: auth.Tokens.RemoveOf(Name));
         return KvErrorCode.None;
     }

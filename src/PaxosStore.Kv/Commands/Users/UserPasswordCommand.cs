@@ -12,8 +12,15 @@ public sealed record UserPasswordCommand(string Name, string PasswordHash) : Aut
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
         // In a backup, an empty hash means that the user has no password.
-        if (PasswordHash.Length == 0) return KvErrorCode.InvalidAuthManagement;
-        if (!auth.Users.TryGetValue(Name, out var user)) return KvErrorCode.UserNotFound;
+        if (PasswordHash.Length == 0)
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!auth.Users.TryGetValue(Name, out var user))
+        {
+            return KvErrorCode.UserNotFound;
+        }
 
         // A user that was added without a password never gets one.
         var changed = user.PasswordHash is null ? user : user with { PasswordHash = PasswordHash };

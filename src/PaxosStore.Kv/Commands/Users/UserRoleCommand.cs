@@ -11,10 +11,26 @@ public sealed record UserRoleCommand(string User, string Role, bool Grant) : Aut
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        if (!Grant && auth.Enabled && this is { User: AuthState.Root, Role: AuthState.Root }) return KvErrorCode.InvalidAuthManagement;
-        if (!auth.Users.TryGetValue(User, out var user)) return KvErrorCode.UserNotFound;
-        if (Grant && Role != AuthState.Root && !auth.Roles.ContainsKey(Role)) return KvErrorCode.RoleNotFound;
-        if (user.Roles.Contains(Role) == Grant) return Grant ? KvErrorCode.None : KvErrorCode.RoleNotGranted;
+        if (!Grant && auth.Enabled && this is { User: AuthState.Root, Role: AuthState.Root })
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!auth.Users.TryGetValue(User, out var user))
+        {
+            return KvErrorCode.UserNotFound;
+        }
+
+        if (Grant && Role != AuthState.Root && !auth.Roles.ContainsKey(Role))
+        {
+            return KvErrorCode.RoleNotFound;
+        }
+
+        if (user.Roles.Contains(Role) == Grant)
+        {
+            return Grant ? KvErrorCode.None : KvErrorCode.RoleNotGranted;
+        }
+
         auth = auth.With(user with { Roles = Grant ? user.Roles.Add(Role) : user.Roles.Remove(Role) });
         return KvErrorCode.None;
     }

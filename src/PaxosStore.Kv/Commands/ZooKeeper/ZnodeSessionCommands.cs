@@ -1,8 +1,9 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Opens a session of ZooKeeper's protocol, or resumes one and takes it from its old connection. Refused with <see cref="KvErrorCode.SessionNotFound"/> when
-/// the session has ended or the secret is wrong. It runs in a full store too, for a client must connect before it can delete.
+/// Opens a session of ZooKeeper's protocol, or resumes one and takes it from its old connection. Refused with
+/// <see cref="KvErrorCode.SessionNotFound"/> when the session has ended or the secret is wrong. It runs in a full store
+/// too, for a client must connect before it can delete.
 /// </summary>
 /// <param name="Id">The session to resume; 0 opens a new one.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -18,15 +19,25 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     /// <inheritdoc/>
     public override long AddedBytes() => Id == 0 ? SessionBytes : 0;
 
-    internal static ZnodeConnectCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Bytes(), reader.Int());
+    internal static ZnodeConnectCommand Read(ref ByteReader reader) =>
+        new(reader.Signed(), reader.Bytes(), reader.Int());
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs);
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs);
 
     internal override KvResult Apply(KvState state)
     {
         var store = state.Store;
-        if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.Span.SequenceEqual(Secret.Span) != true) return new RefusedResult(KvErrorCode.SessionNotFound);
-        if (!state.Quota.AllowsRewrite) return new RefusedResult(KvErrorCode.NoSpace);
+        if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.Span.SequenceEqual(Secret.Span) != true)
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
+        if (!state.Quota.AllowsRewrite)
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
         var id = Id != 0 ? Id : state.DrawLeaseId();
         ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();
@@ -46,7 +57,10 @@ public sealed record ZnodeConnectResult(ZnodeSession Session) : KvResult
     internal override void Write(ByteWriter writer) => Session.Write(WriteHead(writer, Tag));
 }
 
-/// <summary>Makes a session last <paramref name="LifetimeMs"/> from now. Refused with <see cref="KvErrorCode.SessionNotFound"/> when it has ended or moved.</summary>
+/// <summary>
+/// Makes a session last <paramref name="LifetimeMs"/> from now. Refused with <see cref="KvErrorCode.SessionNotFound"/>
+/// when it has ended or moved.
+/// </summary>
 public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : KvCommand
 {
     internal const byte Tag = 42;
@@ -56,19 +70,31 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
     internal static ZnodeRenewCommand Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader), reader.Int());
 
     internal static void Renew(KvState state, long id, int lifetimeMs) =>
-        state.Store.Leases.Set(id, state.LogTime + TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs)), state.LogTime, LeaseEnding.Znodes);
+        state.Store.Leases.Set(
+            id,
+            state.LogTime + TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs)),
+            state.LogTime,
+            LeaseEnding.Znodes
+        );
 
     internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag)).Signed(LifetimeMs);
 
     internal override KvResult Apply(KvState state)
     {
-        if (!Session.IsHeld(state)) return new RefusedResult(KvErrorCode.SessionNotFound);
+        if (!Session.IsHeld(state))
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
         Renew(state, Session.Id, LifetimeMs);
         return new DoneResult();
     }
 }
 
-/// <summary>Ends a session and deletes its ephemeral znodes. Refused with <see cref="KvErrorCode.SessionNotFound"/> when it has ended or moved.</summary>
+/// <summary>
+/// Ends a session and deletes its ephemeral znodes. Refused with <see cref="KvErrorCode.SessionNotFound"/> when it has
+/// ended or moved.
+/// </summary>
 public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand
 {
     internal const byte Tag = 43;
@@ -79,7 +105,11 @@ public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        if (!Session.IsHeld(state)) return new RefusedResult(KvErrorCode.SessionNotFound);
+        if (!Session.IsHeld(state))
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
         state.EndLease(Session.Id);
         return new DoneResult();
     }

@@ -10,8 +10,15 @@ namespace PaxosStore.Kv;
 /// <param name="Session">The session of the connection.</param>
 /// <param name="Ids">The identities that the connection has proved.</param>
 /// <param name="Ops">The operations. Each sees those before it.</param>
-/// <param name="EnforcesQuota">Whether hard limits refuse a write. The command carries this setting, so that all members decide alike.</param>
-public sealed record ZnodeWriteCommand(ZnodeSession Session, ImmutableArray<AclId> Ids, ImmutableArray<ZnodeOp> Ops, bool EnforcesQuota = false) : KvCommand
+/// <param name="EnforcesQuota">
+/// Whether hard limits refuse a write. The command carries this setting, so that all members decide alike.
+/// </param>
+public sealed record ZnodeWriteCommand(
+    ZnodeSession Session,
+    ImmutableArray<AclId> Ids,
+    ImmutableArray<ZnodeOp> Ops,
+    bool EnforcesQuota = false
+) : KvCommand
 {
     internal const byte Tag = 40;
 
@@ -19,7 +26,11 @@ public sealed record ZnodeWriteCommand(ZnodeSession Session, ImmutableArray<AclI
     public override long AddedBytes()
     {
         var bytes = 0L;
-        foreach (var op in Ops) bytes += op.AddedBytes(Ids);
+        foreach (var op in Ops)
+        {
+            bytes += op.AddedBytes(Ids);
+        }
+
         return bytes;
     }
 
@@ -27,20 +38,31 @@ public sealed record ZnodeWriteCommand(ZnodeSession Session, ImmutableArray<AclI
         new(ZnodeSession.Read(ref reader), reader.List(AclId.Read), reader.List(ZnodeOp.Read), reader.Flag());
 
     internal override void Write(ByteWriter writer) =>
-        Session.Write(writer.Byte(Tag)).List(Ids, static (w, id) => id.Write(w)).List(Ops, static (w, op) => op.Write(w)).Flag(EnforcesQuota);
+        Session
+            .Write(writer.Byte(Tag))
+            .List(Ids, static (w, id) => id.Write(w))
+            .List(Ops, static (w, op) => op.Write(w))
+            .Flag(EnforcesQuota);
 
     /// <summary>Any user of the store may ask. The ACLs of the znodes decide the rest.</summary>
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
     {
-        if (!Session.IsHeld(state)) return new RefusedResult(KvErrorCode.SessionNotFound);
+        if (!Session.IsHeld(state))
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
         var edit = new ZnodeEdit(state);
         var outcomes = new ZnodeOutcome[Ops.Length];
         for (var i = 0; i < outcomes.Length; i++)
         {
             outcomes[i] = edit.IsTooCostly ? new ZnodeOutcome(ZnodeError.BadArguments) : Ops[i].Run(edit, this);
-            if (outcomes[i].Error != ZnodeError.None) return new ZnodeWriteResult([.. Enumerable.Repeat(new ZnodeOutcome(ZnodeError.None), i), outcomes[i]]);
+            if (outcomes[i].Error != ZnodeError.None)
+            {
+                return new ZnodeWriteResult([.. Enumerable.Repeat(new ZnodeOutcome(ZnodeError.None), i), outcomes[i]]);
+            }
         }
 
         edit.Commit();
@@ -54,7 +76,9 @@ public sealed record ZnodeWriteCommand(ZnodeSession Session, ImmutableArray<AclI
 /// <param name="Path">The path of a new znode, with its sequence number.</param>
 public readonly record struct ZnodeOutcome(ZnodeError Error, ZnodeStat Stat = default, string Path = "");
 
-/// <summary>Reply to <see cref="ZnodeWriteCommand"/>: one outcome for each operation, up to the first that failed.</summary>
+/// <summary>
+/// Reply to <see cref="ZnodeWriteCommand"/>: one outcome for each operation, up to the first that failed.
+/// </summary>
 public sealed record ZnodeWriteResult(ImmutableArray<ZnodeOutcome> Outcomes) : KvResult
 {
     internal const byte Tag = 20;
@@ -65,9 +89,11 @@ public sealed record ZnodeWriteResult(ImmutableArray<ZnodeOutcome> Outcomes) : K
     internal static ZnodeWriteResult Read(ref ByteReader reader) =>
         new(reader.List(static (ref r) => new ZnodeOutcome((ZnodeError)r.Int(), ZnodeStat.Read(ref r), r.Text())));
 
-    internal override void Write(ByteWriter writer) => WriteHead(writer, Tag).List(Outcomes, static (w, outcome) =>
-    {
-        outcome.Stat.Write(w.Signed((int)outcome.Error));
-        w.Text(outcome.Path);
-    });
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer, Tag)
+            .List(Outcomes, static (w, outcome) =>
+            {
+                outcome.Stat.Write(w.Signed((int)outcome.Error));
+                w.Text(outcome.Path);
+            });
 }

@@ -37,7 +37,9 @@ public sealed class AuthContractTests : IAsyncLifetime
     public async Task The_header_token_is_looked_at_first()
     {
         var token = (await SignInAsync("reader")).Token;
-        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", new Metadata { { "authorization", token }, { "token", "x" } }));
+        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
+            GetAsync("k/1", new Metadata { { "authorization", token }, { "token", "x" } })
+        );
         Assert.Single((await GetAsync("k/1", new Metadata { { "authorization", "x" }, { "token", token } })).Kvs);
     }
 
@@ -49,7 +51,9 @@ public sealed class AuthContractTests : IAsyncLifetime
         {
             Assert.Single((await GetAsync("k/1", new Metadata { { header, token }, { header, token } })).Kvs);
             Assert.Single((await GetAsync("k/1", new Metadata { { header, token }, { header, "x" } })).Kvs);
-            await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", new Metadata { { header, "x" }, { header, token } }));
+            await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
+                GetAsync("k/1", new Metadata { { header, "x" }, { header, token } })
+            );
         }
     }
 
@@ -57,21 +61,48 @@ public sealed class AuthContractTests : IAsyncLifetime
     public async Task Passwords_are_checked_and_kept_as_hashes_only()
     {
         const string failed = "etcdserver: authentication failed, invalid user ID or password";
-        await ErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" }));
-        await ErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest { Name = "nobody", Password = "reader" }));
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            failed,
+            Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" })
+        );
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            failed,
+            Auth.AuthenticateAsync(new AuthenticateRequest { Name = "nobody", Password = "reader" })
+        );
         await ErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest()));
-        for (var i = 0; i < 3; i++) Assert.NotEmpty((await SignInAsync("reader")).Token);
-        await ErrorAsync(StatusCode.InvalidArgument, failed, Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" }));
+        for (var i = 0; i < 3; i++)
+        {
+            Assert.NotEmpty((await SignInAsync("reader")).Token);
+        }
+
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            failed,
+            Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" })
+        );
         Assert.StartsWith("$2", world.Api.Store.View.Auth.Users["reader"].PasswordHash, StringComparison.Ordinal);
 
         var root = await world.AsAsync("root");
-        await Auth.UserAddAsync(new AuthUserAddRequest { Name = "cn", Options = new UserAddOptions { NoPassword = true } }, root);
+        await Auth.UserAddAsync(
+            new AuthUserAddRequest
+            {
+                Name = "cn",
+                Options = new UserAddOptions { NoPassword = true },
+            },
+            root
+        );
         await ErrorAsync(
-            StatusCode.Unknown, "auth: authentication failed, password was given for no password user",
-            Auth.AuthenticateAsync(new AuthenticateRequest { Name = "cn", Password = "" }));
+            StatusCode.Unknown,
+            "auth: authentication failed, password was given for no password user",
+            Auth.AuthenticateAsync(new AuthenticateRequest { Name = "cn", Password = "" })
+        );
         await ErrorAsync(
-            StatusCode.InvalidArgument, "etcdserver: password is longer than 72 bytes",
-            Auth.UserAddAsync(new AuthUserAddRequest { Name = "long", Password = new string('p', 73) }, root));
+            StatusCode.InvalidArgument,
+            "etcdserver: password is longer than 72 bytes",
+            Auth.UserAddAsync(new AuthUserAddRequest { Name = "long", Password = new string('p', 73) }, root)
+        );
     }
 
     [Fact]
@@ -79,7 +110,11 @@ public sealed class AuthContractTests : IAsyncLifetime
     {
         var token = (await SignInAsync("reader")).Token;
         using var pin = new MemoryStream();
-        foreach (var chunk in KvSnapshot.Write(world.Api.Store.View)) pin.Write(chunk.Span);
+        foreach (var chunk in KvSnapshot.Write(world.Api.Store.View))
+        {
+            pin.Write(chunk.Span);
+        }
+
         var text = Encoding.Latin1.GetString(pin.ToArray());
         Assert.DoesNotContain(token[..16], text, StringComparison.Ordinal);
         Assert.Contains("reader", text, StringComparison.Ordinal);
@@ -88,7 +123,8 @@ public sealed class AuthContractTests : IAsyncLifetime
     [Fact]
     public async Task A_token_lasts_as_long_as_it_is_used()
     {
-        var (used, unused) = ((await SignInAsync("reader")).Token, (await SignInAsync("reader")).Token);
+        var used = (await SignInAsync("reader")).Token;
+        var unused = (await SignInAsync("reader")).Token;
         for (var round = 0; round < 3; round++)
         {
             world.Api.Store.TimeJump += TimeSpan.FromSeconds(150);
@@ -102,30 +138,52 @@ public sealed class AuthContractTests : IAsyncLifetime
         }
 
         Assert.Single((await GetAsync("k/1", new Metadata { { "token", used } })).Kvs);
-        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", new Metadata { { "token", unused } }));
+        await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
+            GetAsync("k/1", new Metadata { { "token", unused } })
+        );
 
-        TimeSpan Deadline(string token) => world.Api.Store.View.Auth.Token(PaxosStore.Api.Common.Tokens.Id(token), TimeSpan.Zero)!.Deadline;
+        TimeSpan Deadline(string token) =>
+            world.Api.Store.View.Auth.Token(PaxosStore.Api.Common.Tokens.Id(token), TimeSpan.Zero)!.Deadline;
     }
 
     [Fact]
     public async Task A_new_password_ends_the_tokens_of_its_user_alone()
     {
-        var (reader, writer, root) = (await world.AsAsync("reader"), await world.AsAsync("writer"), await world.AsAsync("root"));
-        await Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "reader", Password = "new" }, root);
+        var reader = await world.AsAsync("reader");
+        var writer = await world.AsAsync("writer");
+        var root = await world.AsAsync("root");
+        await Auth.UserChangePasswordAsync(
+            new AuthUserChangePasswordRequest { Name = "reader", Password = "new" },
+            root
+        );
         await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", reader));
         await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
-        Assert.NotEmpty((await Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "new" })).Token);
+        Assert.NotEmpty(
+            (await Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "new" })).Token
+        );
     }
 
-    /// <summary>A command refused because users or roles have just changed is sent again, as long as its caller still has the permission.</summary>
+    /// <summary>
+    /// A command refused because users or roles have just changed is sent again, as long as its caller still has the
+    /// permission.
+    /// </summary>
     [Fact]
     public async Task A_change_of_users_in_between_is_not_the_clients_business()
     {
-        var (writer, changes, names) = (await world.AsAsync("writer"), 0, 0);
+        var writer = await world.AsAsync("writer");
+        var changes = 0;
+        var names = 0;
         world.Api.Store.BeforeCommand = command =>
         {
-            if (command.Caller is { IsNode: true } || changes++ > 1) return;
-            var change = world.Api.Store.ExecuteAsync(new RoleAddCommand($"r{names++}") { Caller = Caller.Node }, default);
+            if (command.Caller is { IsNode: true } || changes++ > 1)
+            {
+                return;
+            }
+
+            var change = world.Api.Store.ExecuteAsync(
+                new RoleAddCommand($"r{names++}") { Caller = Caller.Node },
+                default
+            );
             Assert.True(change.IsCompletedSuccessfully);
         };
         await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
@@ -140,7 +198,12 @@ public sealed class AuthContractTests : IAsyncLifetime
     {
         var root = await world.AsAsync("root");
         using var call = world.Client.Watch.Watch(await world.AsAsync("reader"));
-        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") } });
+        await call.RequestStream.WriteAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") },
+            }
+        );
         Assert.True((await NextAsync(call)).Created);
         await PutAsync();
         Assert.Single((await NextAsync(call)).Events);
@@ -149,10 +212,21 @@ public sealed class AuthContractTests : IAsyncLifetime
         await Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "other" }, root);
         await PutAsync();
         Assert.Single((await NextAsync(call)).Events);
-        await Auth.RoleRevokePermissionAsync(new AuthRoleRevokePermissionRequest { Role = "reader", Key = Bytes("k/"), RangeEnd = Bytes("k0") }, root);
+        await Auth.RoleRevokePermissionAsync(
+            new AuthRoleRevokePermissionRequest
+            {
+                Role = "reader",
+                Key = Bytes("k/"),
+                RangeEnd = Bytes("k0"),
+            },
+            root
+        );
         await PutAsync();
         var end = await NextAsync(call);
-        Assert.Equal((true, 0, $"rpc error: code = PermissionDenied desc = {Denied}"), (end.Canceled, end.Events.Count, end.CancelReason));
+        Assert.Equal(
+            (true, 0, $"rpc error: code = PermissionDenied desc = {Denied}"),
+            (end.Canceled, end.Events.Count, end.CancelReason)
+        );
 
         async Task PutAsync() => await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
     }
@@ -163,12 +237,17 @@ public sealed class AuthContractTests : IAsyncLifetime
         var root = await world.AsAsync("root");
         await Auth.AuthDisableAsync(new AuthDisableRequest(), root);
         using var call = world.Client.Watch.Watch();
-        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k/1") } });
+        await call.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k/1") } }
+        );
         Assert.True((await NextAsync(call)).Created);
         await Auth.AuthEnableAsync(new AuthEnableRequest());
         root = new Metadata { { "token", (await SignInAsync("root")).Token } };
         await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
-        Assert.Equal("rpc error: code = InvalidArgument desc = etcdserver: user name is empty", (await NextAsync(call)).CancelReason);
+        Assert.Equal(
+            "rpc error: code = InvalidArgument desc = etcdserver: user name is empty",
+            (await NextAsync(call)).CancelReason
+        );
     }
 
     [Fact]
@@ -188,22 +267,49 @@ public sealed class AuthContractTests : IAsyncLifetime
     {
         var root = await world.AsAsync("root");
         (WirePermission.Types.Type Type, string Key, string End)[] given =
-            [(WirePermission.Types.Type.Write, "m", "n"), (WirePermission.Types.Type.Read, "a", ""), (WirePermission.Types.Type.Readwrite, "c", "\0")];
+        [
+            (WirePermission.Types.Type.Write, "m", "n"),
+            (WirePermission.Types.Type.Read, "a", ""),
+            (WirePermission.Types.Type.Readwrite, "c", "\0"),
+        ];
         foreach (var (type, key, end) in given)
         {
-            var permission = new WirePermission { PermType = type, Key = Bytes(key), RangeEnd = Bytes(end) };
-            await Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "nothing", Perm = permission }, root);
+            var permission = new WirePermission
+            {
+                PermType = type,
+                Key = Bytes(key),
+                RangeEnd = Bytes(end),
+            };
+            await Auth.RoleGrantPermissionAsync(
+                new AuthRoleGrantPermissionRequest { Name = "nothing", Perm = permission },
+                root
+            );
         }
 
         var shown = (await Auth.RoleGetAsync(new AuthRoleGetRequest { Role = "nothing" }, root)).Perm;
-        Assert.Equal(given.OrderBy(g => g.Key), shown.Select(p => (p.PermType, p.Key.ToStringUtf8(), p.RangeEnd.ToStringUtf8())));
+        Assert.Equal(
+            given.OrderBy(g => g.Key),
+            shown.Select(p => (p.PermType, p.Key.ToStringUtf8(), p.RangeEnd.ToStringUtf8()))
+        );
         var all = Assert.Single((await Auth.RoleGetAsync(new AuthRoleGetRequest { Role = "root" }, root)).Perm);
-        Assert.Equal((WirePermission.Types.Type.Readwrite, "", "\0"), (all.PermType, all.Key.ToStringUtf8(), all.RangeEnd.ToStringUtf8()));
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: permission not given", Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest(), root));
+        Assert.Equal(
+            (WirePermission.Types.Type.Readwrite, "", "\0"),
+            (all.PermType, all.Key.ToStringUtf8(), all.RangeEnd.ToStringUtf8())
+        );
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            "etcdserver: permission not given",
+            Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest(), root)
+        );
         var backwards = new WirePermission { Key = Bytes("b"), RangeEnd = Bytes("a") };
         await ErrorAsync(
-            StatusCode.InvalidArgument, "etcdserver: invalid auth management",
-            Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "nothing", Perm = backwards }, root));
+            StatusCode.InvalidArgument,
+            "etcdserver: invalid auth management",
+            Auth.RoleGrantPermissionAsync(
+                new AuthRoleGrantPermissionRequest { Name = "nothing", Perm = backwards },
+                root
+            )
+        );
     }
 
     [Fact]
@@ -211,17 +317,27 @@ public sealed class AuthContractTests : IAsyncLifetime
     {
         await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await world.AsAsync("writer"));
         world.Api.Store.QuotaBytes = world.Api.Store.View.UsedBytes;
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: user name is empty", world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }));
-        await ErrorAsync(StatusCode.PermissionDenied, Denied, world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("x") }, await world.AsAsync("writer")));
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            "etcdserver: user name is empty",
+            world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") })
+        );
+        await ErrorAsync(
+            StatusCode.PermissionDenied,
+            Denied,
+            world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("x") }, await world.AsAsync("writer"))
+        );
         Assert.Empty(world.Api.Store.View.Alarms);
         var full = world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await world.AsAsync("writer"));
         await ErrorAsync(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", full);
         Assert.Single(world.Api.Store.View.Alarms);
     }
 
-    private async Task<AuthenticateResponse> SignInAsync(string user) => await Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user });
+    private async Task<AuthenticateResponse> SignInAsync(string user) =>
+        await Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user });
 
-    private async Task<RangeResponse> GetAsync(string key, Metadata metadata) => await world.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes(key) }, metadata);
+    private async Task<RangeResponse> GetAsync(string key, Metadata metadata) =>
+        await world.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes(key) }, metadata);
 
     private static async Task<WatchResponse> NextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call)
     {

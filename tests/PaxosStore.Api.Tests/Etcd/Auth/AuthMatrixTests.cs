@@ -10,7 +10,12 @@ namespace PaxosStore.Api.Tests.Etcd.Auth;
 public sealed class AuthMatrixTests
 {
     // Methods for which etcd's JSON gateway has no path.
-    private static readonly string[] NotInJson = ["/etcdserverpb.KV/RangeStream", "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"];
+    private static readonly string[] NotInJson =
+    [
+        "/etcdserverpb.KV/RangeStream",
+        "/grpc.health.v1.Health/Check",
+        "/grpc.health.v1.Health/Watch",
+    ];
 
     public static IEnumerable<object[]> Shapes =>
         from row in AuthMatrix.Rows
@@ -27,7 +32,10 @@ public sealed class AuthMatrixTests
 
     [Fact]
     public void Every_method_is_judged_over_json_too_or_has_no_path_there() =>
-        Assert.Equal(AuthMatrix.Methods.Except(NotInJson).Order(), GatewayRoutes.All.Values.Select(method => "/" + method).Distinct().Order());
+        Assert.Equal(
+            AuthMatrix.Methods.Except(NotInJson).Order(),
+            GatewayRoutes.All.Values.Select(method => "/" + method).Distinct().Order()
+        );
 
     /// <summary>A new method without a rule must be closed to all but root.</summary>
     [Fact]
@@ -36,7 +44,15 @@ public sealed class AuthMatrixTests
         Assert.Equal(AccessRule.Root, AccessRules.Of("/etcdserverpb.KV/Unheard"));
         var open = AuthMatrix.Methods.Where(m => AccessRules.Of(m) == AccessRule.Everybody).Order();
         Assert.Equal(
-            ["/etcdserverpb.Auth/AuthStatus", "/etcdserverpb.Auth/Authenticate", "/etcdserverpb.Cluster/MemberList", "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"], open);
+            [
+                "/etcdserverpb.Auth/AuthStatus",
+                "/etcdserverpb.Auth/Authenticate",
+                "/etcdserverpb.Cluster/MemberList",
+                "/grpc.health.v1.Health/Check",
+                "/grpc.health.v1.Health/Watch",
+            ],
+            open
+        );
     }
 
     [Theory]
@@ -46,13 +62,25 @@ public sealed class AuthMatrixTests
         var row = AuthMatrix.Rows.Single(r => r.ToString() == shape);
         await using var world = await AuthWorld.CreateAsync();
         using var client = new EtcdClient(world.Api.Endpoint, overJson);
-        var verdicts = new List<char> { await row.JudgeAsync(client, []), await row.JudgeAsync(client, new Metadata { { "token", "ABCDEFGHIJKLMNOP.7" } }) };
-        foreach (var user in AuthPeople.Users) await world.AsAsync(user);
+        var verdicts = new List<char>
+        {
+            await row.JudgeAsync(client, []),
+            await row.JudgeAsync(client, new Metadata { { "token", "ABCDEFGHIJKLMNOP.7" } }),
+        };
+        foreach (var user in AuthPeople.Users)
+        {
+            await world.AsAsync(user);
+        }
+
         var root = await world.AsAsync(AuthPeople.Root);
         world.ChangeBeforeEveryCommand();
         verdicts.Add(await row.JudgeAsync(client, root));
         world.ChangeNoMore();
-        foreach (var user in (string[])[.. AuthPeople.Users, AuthPeople.Root]) verdicts.Add(await row.JudgeAsync(client, await world.AsAsync(user)));
+        foreach (var user in (string[])[.. AuthPeople.Users, AuthPeople.Root])
+        {
+            verdicts.Add(await row.JudgeAsync(client, await world.AsAsync(user)));
+        }
+
         Assert.Equal(row.Expected, string.Concat(verdicts));
     }
 
@@ -62,8 +90,16 @@ public sealed class AuthMatrixTests
         foreach (var row in AuthMatrix.Rows)
         {
             await using var api = await ApiHost.StartAsync();
-            foreach (var credential in (Metadata[])[[], new Metadata { { "authorization", "Bearer ABCDEFGHIJKLMNOP.7" } }])
+            foreach (
+                var credential in (Metadata[])
+                    [
+                        [],
+                        new Metadata { { "authorization", "Bearer ABCDEFGHIJKLMNOP.7" } },
+                    ]
+            )
+            {
                 Assert.True(await row.JudgeAsync(api.Client, credential, lenient: true) == '+', row.ToString());
+            }
         }
     }
 }

@@ -7,8 +7,8 @@ using WirePermission = Authpb.Permission;
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
 /// <summary>
-/// Root, and users that may do nothing, read, write or both below <c>k/</c>. Each user's password is its name. Lease 7 has a key below <c>k/</c>, lease 8 a key
-/// elsewhere.
+/// Root, and users that may do nothing, read, write or both below <c>k/</c>. Each user's password is its name. Lease 7
+/// has a key below <c>k/</c>, lease 8 a key elsewhere.
 /// </summary>
 internal static class AuthPeople
 {
@@ -37,6 +37,17 @@ internal static class AuthPeople
         await client.Auth.AuthEnableAsync(new AuthEnableRequest());
     }
 
-    private static async Task GrantAsync(EtcdClient client, string role, WirePermission.Types.Type type) => await client.Auth.RoleGrantPermissionAsync(
-        new AuthRoleGrantPermissionRequest { Name = role, Perm = new WirePermission { PermType = type, Key = Bytes("k/"), RangeEnd = Bytes("k0") } });
+    private static async Task GrantAsync(EtcdClient client, string role, WirePermission.Types.Type type) =>
+        await client.Auth.RoleGrantPermissionAsync(
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = role,
+                Perm = new WirePermission
+                {
+                    PermType = type,
+                    Key = Bytes("k/"),
+                    RangeEnd = Bytes("k0"),
+                },
+            }
+        );
 }

@@ -29,7 +29,9 @@ internal sealed class AuthWorld : IAsyncDisposable
     {
         if (!tokens.TryGetValue(user, out var token))
         {
-            token = (await Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user })).Token;
+            token = (
+                await Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user })
+            ).Token;
             tokens.Add(user, token);
         }
 
@@ -42,7 +44,11 @@ internal sealed class AuthWorld : IAsyncDisposable
         var n = 0;
         Api.Store.BeforeCommand = command =>
         {
-            if (command.Caller is { IsNode: true }) return;
+            if (command.Caller is { IsNode: true })
+            {
+                return;
+            }
+
             var change = Api.Store.ExecuteAsync(new RoleAddCommand($"change{n++}") { Caller = Caller.Node }, default);
             Assert.True(change.IsCompletedSuccessfully);
         };

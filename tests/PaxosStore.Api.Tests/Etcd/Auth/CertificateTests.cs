@@ -23,8 +23,14 @@ public sealed class CertificateTests
         using var certificate = subject is null ? null : Certificate(subject);
         await using var api = await OpenAsync(certificate);
         var call = api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") });
-        if (expected == "+") Assert.Empty((await call).Kvs);
-        else Assert.Equal(expected, (await Assert.ThrowsAsync<RpcException>(async () => await call)).Status.Detail);
+        if (expected == "+")
+        {
+            Assert.Empty((await call).Kvs);
+        }
+        else
+        {
+            Assert.Equal(expected, (await Assert.ThrowsAsync<RpcException>(async () => await call)).Status.Detail);
+        }
     }
 
     [Fact]
@@ -32,11 +38,20 @@ public sealed class CertificateTests
     {
         using var certificate = Certificate("CN=cn");
         await using var api = await OpenAsync(certificate);
-        var bad = api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, new Metadata { { "token", "ABCDEFGHIJKLMNOP.1" } });
+        var bad = api.Client.Kv.RangeAsync(
+            new RangeRequest { Key = Bytes("k") },
+            new Metadata { { "token", "ABCDEFGHIJKLMNOP.1" } }
+        );
         await ErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", bad);
-        var root = (await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })).Token;
+        var root = (
+            await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })
+        ).Token;
         await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") }, new Metadata { { "token", root } });
-        await ErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") }));
+        await ErrorAsync(
+            StatusCode.PermissionDenied,
+            "etcdserver: permission denied",
+            api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") })
+        );
     }
 
     private static X509Certificate2 Certificate(string subject)
@@ -52,10 +67,19 @@ public sealed class CertificateTests
         var auth = api.Client.Auth;
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "p" });
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
-        await auth.UserAddAsync(new AuthUserAddRequest { Name = "cn", Options = new Authpb.UserAddOptions { NoPassword = true } });
+        await auth.UserAddAsync(
+            new AuthUserAddRequest
+            {
+                Name = "cn",
+                Options = new Authpb.UserAddOptions { NoPassword = true },
+            }
+        );
         await auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" });
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "cn", Role = "r" });
-        await api.Store.ExecuteAsync(new RoleGrantCommand("r", new Permission(Access.Read, KeyRange.SingleKey("k"u8.ToArray()))), default);
+        await api.Store.ExecuteAsync(
+            new RoleGrantCommand("r", new Permission(Access.Read, KeyRange.SingleKey("k"u8.ToArray()))),
+            default
+        );
         await auth.AuthEnableAsync(new AuthEnableRequest());
         return api;
     }

@@ -24,7 +24,9 @@ public sealed class JwtTests : IDisposable
     public async Task A_signed_token_stands_for_its_user_until_users_change(string method)
     {
         await using var api = await OpenAsync(Option(method));
-        var token = (await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })).Token;
+        var token = (
+            await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })
+        ).Token;
         Assert.Equal(3, token.Split('.').Length);
         var metadata = new Metadata { { "authorization", "Bearer " + token } };
         await api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, metadata);
@@ -32,15 +34,26 @@ public sealed class JwtTests : IDisposable
 
         await api.Store.ExecuteAsync(new RoleAddCommand("r") { Caller = Caller.Node }, default);
         const string old = "etcdserver: revision of auth store is old";
-        await ErrorAsync(StatusCode.InvalidArgument, old, api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, metadata));
-        await ErrorAsync(StatusCode.InvalidArgument, old, api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, metadata));
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            old,
+            api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, metadata)
+        );
+        await ErrorAsync(
+            StatusCode.InvalidArgument,
+            old,
+            api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, metadata)
+        );
     }
 
     [Fact]
     public async Task A_stream_outlasts_the_signed_token_that_opened_it()
     {
         await using var api = await OpenAsync(Option("ES256"));
-        await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 60 }, new Metadata { { "token", await SignInAsync(api.Client) } });
+        await api.Client.Lease.LeaseGrantAsync(
+            new LeaseGrantRequest { ID = 7, TTL = 60 },
+            new Metadata { { "token", await SignInAsync(api.Client) } }
+        );
         var metadata = new Metadata { { "token", await SignInAsync(api.Client) } };
         using var stream = api.Client.Lease.LeaseKeepAlive(metadata);
         for (var i = 0; i < 3; i++)
@@ -53,34 +66,50 @@ public sealed class JwtTests : IDisposable
 
         using var late = api.Client.Lease.LeaseKeepAlive(metadata);
         await late.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old", () => late.ResponseStream.MoveNext(default));
+        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old", () =>
+            late.ResponseStream.MoveNext(default)
+        );
     }
 
     [Fact]
     public async Task What_is_not_signed_by_the_key_is_no_token()
     {
         await using var api = await OpenAsync(Option("RS256"));
-        var token = (await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })).Token;
+        var token = (
+            await api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "p" })
+        ).Token;
         var parts = token.Split('.');
-        var claims = Encoding.UTF8.GetString(Convert.FromBase64String(parts[1].PadRight((parts[1].Length + 3) / 4 * 4, '=')));
+        var claims = Encoding.UTF8.GetString(
+            Convert.FromBase64String(parts[1].PadRight((parts[1].Length + 3) / 4 * 4, '='))
+        );
         var other = JwtTokens.Parse(Option("RS256", "other"), TimeProvider.System)!.Create("root", 3);
         var publicKey = Path.Combine(folder, "RS256.pub");
-        var confused = JwtTokens.Parse($"jwt,sign-method=HS256,priv-key={publicKey}", TimeProvider.System)!.Create("root", 3);
+        var confused = JwtTokens
+            .Parse($"jwt,sign-method=HS256,priv-key={publicKey}", TimeProvider.System)!
+            .Create("root", 3);
         string[] forged =
         [
-            "x", parts[0] + "." + parts[1] + ".", "." + parts[1] + "." + parts[2], other, confused,
+            "x",
+            parts[0] + "." + parts[1] + ".",
+            "." + parts[1] + "." + parts[2],
+            other,
+            confused,
             Base64("""{"alg":"none","typ":"JWT"}""") + "." + parts[1] + ".",
             parts[0] + "." + Base64(claims.Replace("root", "r00t", StringComparison.Ordinal)) + "." + parts[2],
         ];
         foreach (var one in forged)
         {
-            var call = api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, new Metadata { { "token", one } });
+            var call = api.Client.Kv.RangeAsync(
+                new RangeRequest { Key = Bytes("k") },
+                new Metadata { { "token", one } }
+            );
             await ErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", call);
         }
     }
 
     /// <summary>
-    /// A real etcd has the same keys. Each server accepts the other's tokens, and both refuse the same ones. For requests on keys both also refuse outdated ones.
+    /// A real etcd has the same keys. Each server accepts the other's tokens, and both refuse the same ones. For
+    /// requests on keys both also refuse outdated ones.
     /// </summary>
     [SkippableTheory]
     [InlineData("RS256")]
@@ -96,19 +125,29 @@ public sealed class JwtTests : IDisposable
         await using var etcd = await RealEtcd.StartAsync("--auth-token", option, "--bcrypt-cost", "4");
         using var client = new EtcdClient(etcd.Endpoint);
         await PrepareAsync(client);
-        var (ours, theirs) = (await SignInAsync(api.Client), await SignInAsync(client));
+        var ours = await SignInAsync(api.Client);
+        var theirs = await SignInAsync(client);
         Assert.Equal(("done", "done"), await ForBothAsync(theirs));
         Assert.Equal(("done", "done"), await ForBothAsync(ours));
         foreach (var wrong in new[] { "x", ours[..^4], ours.Replace('.', '-'), ours + "." })
-            Assert.Equal(("Unauthenticated etcdserver: invalid auth token", "Unauthenticated etcdserver: invalid auth token"), await ForBothAsync(wrong));
+        {
+            Assert.Equal(
+                ("Unauthenticated etcdserver: invalid auth token", "Unauthenticated etcdserver: invalid auth token"),
+                await ForBothAsync(wrong)
+            );
+        }
 
         foreach (var one in new[] { client, api.Client })
+        {
             await one.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, new Metadata { { "token", ours } });
+        }
+
         const string old = "InvalidArgument etcdserver: revision of auth store is old";
         Assert.Equal((old, old), await ForBothAsync(theirs));
         Assert.Equal((old, old), await ForBothAsync(ours));
 
-        async Task<(string Api, string Etcd)> ForBothAsync(string token) => (await PutAsync(api.Client, token), await PutAsync(client, token));
+        async Task<(string Api, string Etcd)> ForBothAsync(string token) =>
+            (await PutAsync(api.Client, token), await PutAsync(client, token));
     }
 
     private static async Task<string> SignInAsync(EtcdClient client) =>
@@ -143,7 +182,10 @@ public sealed class JwtTests : IDisposable
     public async Task A_member_with_the_public_key_alone_verifies_only()
     {
         var token = JwtTokens.Parse(Option("RS256"), TimeProvider.System)!.Create("ann", 7);
-        var verifier = JwtTokens.Parse($"jwt,sign-method=RS256,pub-key={Path.Combine(folder, "RS256.pub")}", TimeProvider.System)!;
+        var verifier = JwtTokens.Parse(
+            $"jwt,sign-method=RS256,pub-key={Path.Combine(folder, "RS256.pub")}",
+            TimeProvider.System
+        )!;
         Assert.Equal(new Caller("ann", 7), await verifier.ReadAsync(token));
         Assert.Equal(KvErrorCode.AuthFailed, Assert.Throws<KvException>(() => verifier.Create("ann", 7)).Code);
     }
@@ -165,22 +207,31 @@ public sealed class JwtTests : IDisposable
         Option("RS256");
         Option("RS256", "other");
         File.WriteAllText(Path.Combine(folder, "RS256.short"), "secret");
-        option = option.Replace("RS256.", Path.Combine(folder, "RS256."), StringComparison.Ordinal).Replace("other.", Path.Combine(folder, "other."), StringComparison.Ordinal);
-        Assert.Contains(expected, Assert.Throws<FormatException>(() => EtcdApiOptions.CheckAuthToken(option)).Message, StringComparison.Ordinal);
+        option = option
+            .Replace("RS256.", Path.Combine(folder, "RS256."), StringComparison.Ordinal)
+            .Replace("other.", Path.Combine(folder, "other."), StringComparison.Ordinal);
+        Assert.Contains(
+            expected,
+            Assert.Throws<FormatException>(() => EtcdApiOptions.CheckAuthToken(option)).Message,
+            StringComparison.Ordinal
+        );
     }
 
-    private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text)).TrimEnd('=').Replace('+', '-').Replace('/', '_');
+    private static string Base64(string text) =>
+        Convert.ToBase64String(Encoding.UTF8.GetBytes(text)).TrimEnd('=').Replace('+', '-').Replace('/', '_');
 
     private string Option(string method, string? name = null)
     {
-        var (key, pub) = (Path.Combine(folder, (name ?? method) + ".key"), Path.Combine(folder, (name ?? method) + ".pub"));
+        var key = Path.Combine(folder, (name ?? method) + ".key");
+        var pub = Path.Combine(folder, (name ?? method) + ".pub");
         if (method[0] == 'H')
         {
             File.WriteAllBytes(key, RandomNumberGenerator.GetBytes(64));
             return $"jwt,sign-method={method},priv-key={key}";
         }
 
-        using AsymmetricAlgorithm pair = method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);
+        using AsymmetricAlgorithm pair =
+            method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);
         File.WriteAllText(key, pair.ExportPkcs8PrivateKeyPem());
         File.WriteAllText(pub, pair.ExportSubjectPublicKeyInfoPem());
         return $"jwt,sign-method={method},pub-key={pub},priv-key={key}";

@@ -8,7 +8,9 @@ using static PaxosStore.Api.Tests.Etcd.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
-/// <summary>A call keeps the user that opened it for as long as it lasts. It loses a permission only when that user does.</summary>
+/// <summary>
+/// A call keeps the user that opened it for as long as it lasts. It loses a permission only when that user does.
+/// </summary>
 public sealed class LongCallTests : IAsyncLifetime
 {
     private const string Denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
@@ -35,7 +37,11 @@ public sealed class LongCallTests : IAsyncLifetime
         await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await SignInAsync("root"));
         Assert.Equal(Bytes("k/1"), Assert.Single((await NextAsync(used)).Events).Kv.Key);
         Assert.Equal((true, true), await CreateAsync(used, "x"));
-        await ErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", world.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k/1") }, reader));
+        await ErrorAsync(
+            StatusCode.Unauthenticated,
+            "etcdserver: invalid auth token",
+            world.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k/1") }, reader)
+        );
     }
 
     [Fact]
@@ -46,7 +52,10 @@ public sealed class LongCallTests : IAsyncLifetime
         var root = await world.AsAsync("root");
         await world.Client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "reader" }, root);
         await world.Client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "reader", Password = "reader" }, root);
-        await world.Client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "reader", Role = "reader" }, root);
+        await world.Client.Auth.UserGrantRoleAsync(
+            new AuthUserGrantRoleRequest { User = "reader", Role = "reader" },
+            root
+        );
 
         await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
         var gone = await NextAsync(stream);
@@ -60,9 +69,15 @@ public sealed class LongCallTests : IAsyncLifetime
         using var stream = world.Client.Watch.Watch(await world.AsAsync("reader"));
         await CreateAsync(stream, "k/1");
         var root = await world.AsAsync("root");
-        await world.Client.Auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "reader", Role = "reader" }, root);
+        await world.Client.Auth.UserRevokeRoleAsync(
+            new AuthUserRevokeRoleRequest { Name = "reader", Role = "reader" },
+            root
+        );
         Assert.Equal((true, true), await CreateAsync(stream, "k/2"));
-        await world.Client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "reader", Role = "reader" }, root);
+        await world.Client.Auth.UserGrantRoleAsync(
+            new AuthUserGrantRoleRequest { User = "reader", Role = "reader" },
+            root
+        );
         Assert.Equal((true, false), await CreateAsync(stream, "k/2"));
     }
 
@@ -78,7 +93,10 @@ public sealed class LongCallTests : IAsyncLifetime
         await ErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", () => RenewAsync(stream, 8));
     }
 
-    /// <summary>A client that connected before has no user. Without its lease it would lose its lock, or its place as a database's primary.</summary>
+    /// <summary>
+    /// A client that connected before has no user. Without its lease it would lose its lock, or its place as a
+    /// database's primary.
+    /// </summary>
     [Theory]
     [InlineData("")]
     [InlineData("of another time")]
@@ -115,12 +133,17 @@ public sealed class LongCallTests : IAsyncLifetime
     [Fact]
     public async Task A_wait_for_a_lock_outlasts_its_token()
     {
-        var (both, root) = (await world.AsAsync("both"), await world.AsAsync("root"));
+        var both = await world.AsAsync("both");
+        var root = await world.AsAsync("root");
         await world.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
         var first = await world.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 9 }, root);
         await world.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 10, TTL = 6000 }, root);
         var waiting = world.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 10 }, both);
-        while (world.Api.Store.View.Lease(10) is not { Keys.Length: 1 }) await Task.Delay(10);
+        while (world.Api.Store.View.Lease(10) is not { Keys.Length: 1 })
+        {
+            await Task.Delay(10);
+        }
+
         await EndTokenAsync("both", "password");
         await world.Client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key }, root);
         Assert.Equal(Bytes("k/lock/a"), (await waiting.ResponseAsync.WaitAsync(TimeSpan.FromSeconds(20))).Key);
@@ -130,15 +153,36 @@ public sealed class LongCallTests : IAsyncLifetime
     public async Task A_watcher_of_an_election_outlasts_its_token()
     {
         var root = await world.AsAsync("root");
-        using var nonVoting = world.Client.Election.Observe(new LeaderRequest { Name = Bytes("k/vote") }, await world.AsAsync("reader"));
+        using var nonVoting = world.Client.Election.Observe(
+            new LeaderRequest { Name = Bytes("k/vote") },
+            await world.AsAsync("reader")
+        );
         var told = nonVoting.ResponseStream.MoveNext(default);
         await world.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
-        var leader = (await world.Client.Election.CampaignAsync(new CampaignRequest { Name = Bytes("k/vote"), Lease = 9, Value = Bytes("1") }, root)).Leader;
+        var leader = (
+            await world.Client.Election.CampaignAsync(
+                new CampaignRequest
+                {
+                    Name = Bytes("k/vote"),
+                    Lease = 9,
+                    Value = Bytes("1"),
+                },
+                root
+            )
+        ).Leader;
         Assert.True(await told.WaitAsync(TimeSpan.FromSeconds(20)));
         await EndTokenAsync("reader", "password");
         told = nonVoting.ResponseStream.MoveNext(default);
         await world.Client.Election.ResignAsync(new ResignRequest { Leader = leader }, root);
-        await world.Client.Election.CampaignAsync(new CampaignRequest { Name = Bytes("k/vote"), Lease = 9, Value = Bytes("2") }, root);
+        await world.Client.Election.CampaignAsync(
+            new CampaignRequest
+            {
+                Name = Bytes("k/vote"),
+                Lease = 9,
+                Value = Bytes("2"),
+            },
+            root
+        );
         Assert.True(await told.WaitAsync(TimeSpan.FromSeconds(20)));
         Assert.Equal(Bytes("2"), nonVoting.ResponseStream.Current.Kv.Value);
     }
@@ -146,16 +190,38 @@ public sealed class LongCallTests : IAsyncLifetime
     private async Task EndTokenAsync(string user, string how)
     {
         var root = await world.AsAsync("root");
-        if (how == "expired") world.Api.Store.TimeJump += TimeSpan.FromSeconds(400);
-        else await world.Client.Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = user, Password = "new" }, root);
+        if (how == "expired")
+        {
+            world.Api.Store.TimeJump += TimeSpan.FromSeconds(400);
+        }
+        else
+        {
+            await world.Client.Auth.UserChangePasswordAsync(
+                new AuthUserChangePasswordRequest { Name = user, Password = "new" },
+                root
+            );
+        }
     }
 
     private async Task<Metadata> SignInAsync(string user) =>
-        new() { { "token", (await world.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user })).Token } };
+        new()
+        {
+            {
+                "token",
+                (
+                    await world.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user })
+                ).Token
+            },
+        };
 
-    private static async Task<(bool Created, bool Canceled)> CreateAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, string key)
+    private static async Task<(bool Created, bool Canceled)> CreateAsync(
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
+        string key
+    )
     {
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } });
+        await stream.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } }
+        );
         var reply = await NextAsync(stream);
         return (reply.Created, reply.Canceled);
     }
@@ -166,7 +232,10 @@ public sealed class LongCallTests : IAsyncLifetime
         return stream.ResponseStream.Current;
     }
 
-    private static async Task<long> RenewAsync(AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, long lease)
+    private static async Task<long> RenewAsync(
+        AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
+        long lease
+    )
     {
         await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
         Assert.True(await stream.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));

@@ -3,7 +3,10 @@ using PaxosStore.Api.Etcd.Json;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
-/// <summary>A client resets its HTTP/2 stream in the middle of a JSON body. The code that cancels the read must not get the stream's error.</summary>
+/// <summary>
+/// A client resets its HTTP/2 stream in the middle of a JSON body. The code that cancels the read must not get the
+/// stream's error.
+/// </summary>
 public sealed class AbortedBodyTests
 {
     [Fact]
@@ -18,16 +21,21 @@ public sealed class AbortedBodyTests
         await Assert.ThrowsAsync<IOException>(() => reading);
     }
 
-    /// <summary>Like the web server's reader, this one throws when the read of an aborted stream is cancelled.</summary>
+    /// <summary>
+    /// Like the web server's reader, this one throws when the read of an aborted stream is cancelled.
+    /// </summary>
     private sealed class AbortedReader : PipeReader
     {
-        private readonly TaskCompletionSource<ReadResult> read = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private readonly TaskCompletionSource<ReadResult> read = new(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
 
         public bool WasWoken { get; private set; }
 
         public void Fail() => read.SetException(new IOException("The request stream was aborted."));
 
-        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) => new(read.Task);
+        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
+            new(read.Task);
 
         public override void CancelPendingRead()
         {
@@ -37,11 +45,10 @@ public sealed class AbortedBodyTests
 
         public override void AdvanceTo(SequencePosition consumed) => throw new NotSupportedException();
 
-        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => throw new NotSupportedException();
+        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+            throw new NotSupportedException();
 
-        public override void Complete(Exception? exception = null)
-        {
-        }
+        public override void Complete(Exception? exception = null) { }
 
         public override bool TryRead(out ReadResult result) => throw new NotSupportedException();
     }

@@ -50,13 +50,18 @@ public sealed partial class JsonAuthTests
         Skip.If(missing is not null, missing);
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
-        var (theirs, ours) = (new Session(etcd.Endpoint), new Session(api.Endpoint));
+        var theirs = new Session(etcd.Endpoint);
+        var ours = new Session(api.Endpoint);
 
         var differences = new List<string>();
         foreach (var (who, path, body) in Script)
         {
-            var (expected, actual) = (await theirs.SendAsync(who, path, body), await ours.SendAsync(who, path, body));
-            if (expected != actual) differences.Add($"{who} {path} {body}\n  etcd: {expected}\n  ours: {actual}");
+            var expected = await theirs.SendAsync(who, path, body);
+            var actual = await ours.SendAsync(who, path, body);
+            if (expected != actual)
+            {
+                differences.Add($"{who} {path} {body}\n  etcd: {expected}\n  ours: {actual}");
+            }
         }
 
         Assert.True(differences.Count == 0, string.Join('\n', differences));
@@ -67,10 +72,18 @@ public sealed partial class JsonAuthTests
     public async Task A_token_may_be_called_a_bearer_as_in_later_etcds()
     {
         await using var api = await ApiHost.StartAsync();
-        var (bare, bearer) = (new Session(api.Endpoint), new Session(api.Endpoint, "Bearer "));
-        foreach (var (who, path, body) in Script.TakeWhile(step => step.Path != "kv/put")) await bare.SendAsync(who, path, body);
+        var bare = new Session(api.Endpoint);
+        var bearer = new Session(api.Endpoint, "Bearer ");
+        foreach (var (who, path, body) in Script.TakeWhile(step => step.Path != "kv/put"))
+        {
+            await bare.SendAsync(who, path, body);
+        }
 
-        Assert.StartsWith("400 {\"error\":\"etcdserver: user name is empty\"", await bare.SendAsync("", "kv/put", Own), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "400 {\"error\":\"etcdserver: user name is empty\"",
+            await bare.SendAsync("", "kv/put", Own),
+            StringComparison.Ordinal
+        );
         Assert.StartsWith("200 ", await bearer.SendAsync("ann", "kv/put", Own), StringComparison.Ordinal);
         Assert.StartsWith("403 ", await bearer.SendAsync("ann", "kv/put", Foreign), StringComparison.Ordinal);
     }
@@ -84,7 +97,10 @@ public sealed partial class JsonAuthTests
         {
             if (who.Length > 0 && !tokens.ContainsKey(who))
             {
-                var signedIn = await api.PostAsync("/v3/auth/authenticate", $$"""{"name":"{{who}}","password":"{{who[0]}}"}""");
+                var signedIn = await api.PostAsync(
+                    "/v3/auth/authenticate",
+                    $$"""{"name":"{{who}}","password":"{{who[0]}}"}"""
+                );
                 tokens[who] = Token().Match(signedIn.Body).Groups[1].Value;
             }
 

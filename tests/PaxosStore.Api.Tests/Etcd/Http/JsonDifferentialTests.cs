@@ -4,7 +4,9 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
-/// <summary>A real etcd and this API answer the same JSON with the same status, media type and body, byte for byte.</summary>
+/// <summary>
+/// A real etcd and this API answer the same JSON with the same status, media type and body, byte for byte.
+/// </summary>
 public sealed class JsonDifferentialTests(ITestOutputHelper output)
 {
     // Later requests read what earlier ones wrote. Lines: how many lines of an endless stream are compared.
@@ -20,15 +22,31 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
         ("kv/range", """{"key":"Zm9v"}""", 0),
         ("kv/range", """{"key":"AA==","range_end":"AA=="}""", 0),
         ("kv/range", """{"key":"AA==","rangeEnd":"AA==","limit":"1"}""", 0),
-        ("kv/range", """{"key":"AA==","range_end":"AA==","keys_only":true,"sort_order":"DESCEND","sort_target":"MOD"}""", 0),
+        (
+            "kv/range",
+            """{"key":"AA==","range_end":"AA==","keys_only":true,"sort_order":"DESCEND","sort_target":"MOD"}""",
+            0
+        ),
         ("kv/range", """{"key":"AA==","range_end":"AA==","sort_order":2,"sortTarget":3}""", 0),
         ("kv/range", """{"key":"AA==","range_end":"AA==","count_only":true,"serializable":true}""", 0),
         ("kv/range", """{"key":"Zm9v","revision":"1"}""", 0),
         ("kv/range", """{"key":"Zm9v","revision":"99"}""", 0),
         ("kv/range", """{"key":"Zm9v","revision":-1}""", 0),
-        ("kv/txn", """{"compare":[{"target":"VERSION","key":"Zm9v","version":"3"}],"success":[{"request_range":{"key":"Zm9v"}}],"failure":[]}""", 0),
-        ("kv/txn", """{"compare":[{"target":"CREATE","key":"bmV3","create_revision":"0"}],"success":[{"request_put":{"key":"bmV3","value":"MQ=="}},{"requestRange":{"key":"bmV3"}}]}""", 0),
-        ("kv/txn", """{"compare":[{"result":"NOT_EQUAL","target":"VALUE","key":"bmV3","value":"MQ=="}],"failure":[{"request_txn":{"success":[{"request_put":{"key":"bg=="}}]}},{"request_delete_range":{"key":"bmV3","prev_kv":true}}]}""", 0),
+        (
+            "kv/txn",
+            """{"compare":[{"target":"VERSION","key":"Zm9v","version":"3"}],"success":[{"request_range":{"key":"Zm9v"}}],"failure":[]}""",
+            0
+        ),
+        (
+            "kv/txn",
+            """{"compare":[{"target":"CREATE","key":"bmV3","create_revision":"0"}],"success":[{"request_put":{"key":"bmV3","value":"MQ=="}},{"requestRange":{"key":"bmV3"}}]}""",
+            0
+        ),
+        (
+            "kv/txn",
+            """{"compare":[{"result":"NOT_EQUAL","target":"VALUE","key":"bmV3","value":"MQ=="}],"failure":[{"request_txn":{"success":[{"request_put":{"key":"bg=="}}]}},{"request_delete_range":{"key":"bmV3","prev_kv":true}}]}""",
+            0
+        ),
         ("kv/txn", """{"success":[{}]}""", 0),
         ("kv/txn", """{"success":[{"request_put":{"key":"YQ=="}},{"request_put":{"key":"YQ=="}}]}""", 0),
         ("kv/txn", "{}", 0),
@@ -72,7 +90,11 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
         ("election/leader", """{"name":"ZQ=="}""", 0),
         ("election/observe", """{"name":"ZQ=="}""", 1),
         ("election/proclaim", """{"value":"dg=="}""", 0),
-        ("election/proclaim", """{"leader":{"name":"ZQ==","key":"ZS80ZQ==","rev":"1","lease":"78"},"value":"dg=="}""", 0),
+        (
+            "election/proclaim",
+            """{"leader":{"name":"ZQ==","key":"ZS80ZQ==","rev":"1","lease":"78"},"value":"dg=="}""",
+            0
+        ),
         ("election/resign", "{}", 0),
         ("maintenance/defragment", "", 0),
         ("cluster/member/remove", """{"ID":"5"}""", 0),
@@ -85,21 +107,64 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     // Invalid and unusual requests. When etcd names the position of a syntax error, only status and code are compared.
     private static readonly string[] Odd =
     [
-        "", " \r\n\t", "null", "{}", "[]", "\"x\"", "5", "true", """{"key":"Zm9v"} trailing""", """{"key":"Zm9v"}{"key":5}""", """{"key":"Zm9v" """,
-        """{"key":"Zm9"}""", """{"key":"-_8="}""", """{"key":"!!"}""", """{"key":5}""", """{"key":true}""", """{"key":{}}""", """{"key":null}""",
-        """{"key":"Zm9v","limit":1.0}""", """{"key":"Zm9v","limit":1e2}""", """{"key":"Zm9v","limit":"1.5"}""", """{"key":"Zm9v","limit":"x"}""",
-        """{"key":"Zm9v","limit":""}""", """{"key":"Zm9v","limit":"null"}""", """{"key":"Zm9v","limit":9223372036854775808}""", """{"key":"Zm9v","limit":true}""",
-        """{"key":"Zm9v","limit":null}""", """{"key":"Zm9v","limit":[]}""", """{"key":"Zm9v","limit":{}}""", """{"key":"Zm9v","sort_order":"2"}""",
-        """{"key":"Zm9v","sort_order":"descend"}""", """{"key":"Zm9v","sort_order":99999999999}""", """{"key":"Zm9v","sort_order":true}""",
-        """{"key":"Zm9v","serializable":"true"}""", """{"key":"Zm9v","serializable":1}""", """{"key":"Zm9v","unknown":{"a":[1,{"b":null}]}}""",
-        """{"key":"Zm9v","key":"YmFy"}""", """{"KEY":"Zm9v"}""", """{"key":"Zm9v","range_end":"YQ==","rangeEnd":"enp6"}""", """{"\u006bey":"Zm9v"}""",
-        """{"key":"Z\u006d9v"}""", """{"key":"Zm\n9v"}""",
+        "",
+        " \r\n\t",
+        "null",
+        "{}",
+        "[]",
+        "\"x\"",
+        "5",
+        "true",
+        """{"key":"Zm9v"} trailing""",
+        """{"key":"Zm9v"}{"key":5}""",
+        """{"key":"Zm9v" """,
+        """{"key":"Zm9"}""",
+        """{"key":"-_8="}""",
+        """{"key":"!!"}""",
+        """{"key":5}""",
+        """{"key":true}""",
+        """{"key":{}}""",
+        """{"key":null}""",
+        """{"key":"Zm9v","limit":1.0}""",
+        """{"key":"Zm9v","limit":1e2}""",
+        """{"key":"Zm9v","limit":"1.5"}""",
+        """{"key":"Zm9v","limit":"x"}""",
+        """{"key":"Zm9v","limit":""}""",
+        """{"key":"Zm9v","limit":"null"}""",
+        """{"key":"Zm9v","limit":9223372036854775808}""",
+        """{"key":"Zm9v","limit":true}""",
+        """{"key":"Zm9v","limit":null}""",
+        """{"key":"Zm9v","limit":[]}""",
+        """{"key":"Zm9v","limit":{}}""",
+        """{"key":"Zm9v","sort_order":"2"}""",
+        """{"key":"Zm9v","sort_order":"descend"}""",
+        """{"key":"Zm9v","sort_order":99999999999}""",
+        """{"key":"Zm9v","sort_order":true}""",
+        """{"key":"Zm9v","serializable":"true"}""",
+        """{"key":"Zm9v","serializable":1}""",
+        """{"key":"Zm9v","unknown":{"a":[1,{"b":null}]}}""",
+        """{"key":"Zm9v","key":"YmFy"}""",
+        """{"KEY":"Zm9v"}""",
+        """{"key":"Zm9v","range_end":"YQ==","rangeEnd":"enp6"}""",
+        """{"\u006bey":"Zm9v"}""",
+        """{"key":"Z\u006d9v"}""",
+        """{"key":"Zm\n9v"}""",
     ];
 
     private static readonly string[] Malformed =
     [
-        "NaN", "{'key':'Zm9v'}", """{"key":"Zm9v",}""", """{"key":"Zm9v" /* c */}""", """{"key":"Zm9v","limit":NaN}""", """{"key":"Zm9v","limit":01}""",
-        """{"key" "Zm9v"}""", """{"key":"Zm9v"]""", "{{}", "}", "\u0001", """{"key":"Zm9v","limit":+1}""",
+        "NaN",
+        "{'key':'Zm9v'}",
+        """{"key":"Zm9v",}""",
+        """{"key":"Zm9v" /* c */}""",
+        """{"key":"Zm9v","limit":NaN}""",
+        """{"key":"Zm9v","limit":01}""",
+        """{"key" "Zm9v"}""",
+        """{"key":"Zm9v"]""",
+        "{{}",
+        "}",
+        "\u0001",
+        """{"key":"Zm9v","limit":+1}""",
     ];
 
     [SkippableFact]
@@ -110,7 +175,10 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
         await using var pair = await Pair.StartAsync();
         foreach (var version in (string[])["/v3/", "/v3beta/"])
         {
-            foreach (var (path, body, lines) in Script) await pair.CompareAsync(version + path, body, lines);
+            foreach (var (path, body, lines) in Script)
+            {
+                await pair.CompareAsync(version + path, body, lines);
+            }
         }
 
         Report(pair);
@@ -123,10 +191,26 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
         Skip.If(missing is not null, missing);
         await using var pair = await Pair.StartAsync();
         await pair.CompareAsync("/v3/kv/put", """{"key":"Zm9v","value":"YmFy"}""");
-        foreach (var body in Odd) await pair.CompareAsync("/v3/kv/range", body);
-        foreach (var body in Malformed) await pair.CompareAsync("/v3/kv/range", body, textCounts: false);
-        foreach (var body in Malformed) await pair.CompareAsync("/v3/lease/keepalive", body, textCounts: false);
-        foreach (var method in (string[])["GET", "PUT", "DELETE", "PATCH"]) await pair.CompareAsync("/v3/kv/range", "", method: method);
+        foreach (var body in Odd)
+        {
+            await pair.CompareAsync("/v3/kv/range", body);
+        }
+
+        foreach (var body in Malformed)
+        {
+            await pair.CompareAsync("/v3/kv/range", body, textCounts: false);
+        }
+
+        foreach (var body in Malformed)
+        {
+            await pair.CompareAsync("/v3/lease/keepalive", body, textCounts: false);
+        }
+
+        foreach (var method in (string[])["GET", "PUT", "DELETE", "PATCH"])
+        {
+            await pair.CompareAsync("/v3/kv/range", "", method: method);
+        }
+
         await pair.CompareAsync("/nothing", "");
         Report(pair);
     }
@@ -151,7 +235,10 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     private void Report(Pair pair)
     {
         output.WriteLine($"{pair.Compared} answers compared");
-        Assert.True(pair.Differences.Count == 0, $"{pair.Differences.Count} of {pair.Compared} differ:\n{string.Join('\n', pair.Differences.Take(12))}");
+        Assert.True(
+            pair.Differences.Count == 0,
+            $"{pair.Differences.Count} of {pair.Compared} differ:\n{string.Join('\n', pair.Differences.Take(12))}"
+        );
     }
 
     private sealed class Pair : IAsyncDisposable
@@ -172,12 +259,25 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
             return pair;
         }
 
-        internal async Task CompareAsync(string path, string body, int lines = 0, string method = "POST", bool textCounts = true)
+        internal async Task CompareAsync(
+            string path,
+            string body,
+            int lines = 0,
+            string method = "POST",
+            bool textCounts = true
+        )
         {
-            var answers = await Task.WhenAll(theirs.PostAsync(path, body, lines, method), ours.PostAsync(path, body, lines, method));
-            var (expected, actual) = (JsonDifferentialRun.Comparable(answers[0], textCounts), JsonDifferentialRun.Comparable(answers[1], textCounts));
+            var answers = await Task.WhenAll(
+                theirs.PostAsync(path, body, lines, method),
+                ours.PostAsync(path, body, lines, method)
+            );
+            var expected = JsonDifferentialRun.Comparable(answers[0], textCounts);
+            var actual = JsonDifferentialRun.Comparable(answers[1], textCounts);
             Compared++;
-            if (expected != actual) Differences.Add($"{method} {path} {body}\n  etcd: {expected}\n  ours: {actual}");
+            if (expected != actual)
+            {
+                Differences.Add($"{method} {path} {body}\n  etcd: {expected}\n  ours: {actual}");
+            }
         }
 
         public async ValueTask DisposeAsync()

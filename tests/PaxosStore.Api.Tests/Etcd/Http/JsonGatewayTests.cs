@@ -29,11 +29,23 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public void Every_method_of_every_service_has_a_path_and_every_path_a_method()
     {
         // RangeStream has no path in etcd either.
-        var methods = ((FileDescriptor[])[RpcReflection.Descriptor, V3Lockpb.LockReflection.Descriptor, V3Electionpb.ElectionReflection.Descriptor])
-            .SelectMany(file => file.Services).SelectMany(service => service.Methods).Select(method => $"{method.Service.FullName}/{method.Name}")
+        var methods = (
+            (FileDescriptor[])
+                [
+                    RpcReflection.Descriptor,
+                    V3Lockpb.LockReflection.Descriptor,
+                    V3Electionpb.ElectionReflection.Descriptor,
+                ]
+        )
+            .SelectMany(file => file.Services)
+            .SelectMany(service => service.Methods)
+            .Select(method => $"{method.Service.FullName}/{method.Name}")
             .Where(name => name != "etcdserverpb.KV/RangeStream");
 
-        Assert.Equal(methods.Order(StringComparer.Ordinal), GatewayRoutes.All.Values.Distinct().Order(StringComparer.Ordinal));
+        Assert.Equal(
+            methods.Order(StringComparer.Ordinal),
+            GatewayRoutes.All.Values.Distinct().Order(StringComparer.Ordinal)
+        );
     }
 
     [Fact]
@@ -44,7 +56,8 @@ public sealed class JsonGatewayTests : IAsyncLifetime
 
         Assert.Equal(
             """{"header":{"cluster_id":"193","member_id":"34","revision":"2","raft_term":"7"},"kvs":[{"key":"aw==","create_revision":"2","mod_revision":"2","version":"1","value":"ZnJvbSBncnBj"}],"count":"1"}""",
-            answer.Body);
+            answer.Body
+        );
     }
 
     [Fact]
@@ -64,30 +77,63 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public async Task A_stream_that_fails_says_so_in_its_last_word()
     {
         api.Store.LeaderId = 0;
-        var refused = await json.PostAsync("/v3/watch", """{"create_request":{"key":"aw=="}}""", headers: ("Grpc-Metadata-hasleader", "true"));
+        var refused = await json.PostAsync(
+            "/v3/watch",
+            """{"create_request":{"key":"aw=="}}""",
+            headers: ("Grpc-Metadata-hasleader", "true")
+        );
         Assert.Equal(503, refused.Status);
-        Assert.Equal("""{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""", refused.Body);
+        Assert.Equal(
+            """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""",
+            refused.Body
+        );
 
         api.Store.LeaderId = InMemoryKvStore.Self;
-        var watching = json.PostAsync("/v3/watch", """{"create_request":{"key":"aw=="}}""", headers: ("Grpc-Metadata-hasleader", "true"));
+        var watching = json.PostAsync(
+            "/v3/watch",
+            """{"create_request":{"key":"aw=="}}""",
+            headers: ("Grpc-Metadata-hasleader", "true")
+        );
         await Task.Delay(50);
         api.Store.LeaderId = 0;
         var lost = await watching;
         Assert.Equal(200, lost.Status);
         Assert.EndsWith(
-            "\"created\":true}}\n" + """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""",
-            lost.Body, StringComparison.Ordinal);
+            "\"created\":true}}\n"
+                + """{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}""",
+            lost.Body,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
-    [InlineData(KvErrorCode.Timeout, 503, """{"error":"etcdserver: request timed out","message":"etcdserver: request timed out","code":14}""")]
-    [InlineData(KvErrorCode.NoSpace, 429, """{"error":"etcdserver: mvcc: database space exceeded","message":"etcdserver: mvcc: database space exceeded","code":8}""")]
-    [InlineData(KvErrorCode.UnhealthyCluster, 500, """{"error":"etcdserver: re-configuration failed due to not enough started members","message":"etcdserver: re-configuration failed due to not enough started members","code":2}""")]
+    [InlineData(
+        KvErrorCode.Timeout,
+        503,
+        """{"error":"etcdserver: request timed out","message":"etcdserver: request timed out","code":14}"""
+    )]
+    [InlineData(
+        KvErrorCode.NoSpace,
+        429,
+        """{"error":"etcdserver: mvcc: database space exceeded","message":"etcdserver: mvcc: database space exceeded","code":8}"""
+    )]
+    [InlineData(
+        KvErrorCode.UnhealthyCluster,
+        500,
+        """{"error":"etcdserver: re-configuration failed due to not enough started members","message":"etcdserver: re-configuration failed due to not enough started members","code":2}"""
+    )]
     public async Task Failures_have_the_status_that_stands_for_their_code(KvErrorCode code, int status, string body)
     {
         api.Store.Fault = new KvException(code);
 
-        Assert.Equal((status, body), ((await json.PostAsync("/v3/kv/put", """{"key":"aw=="}""")) is var answer ? (answer.Status, answer.Body) : default));
+        Assert.Equal(
+            (status, body),
+            (
+                (await json.PostAsync("/v3/kv/put", """{"key":"aw=="}""")) is var answer
+                    ? (answer.Status, answer.Body)
+                    : default
+            )
+        );
     }
 
     [Fact]
@@ -104,9 +150,16 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         var value = new string('A', 8 * 1024 * 1024);
         var refused = await json.PostAsync("/v3/kv/put", $$"""{"key":"aw==","value":"{{value}}"}""");
         Assert.Equal(429, refused.Status);
-        Assert.StartsWith("""{"error":"grpc: received message larger than max (""", refused.Body, StringComparison.Ordinal);
+        Assert.StartsWith(
+            """{"error":"grpc: received message larger than max (""",
+            refused.Body,
+            StringComparison.Ordinal
+        );
 
-        var write = await json.PostAsync("/v3/kv/put", $$"""{"key":"aw==","value":"{{value[..(2 * 1024 * 1024 + 4)]}}"}""");
+        var write = await json.PostAsync(
+            "/v3/kv/put",
+            $$"""{"key":"aw==","value":"{{value[..(2 * 1024 * 1024 + 4)]}}"}"""
+        );
         Assert.Equal((400, "etcdserver: request is too large"), (write.Status, write.Body[10..42]));
     }
 
@@ -116,7 +169,11 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public async Task Text_is_escaped_as_go_escapes_it(string name, string written)
     {
         api.Store.Members = [new MemberInfo(1, name, [], [], false)];
-        Assert.Contains($"\"name\":\"{written}\"", (await json.PostAsync("/v3/cluster/member/list", "")).Body, StringComparison.Ordinal);
+        Assert.Contains(
+            $"\"name\":\"{written}\"",
+            (await json.PostAsync("/v3/cluster/member/list", "")).Body,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -129,7 +186,12 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{api.Port}/v3/watch"), limit.Token);
         Assert.Equal("Bearer", socket.SubProtocol);
 
-        await socket.SendAsync(Encoding.UTF8.GetBytes("""{"create_request":{"key":"aw=="}}"""), WebSocketMessageType.Text, true, limit.Token);
+        await socket.SendAsync(
+            Encoding.UTF8.GetBytes("""{"create_request":{"key":"aw=="}}"""),
+            WebSocketMessageType.Text,
+            true,
+            limit.Token
+        );
         Assert.EndsWith("\"created\":true}}", await ReceiveAsync(socket, limit.Token), StringComparison.Ordinal);
         await api.Client.PutAsync("k", new string('v', 100_000));
         Assert.Contains("\"events\"", await ReceiveAsync(socket, limit.Token), StringComparison.Ordinal);
@@ -144,7 +206,12 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{api.Port}/v3/kv/range"), limit.Token);
 
-        await socket.SendAsync(Encoding.UTF8.GetBytes("""{"key":"aw=="}"""), WebSocketMessageType.Text, true, limit.Token);
+        await socket.SendAsync(
+            Encoding.UTF8.GetBytes("""{"key":"aw=="}"""),
+            WebSocketMessageType.Text,
+            true,
+            limit.Token
+        );
         Assert.StartsWith("{\"header\":", await ReceiveAsync(socket, limit.Token), StringComparison.Ordinal);
         Assert.Equal("", await ReceiveAsync(socket, limit.Token));
         Assert.Equal(WebSocketCloseStatus.NormalClosure, socket.CloseStatus);
@@ -158,7 +225,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         {
             var part = await socket.ReceiveAsync(buffer, cancellation);
             message.Write(buffer, 0, part.Count);
-            if (part.EndOfMessage) return Encoding.UTF8.GetString(message.ToArray());
+            if (part.EndOfMessage)
+            {
+                return Encoding.UTF8.GetString(message.ToArray());
+            }
         }
     }
 }

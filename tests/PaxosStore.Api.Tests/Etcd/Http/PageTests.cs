@@ -27,7 +27,10 @@ public sealed class PageTests : IAsyncLifetime
     [InlineData("/livez", "ok\n")]
     [InlineData("/readyz", "ok\n")]
     [InlineData("/livez?verbose", "[+]serializable_read ok\n[+]apply ok\nok\n")]
-    [InlineData("/readyz?verbose&exclude=non_learner&exclude=linearizable_read", "[+]data_corruption ok\n[+]serializable_read ok\n[+]vote ok\nok\n")]
+    [InlineData(
+        "/readyz?verbose&exclude=non_learner&exclude=linearizable_read",
+        "[+]data_corruption ok\n[+]serializable_read ok\n[+]vote ok\nok\n"
+    )]
     [InlineData("/readyz/linearizable_read?verbose=1", "[+]linearizable_read ok\nok\n")]
     public async Task Probes_are_answered(string path, string text) =>
         Assert.Equal(new JsonAnswer(200, "text/plain; charset=utf-8", text), await http.GetAsync(path));
@@ -48,15 +51,22 @@ public sealed class PageTests : IAsyncLifetime
         api.Store.Fault = new KvException(KvErrorCode.NoLeader);
         Assert.Equal(
             new JsonAnswer(
-                503, "text/plain; charset=utf-8",
-                "[+]data_corruption ok\n[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: no leader\n[+]non_learner ok\n[+]vote ok\n\n"),
-            await http.GetAsync("/readyz"));
+                503,
+                "text/plain; charset=utf-8",
+                "[+]data_corruption ok\n[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: no "
+                    + "leader\n[+]non_learner ok\n[+]vote ok\n\n"
+            ),
+            await http.GetAsync("/readyz")
+        );
         Assert.Equal(503, (await http.GetAsync("/readyz/linearizable_read")).Status);
         Assert.Equal(200, (await http.GetAsync("/readyz?exclude=linearizable_read")).Status);
         Assert.Equal(200, (await http.GetAsync("/livez")).Status);
 
         api.Store.IsNonVoting = true;
-        Assert.Equal("[-]non_learner failed: local node is learner\n\n", (await http.GetAsync("/readyz/non_learner")).Body);
+        Assert.Equal(
+            "[-]non_learner failed: local node is learner\n\n",
+            (await http.GetAsync("/readyz/non_learner")).Body
+        );
 
         api.Store.LacksVote = true;
         Assert.StartsWith("[-]vote failed: ", (await http.GetAsync("/readyz/vote")).Body, StringComparison.Ordinal);
@@ -67,7 +77,8 @@ public sealed class PageTests : IAsyncLifetime
     [InlineData("/livez/linearizable_read", 404)]
     [InlineData("/nothing", 404)]
     [InlineData("/v3", 404)]
-    public async Task What_is_not_there_is_not_found(string path, int status) => Assert.Equal(status, (await http.GetAsync(path)).Status);
+    public async Task What_is_not_there_is_not_found(string path, int status) =>
+        Assert.Equal(status, (await http.GetAsync(path)).Status);
 
     [Theory]
     [InlineData("/health")]
@@ -78,7 +89,10 @@ public sealed class PageTests : IAsyncLifetime
     public async Task Pages_are_there_to_be_read_only(string path)
     {
         Assert.Equal(200, (await http.GetAsync(path)).Status);
-        Assert.Equal(new JsonAnswer(405, "text/plain; charset=utf-8", "Method Not Allowed\n"), await http.PostAsync(path, ""));
+        Assert.Equal(
+            new JsonAnswer(405, "text/plain; charset=utf-8", "Method Not Allowed\n"),
+            await http.PostAsync(path, "")
+        );
     }
 
     [Fact]
@@ -118,10 +132,17 @@ public sealed class PageTests : IAsyncLifetime
     public async Task Sizes_are_what_the_quota_counts_and_no_quota_is_beyond_all_of_them()
     {
         await api.Client.PutAsync("a", "b");
-        (api.Store.QuotaBytes, api.Store.StorageBytesInUse) = (10_000, 9_600);
+        api.Store.QuotaBytes = 10_000;
+        api.Store.StorageBytesInUse = 9_600;
         var bounded = await MetricsAsync();
-        Assert.Equal((9_600, 9_600), (bounded["etcd_mvcc_db_total_size_in_bytes"], bounded["etcd_mvcc_db_total_size_in_use_in_bytes"]));
-        Assert.Equal((10_000, 4096), (bounded["etcd_server_quota_backend_bytes"], bounded["paxosstore_storage_size_bytes"]));
+        Assert.Equal(
+            (9_600, 9_600),
+            (bounded["etcd_mvcc_db_total_size_in_bytes"], bounded["etcd_mvcc_db_total_size_in_use_in_bytes"])
+        );
+        Assert.Equal(
+            (10_000, 4096),
+            (bounded["etcd_server_quota_backend_bytes"], bounded["paxosstore_storage_size_bytes"])
+        );
 
         api.Store.QuotaBytes = 0;
         Assert.Equal(double.PositiveInfinity, (await MetricsAsync())["etcd_server_quota_backend_bytes"]);
@@ -132,7 +153,11 @@ public sealed class PageTests : IAsyncLifetime
     {
         const ulong peer = 0xAB;
         const string active = "etcd_network_active_peers{Local=\"22\",Remote=\"ab\"}";
-        api.Store.Members = [.. api.Store.Members, new MemberInfo(peer, "other", ["http://other:2380"], [], IsNonVoting: false)];
+        api.Store.Members =
+        [
+            .. api.Store.Members,
+            new MemberInfo(peer, "other", ["http://other:2380"], [], IsNonVoting: false),
+        ];
         Assert.Equal(1, (await MetricsAsync())[active]);
 
         api.Store.Members = [.. api.Store.Members.Select(member => member with { IsUnreachable = true })];
@@ -147,8 +172,17 @@ public sealed class PageTests : IAsyncLifetime
     {
         await api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = ByteString.CopyFromUtf8("l") });
         var metrics = await MetricsAsync();
-        Assert.Equal(1, metrics["grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Lock\",grpc_service=\"v3lockpb.Lock\",grpc_type=\"unary\"}"]);
-        Assert.DoesNotContain(metrics.Keys, name => name.StartsWith("grpc_server_handling_seconds", StringComparison.Ordinal) && name.Contains("\"Lock\"", StringComparison.Ordinal));
+        Assert.Equal(
+            1,
+            metrics[
+                "grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Lock\",grpc_service=\"v3lockpb.Loc"
+                    + "k\",grpc_type=\"unary\"}"
+            ]
+        );
+        Assert.DoesNotContain(metrics.Keys, name =>
+            name.StartsWith("grpc_server_handling_seconds", StringComparison.Ordinal)
+            && name.Contains("\"Lock\"", StringComparison.Ordinal)
+        );
     }
 
     // Reads the metrics, and checks that each sample follows its type and appears once.
@@ -160,12 +194,23 @@ public sealed class PageTests : IAsyncLifetime
         var known = "";
         foreach (var line in answer.Body.Split('\n', StringSplitOptions.RemoveEmptyEntries))
         {
-            if (line.StartsWith("# TYPE ", StringComparison.Ordinal)) known = line.Split(' ')[2];
-            if (line[0] == '#') continue;
+            if (line.StartsWith("# TYPE ", StringComparison.Ordinal))
+            {
+                known = line.Split(' ')[2];
+            }
+
+            if (line[0] == '#')
+            {
+                continue;
+            }
+
             Assert.StartsWith(known, line, StringComparison.Ordinal);
             var blank = line.LastIndexOf(' ');
             var value = line[(blank + 1)..];
-            samples.Add(line[..blank], value == "+Inf" ? double.PositiveInfinity : double.Parse(value, CultureInfo.InvariantCulture));
+            samples.Add(
+                line[..blank],
+                value == "+Inf" ? double.PositiveInfinity : double.Parse(value, CultureInfo.InvariantCulture)
+            );
         }
 
         return samples;

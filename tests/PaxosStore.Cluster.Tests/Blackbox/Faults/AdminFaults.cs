@@ -12,7 +12,8 @@ internal static class AdminFaults
     private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Adds a member as a learner, promotes it, and removes another one. This may last beyond the heal, because members change only with a majority.
+    /// Adds a member as a learner, promotes it, and removes another one. This may last beyond the heal, because members
+    /// change only with a majority.
     /// </summary>
     public static async Task ReplaceMemberAsync(World world, PlannedFault fault, CancellationToken heal)
     {
@@ -20,7 +21,11 @@ internal static class AdminFaults
         var membership = new Membership(world.Cluster);
         var added = await membership.AddAsync(learner: true);
         world.Counts.Add("member added and promoted", 1);
-        var old = world.Find(fault.Target).Concat(world.Cluster.Nodes).Where(n => n != added).FirstOrDefault(world.TryTake);
+        var old = world
+            .Find(fault.Target)
+            .Concat(world.Cluster.Nodes)
+            .Where(n => n != added)
+            .FirstOrDefault(world.TryTake);
         if (old is not null)
         {
             await membership.RemoveAsync(old);
@@ -38,12 +43,32 @@ internal static class AdminFaults
         var end = from + (long)(fault.Seconds * 1e9);
         while (HistoryRecorder.Now < end && !heal.IsCancellationRequested)
         {
-            if (await TryAsync(world, c => c.Auth.AuthEnableAsync(new AuthEnableRequest(), deadline: NodeClient.Within(CallLimit)).ResponseAsync))
+            if (
+                await TryAsync(world, c =>
+                    c.Auth.AuthEnableAsync(
+                        new AuthEnableRequest(),
+                        deadline: NodeClient.Within(CallLimit)
+                    ).ResponseAsync
+                )
+            )
+            {
                 world.Counts.Add("auth toggled", 1);
+            }
+
             await SignInAsync(world);
             await World.LastAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
-            if (await TryAsync(world, c => c.Auth.AuthDisableAsync(new AuthDisableRequest(), deadline: NodeClient.Within(CallLimit)).ResponseAsync))
+            if (
+                await TryAsync(world, c =>
+                    c.Auth.AuthDisableAsync(
+                        new AuthDisableRequest(),
+                        deadline: NodeClient.Within(CallLimit)
+                    ).ResponseAsync
+                )
+            )
+            {
                 world.Counts.Add("auth toggled", 1);
+            }
+
             await World.LastAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
         }
 
@@ -63,10 +88,17 @@ internal static class AdminFaults
     public static async Task FreeAsync(World world)
     {
         var end = HistoryRecorder.Now + 60_000_000_000;
-        while (!await TryAsync(world, c => c.Auth.AuthDisableAsync(new AuthDisableRequest(), deadline: NodeClient.Within(CallLimit)).ResponseAsync))
+        while (
+            !await TryAsync(world, c =>
+                c.Auth.AuthDisableAsync(new AuthDisableRequest(), deadline: NodeClient.Within(CallLimit)).ResponseAsync
+            )
+        )
         {
             if (HistoryRecorder.Now > end)
+            {
                 throw new TimeoutException("auth could not be disabled within 60 s");
+            }
+
             await SignInAsync(world);
             await Task.Delay(50);
         }
@@ -75,7 +107,8 @@ internal static class AdminFaults
     }
 
     /// <summary>Asks the leader to hand over.</summary>
-    public static Task MoveLeaderAsync(World world, PlannedFault fault, CancellationToken heal) => MoveLeaderAsync(world, (string?)null, heal);
+    public static Task MoveLeaderAsync(World world, PlannedFault fault, CancellationToken heal) =>
+        MoveLeaderAsync(world, (string?)null, heal);
 
     /// <summary>Asks the leader to hand over to a named node, or to any if <paramref name="to"/> is null.</summary>
     public static async Task MoveLeaderAsync(World world, string? to, CancellationToken heal)
@@ -86,9 +119,22 @@ internal static class AdminFaults
         try
         {
             using var client = world.Cluster.Connect(leader);
-            var members = (await client.Cluster.MemberListAsync(new MemberListRequest(), deadline: NodeClient.Within(CallLimit), cancellationToken: heal)).Members;
-            var next = members.FirstOrDefault(m => m.Name == to) ?? members.First(m => m.Name != leader.Name && !m.IsLearner && nodes.Any(n => n.Name == m.Name && n.IsRunning));
-            await client.Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = next.ID }, deadline: NodeClient.Within(CallLimit), cancellationToken: heal);
+            var members = (
+                await client.Cluster.MemberListAsync(
+                    new MemberListRequest(),
+                    deadline: NodeClient.Within(CallLimit),
+                    cancellationToken: heal
+                )
+            ).Members;
+            var next = members.FirstOrDefault(m => m.Name == to)
+                ?? members.First(m =>
+                    m.Name != leader.Name && !m.IsLearner && nodes.Any(n => n.Name == m.Name && n.IsRunning)
+                );
+            await client.Maintenance.MoveLeaderAsync(
+                new MoveLeaderRequest { TargetID = next.ID },
+                deadline: NodeClient.Within(CallLimit),
+                cancellationToken: heal
+            );
             world.Counts.Add("leader moved", 1);
             world.Mark("leader moved", leader.Name, from);
         }
@@ -115,7 +161,10 @@ internal static class AdminFaults
         foreach (var (node, client) in world.Cluster.Nodes.Zip(world.Cluster.Clients))
         {
             if (!node.IsRunning)
+            {
                 continue;
+            }
+
             try
             {
                 await call(client);

@@ -20,15 +20,28 @@ internal static class LinkFaults
         var node = world.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         var stalled = new LinkRule { Stalled = true };
-        using (fault.Amount == 0 ? world.Network.Impose(stalled, n => n != node, n => n == node) : world.Network.Impose(stalled, n => n == node, n => n != node))
+        using (
+            fault.Amount == 0
+                ? world.Network.Impose(stalled, n => n != node, n => n == node)
+                : world.Network.Impose(stalled, n => n == node, n => n != node)
+        )
+        {
             await World.LastAsync(fault, heal);
+        }
+
         world.Counts.Add("one-way cut", 1);
         world.Mark(fault.Amount == 0 ? "deaf" : "mute", node.Name, from);
     }
 
     /// <summary>Delays everything that the nodes send and receive, by the amount in ms.</summary>
     public static Task DelayAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        ImposeAsync(world, fault, new LinkRule { Delay = TimeSpan.FromMilliseconds(fault.Amount) }, $"delay {fault.Amount} ms", heal);
+        ImposeAsync(
+            world,
+            fault,
+            new LinkRule { Delay = TimeSpan.FromMilliseconds(fault.Amount) },
+            $"delay {fault.Amount} ms",
+            heal
+        );
 
     /// <summary>Limits the bandwidth of the nodes' connections to the amount in bytes a second.</summary>
     public static Task ThrottleAsync(World world, PlannedFault fault, CancellationToken heal) =>
@@ -55,43 +68,94 @@ internal static class LinkFaults
         var node = world.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         var share = $"{fault.Amount / 100.0:F2}";
-        string[][] rules = [.. ((string[])["--dport", "--sport"]).Select(side => (string[])
-            ["INPUT", "-i", "lo", "-p", "tcp", side, $"{node.Ports.Peer}", "-m", "statistic", "--mode", "random", "--probability", share, "-j", "DROP"])];
+        string[][] rules =
+        [
+            .. ((string[])["--dport", "--sport"]).Select(side =>
+                (string[])
+                    [
+                        "INPUT",
+                        "-i",
+                        "lo",
+                        "-p",
+                        "tcp",
+                        side,
+                        $"{node.Ports.Peer}",
+                        "-m",
+                        "statistic",
+                        "--mode",
+                        "random",
+                        "--probability",
+                        share,
+                        "-j",
+                        "DROP",
+                    ]
+            ),
+        ];
         foreach (var rule in rules)
+        {
             await IptablesAsync(["-A", .. rule]);
+        }
+
         await World.LastAsync(fault, heal);
-        world.Counts.Add("packets lost", LostPackets(await IptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), node.Ports.Peer));
+        world.Counts.Add(
+            "packets lost",
+            LostPackets(await IptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), node.Ports.Peer)
+        );
         foreach (var rule in rules)
+        {
             await IptablesAsync(["-D", .. rule]);
+        }
+
         world.Mark($"packets lost {fault.Amount} %", node.Name, from);
     }
 
-    private static async Task CutAsync(World world, PlannedFault fault, IReadOnlyList<NodeProcess> inside, CancellationToken heal)
+    private static async Task CutAsync(
+        World world,
+        PlannedFault fault,
+        IReadOnlyList<NodeProcess> inside,
+        CancellationToken heal
+    )
     {
         var from = HistoryRecorder.Now;
         var refused = new LinkRule { Refused = true };
         using (world.Network.Impose(refused, inside.Contains, n => !inside.Contains(n)))
+        {
             await World.LastAsync(fault, heal);
+        }
+
         world.Counts.Add("partition", 1);
         world.Mark("partition", string.Join(' ', inside), from);
     }
 
-    private static async Task ImposeAsync(World world, PlannedFault fault, LinkRule rule, string what, CancellationToken heal)
+    private static async Task ImposeAsync(
+        World world,
+        PlannedFault fault,
+        LinkRule rule,
+        string what,
+        CancellationToken heal
+    )
     {
         var nodes = world.Find(fault.Target);
         var from = HistoryRecorder.Now;
         using (world.Network.Impose(rule, nodes.Contains, _ => true))
         using (world.Network.Impose(rule, n => !nodes.Contains(n), nodes.Contains))
+        {
             await World.LastAsync(fault, heal);
+        }
+
         world.Mark(what, string.Join(' ', nodes), from);
     }
 
     private static async Task<string> IptablesAsync(string[] arguments)
     {
         var result = await Programs.RunAsync("iptables", ["-w", .. arguments]);
-        return result.ExitCode == 0 ? result.Output : throw new InvalidOperationException($"iptables {string.Join(' ', arguments)}: {result}");
+        return result.ExitCode == 0
+            ? result.Output
+            : throw new InvalidOperationException($"iptables {string.Join(' ', arguments)}: {result}");
     }
 
     private static long LostPackets(string list, int port) =>
-        list.Split('\n').Where(l => l.Contains($"pt:{port} ", StringComparison.Ordinal)).Sum(l => long.Parse(l.Split(' ', StringSplitOptions.RemoveEmptyEntries)[0]));
+        list.Split('\n')
+            .Where(l => l.Contains($"pt:{port} ", StringComparison.Ordinal))
+            .Sum(l => long.Parse(l.Split(' ', StringSplitOptions.RemoveEmptyEntries)[0]));
 }

@@ -37,7 +37,10 @@ internal static class NodeFaults
 
         await World.LastAsync(fault, heal);
         foreach (var node in nodes)
+        {
             node.Resume();
+        }
+
         world.Release(nodes);
         world.Mark("SIGSTOP", string.Join(' ', nodes), from);
     }
@@ -48,14 +51,24 @@ internal static class NodeFaults
         foreach (var name in world.Find(fault.Target).Select(n => n.Name))
         {
             if (heal.IsCancellationRequested)
+            {
                 return;
+            }
+
             if (world.Take(name) is not [var node])
+            {
                 continue;
+            }
+
             var from = HistoryRecorder.Now;
             var code = await node.StopAsync(StopLimit);
-            // A process that gets the signal before its first log line has no handler for it yet, so the signal kills it.
+            // A process that gets the signal before its first log line has no handler for it yet, so the signal kills
+            // it.
             if (code != 0 && !(code == 128 + Signals.Terminate && node.LogSinceStart.Length == 0))
+            {
                 world.Violate($"{node} was asked to end and did so with exit code {code}\n{node.LogTail}");
+            }
+
             world.Counts.Add("restart in order", 1);
             world.Release([node]);
             await ServesAsync(world, node, heal);
@@ -64,14 +77,21 @@ internal static class NodeFaults
     }
 
     /// <summary>
-    /// Shifts the wall clock of the plan's clock node by the amount in seconds, and back. If the target is the leader, makes this node lead first.
+    /// Shifts the wall clock of the plan's clock node by the amount in seconds, and back. If the target is the leader,
+    /// makes this node lead first.
     /// </summary>
     public static async Task ShiftClockAsync(World world, PlannedFault fault, CancellationToken heal)
     {
         if (world.Cluster.Nodes.FirstOrDefault(n => File.Exists(ClockFile(n))) is not { } node)
+        {
             return;
+        }
+
         if (fault.Target == "leader" && world.Find("leader")[0] != node)
+        {
             await AdminFaults.MoveLeaderAsync(world, node.Name, heal);
+        }
+
         var from = HistoryRecorder.Now;
         Set(node, fault.Amount);
         world.Counts.Add("wall clock shifted", 1);
@@ -81,19 +101,26 @@ internal static class NodeFaults
     }
 
     /// <summary>
-    /// The command through which a node starts with a wall clock that can be shifted. Its monotonic clock, and so its timers, stay as they are.
+    /// The command through which a node starts with a wall clock that can be shifted. Its monotonic clock, and so its
+    /// timers, stay as they are.
     /// </summary>
     public static IReadOnlyList<string> ClockWrapper(NodeProcess node)
     {
         Set(node, 0);
         return
         [
-            "env", $"LD_PRELOAD={Tools.FakeTime}", $"FAKETIME_TIMESTAMP_FILE={ClockFile(node)}", "FAKETIME_CACHE_DURATION=1", "FAKETIME_DONT_FAKE_MONOTONIC=1",
-            "FAKETIME_DONT_RESET=1", "NO_FAKE_STAT=1",
+            "env",
+            $"LD_PRELOAD={Tools.FakeTime}",
+            $"FAKETIME_TIMESTAMP_FILE={ClockFile(node)}",
+            "FAKETIME_CACHE_DURATION=1",
+            "FAKETIME_DONT_FAKE_MONOTONIC=1",
+            "FAKETIME_DONT_RESET=1",
+            "NO_FAKE_STAT=1",
         ];
     }
 
-    private static void Set(NodeProcess node, int seconds) => File.WriteAllText(ClockFile(node), $"{seconds:+0;-0;+0}\n");
+    private static void Set(NodeProcess node, int seconds) =>
+        File.WriteAllText(ClockFile(node), $"{seconds:+0;-0;+0}\n");
 
     private static string ClockFile(NodeProcess node) => node.LogFile + ".clock";
 
