@@ -164,6 +164,10 @@ internal static class EtcdErrors
 
             // The gRPC library throws this when it reads a malformed frame. This store never throws it.
             InvalidDataException { Source: "Grpc.AspNetCore.Server" } => BadFrame,
+
+            // The gRPC library throws this on a write to a call that its client has cancelled.
+            InvalidOperationException { Source: "Grpc.AspNetCore.Server" }
+                when context.CancellationToken.IsCancellationRequested => Cancelled(context),
             _ => null,
         };
 
