@@ -148,7 +148,7 @@ public sealed class PaxosStoreWatch : IAsyncDisposable
                 _spec = _spec with { StartRevision = Revision + 1 };
                 _asked = false;
                 return true;
-            case FacadeFailure { Code: KvErrorCode.Overloaded or KvErrorCode.Stopped } or null:
+            case FacadeFailure { Code: KvErrorCode.Overloaded or KvErrorCode.Stopped or KvErrorCode.NotReady } or null:
                 Abandon(suspect: true);
                 return false;
             case FacadeFailure f:

@@ -148,7 +148,7 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
         var full = Context.GetChildren().Count() >= MaxWatches;
         if (!_store.HasState)
         {
-            subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.NoLeader));
+            subscriber.Tell(new FacadeFailure(request.Id, KvErrorCode.NotReady));
         }
         else if (full)
         {

@@ -139,12 +139,25 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>Waits until the condition holds.</summary>
     public async Task EventuallyAsync(string what, Func<bool> holds)
     {
-        for (var watch = Stopwatch.StartNew(); !holds(); await Task.Delay(20, End))
+        for (var watch = Stopwatch.StartNew(); !Holds(holds); await Task.Delay(20, End))
         {
             if (watch.Elapsed > MaxWait)
             {
                 throw TooLong($"did not come about: {what}");
             }
+        }
+    }
+
+    /// <summary>A condition on the state of a node does not hold while that node is starting.</summary>
+    internal static bool Holds(Func<bool> condition)
+    {
+        try
+        {
+            return condition();
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.NotReady)
+        {
+            return false;
         }
     }
 

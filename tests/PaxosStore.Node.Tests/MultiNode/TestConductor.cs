@@ -114,7 +114,7 @@ public sealed class TestConductor : IAsyncDisposable
     public async Task EventuallyAsync(string what, Func<bool> holds)
     {
         var watch = Stopwatch.StartNew();
-        while (!holds())
+        while (!Fleet.Holds(holds))
         {
             if (watch.Elapsed > TimeSpan.FromSeconds(30))
             {

@@ -159,7 +159,7 @@ internal static class AuthMatrix
         );
         yield return Row("deletes", RootWrites, Txn([Expect.Delete("k/", "l")]));
         yield return Row("nested, writes", Writes, Txn([Nested([Expect.Put("k/1")])]));
-        yield return Row("nested, reads", RootWrites, Txn([Nested([Expect.Range("x")])]));
+        yield return Row("nested, reads", RootReads, Txn([Nested([Expect.Range("x")])]));
         yield return Row("nested, writes in the branch not taken", RootWrites, Txn([Nested([], [Expect.Put("x")])]));
         yield return Row(
             "nested in the branch not taken",
@@ -192,7 +192,7 @@ internal static class AuthMatrix
         );
         yield return Row(
             "nested, compares",
-            RootWrites,
+            RootReads,
             Txn([new RequestOp { RequestTxn = new TxnRequest { Compare = { new Compare { Key = Bytes("x") } } } }])
         );
 
