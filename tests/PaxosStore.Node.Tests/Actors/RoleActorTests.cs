@@ -132,7 +132,11 @@ public sealed class RoleActorTests : PatientTestKit
             far + 999
         );
         Sys.ActorSelection(supervisor.Path / "learner").Tell(TestNode.From(_node, garbage));
-        Assert.Contains("unexpected error", await reason.WaitAsync(TimeSpan.FromSeconds(10)), StringComparison.Ordinal);
+        Assert.Contains(
+            "paxosctl log export",
+            await reason.WaitAsync(TimeSpan.FromSeconds(10)),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
