@@ -4,8 +4,8 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The memory of the cluster: promises, votes and chosen values. A promise or a vote leaves the node only once its
-/// record is on disk.
+/// The Paxos acceptor. It stores promises, votes and chosen values, and sends a promise or a vote only after its
+/// journal record is durable.
 /// </summary>
 public sealed class Acceptor
 {
@@ -17,17 +17,17 @@ public sealed class Acceptor
     private readonly AcceptorLog _log;
     private readonly Admission _admission;
 
-    // Invariant: never decreases; every vote's ballot is ≤ it (or AcceptorLog.Decided).
+    // Invariant: never decreases. No vote has a higher ballot, except AcceptorLog.Decided.
     private Ballot _promised;
 
     private Slot _chosenRecorded;
 
-    // Highest slot that this node's proposer asked the others to vote for while the disk here was behind.
+    // The highest slot that the local proposer proposed while the disk was behind.
     private Slot _proposed;
 
-    // The clock of the newest leader that this node has heard of. That leader began with the highest log time that a
-    // quorum knew, so its clock replaces what an older leader told. If a crash made the quorum forget the older time, a
-    // later leader that continued from it would shorten all key leases renewed since.
+    // The log time last reported by the newest known leader. It replaces an older leader's time even if it is lower,
+    // which happens when a quorum lost the older time in a crash. A later leader that resumed from the older time would
+    // shorten every key lease renewed since the crash.
     private (Ballot Leader, TimeSpan Time) _told;
 
     private Ballot _leaderRelayed;
@@ -38,19 +38,19 @@ public sealed class Acceptor
     /// the first step.
     /// </summary>
     /// <param name="self">This node.</param>
-    /// <param name="start">The beginning of the log, unless the journal holds another.</param>
-    /// <param name="options">Timing and bounds.</param>
-    /// <param name="incarnation">Drawn when the journal was made.</param>
+    /// <param name="start">The log base to use if the journal contains none.</param>
+    /// <param name="options">The timeouts and limits.</param>
+    /// <param name="incarnation">A random number generated when the journal was created.</param>
     /// <param name="forgetful">
-    /// True when the journal has lost records: the node takes part only after all others have told it what it must
-    /// know.
+    /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their
+    /// state.
     /// </param>
     /// <param name="joinedAt">
-    /// Version of the configuration in <paramref name="start"/> if a member told it; null for a founder. A node that
-    /// joined is never admitted merely because it knows no other voter.
+    /// The configuration version at which this node joined, or null for a founder. A node that joined is never admitted
+    /// just because it knows no other voter.
     /// </param>
     /// <param name="nonce">
-    /// Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.
+    /// A random number generated at each start, used to ignore replies meant for an earlier run.
     /// </param>
     public Acceptor(
         NodeId self,
@@ -91,36 +91,34 @@ public sealed class Acceptor
         _log = new AcceptorLog(start, options, rules);
     }
 
-    /// <summary>The acceptor takes part in no ballot below this one.</summary>
+    /// <summary>Gets the highest promised ballot. The acceptor rejects lower ballots.</summary>
     public Ballot Promised => _promised;
 
-    /// <summary>All slots ≤ it are chosen and held here.</summary>
+    /// <summary>Gets the slot through which all values are chosen and stored locally.</summary>
     public Slot Chosen => _log.Chosen;
 
-    /// <summary>Highest slot voted in.</summary>
+    /// <summary>Gets the highest slot that has a vote.</summary>
     public Slot Last => _log.Last;
 
-    /// <summary>The log up to and including this slot is cut.</summary>
+    /// <summary>Gets the last truncated slot.</summary>
     public Slot Base => _log.Base;
 
     /// <summary>Whether the node may vote; see <see cref="Hello"/>.</summary>
     public bool Admitted => _admission.Admitted;
 
-    /// <summary>Whether the record of the admission is in the journal, or on its way there.</summary>
+    /// <summary>Whether the admission record is in the journal or queued for it.</summary>
     internal bool IsAdmissionRecorded => _admission.Recorded;
 
-    /// <summary>
-    /// The configurations that govern the slots after <see cref="Chosen"/>, as far as the log up to it decides them.
-    /// </summary>
+    /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<Governing> Configurations => _log.Configurations;
 
-    /// <summary>The log time as far as this node knows. A leader that gets its promise continues from it.</summary>
+    /// <summary>Gets the latest known log time. Promises report it so that a new leader can resume from it.</summary>
     public TimeSpan LogTime => _told.Time > _log.LogTime ? _told.Time : _log.LogTime;
 
     /// <summary>Replays the records of the journal, in the order written.</summary>
     public void Recover(IReadOnlyList<JournalRecord> records)
     {
-        // The last base comes first: votes for slots that were cut later then need no room.
+        // Apply the last base first, so that votes for truncated slots take no memory.
         for (var i = records.Count - 1; i >= 0; i--)
         {
             if (records[i] is not BaseRecord last)
@@ -186,10 +184,9 @@ public sealed class Acceptor
     }
 
     /// <summary>
-    /// The messages that the node's learner must get after a start, in order, when it holds the state up to
-    /// <paramref name="learned"/>.
+    /// Returns, in order, the messages to replay to a learner that starts with the state at <paramref name="learned"/>.
     /// </summary>
-    /// <exception cref="InvariantViolationException">The journal lacks what it says is chosen.</exception>
+    /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public IEnumerable<Message> RecoveredLog(Slot learned) => _log.After(learned);
 
     /// <summary>Handles one input and returns all its effects.</summary>
@@ -267,8 +264,8 @@ public sealed class Acceptor
     }
 
     /// <summary>
-    /// Whether a message, even one from an unknown node, shows that the cluster has changed its members without this
-    /// founder, which may have lost its journal.
+    /// Returns whether a message, even from an unknown node, shows that this founder missed a membership change and may
+    /// therefore have lost its journal.
     /// </summary>
     public bool ShowsMissedHistory(NodeId from, Message message) =>
         message is Probe or Prepare or Accept or Confirm
@@ -277,9 +274,9 @@ public sealed class Acceptor
         && _admission.HasMissedHistory(_log.HasUndecidedChange);
 
     /// <summary>
-    /// Whether to drop a message while the disk is behind, because its answer would have to wait. The sender repeats
-    /// it. The acceptor notes how far its own proposer has proposed: others may vote for those slots, and a node that
-    /// comes back and has forgotten its votes must hear of them.
+    /// Returns whether to drop a message because the disk is behind and the reply would wait for it. The sender
+    /// retries. Also records the highest slot that the local proposer proposed: other nodes may vote in those slots, so
+    /// they must be reported to a node that has lost its votes.
     /// </summary>
     internal bool DropsWhileBehind(NodeId from, Message message)
     {
@@ -296,7 +293,7 @@ public sealed class Acceptor
         };
     }
 
-    /// <summary>Time passes: a node that may not vote yet introduces itself.</summary>
+    /// <summary>Advances the timers. A node that is not admitted yet requests admission.</summary>
     public Effects Tick(TimeSpan now)
     {
         _effects.Clear();
@@ -342,7 +339,7 @@ public sealed class Acceptor
             return;
         }
 
-        // Raised in memory at once, so that no lower ballot gets in while the record is being written.
+        // Update memory immediately, so that lower ballots are rejected while the record is being written.
         _promised = ballot;
         if (_rules.PromiseIsRecorded)
         {
@@ -350,9 +347,7 @@ public sealed class Acceptor
         }
     }
 
-    // The log gets a new beginning.
-
-    /// <summary>A snapshot on this node's disk covers the log up to there.</summary>
+    /// <summary>Truncates the part of the log that a local snapshot covers.</summary>
     private void OnTruncate(LogBase cut)
     {
         if (cut.Through <= _log.Base || !_rules.MayTruncate(cut.Through, _log.Chosen))
@@ -364,7 +359,7 @@ public sealed class Acceptor
         RecordBase(cut);
     }
 
-    /// <summary>A snapshot replaces a part of the log that is missing here.</summary>
+    /// <summary>Moves the log base to a snapshot that is ahead of the local log.</summary>
     private void OnInstalled(LogBase installed)
     {
         if (installed.Through <= _log.Chosen)
@@ -378,8 +373,8 @@ public sealed class Acceptor
 
     private void RecordBase(LogBase cut)
     {
-        // The record of the admission stands on both sides of the base. A crash, or a journal that writes in portions,
-        // may separate the three records; one of the two then survives the deletion of what the base replaces.
+        // Write the admission record both before and after the base. A crash or a split write may separate the three
+        // records, and one copy must survive when the records before the base are deleted.
         _chosenRecorded = _log.Chosen;
         if (_admission.Recorded)
         {
@@ -395,8 +390,8 @@ public sealed class Acceptor
 
     private void OnPrepare(NodeId from, Prepare m)
     {
-        // A node that is too far behind even for the report would be a bad leader. It gets help to catch up first,
-        // since it may know of no leader.
+        // Reject a proposer that is too far behind to be sent all missing votes. Send it entries to catch up, because
+        // it may not know a leader to ask.
         var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Base);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promised))
         {
@@ -458,7 +453,8 @@ public sealed class Acceptor
             return;
         }
 
-        // A late message of a ballot that lost contradicts what is chosen, so it gets no vote. Silence is always safe.
+        // Ignore a delayed message from a superseded ballot that contradicts a chosen value. Not replying is always
+        // safe.
         if (ContradictsChosen(m))
         {
             return;
@@ -473,8 +469,8 @@ public sealed class Acceptor
             slot = slot.Next;
         }
 
-        // The record of a vote carries the promise. Where all slots are chosen already there is no new vote, and the
-        // promise needs a record of its own.
+        // A vote record implies the promise. If all slots were already chosen, there is no new vote, so the promise
+        // needs its own record.
         if (_promised > before && _effects.Records.Count == 0 && _rules.VoteIsRecorded)
         {
             _effects.Records.Add(new PromiseRecord(_promised));
@@ -497,7 +493,9 @@ public sealed class Acceptor
         RelayLeader(m.Ballot, now);
     }
 
-    /// <summary>A learner needs two votes: that of the leader's node and that of the acceptor beside it.</summary>
+    /// <summary>
+    /// Sends a vote to the learners that count it. Each needs the leader's vote and its own node's vote.
+    /// </summary>
     private void TellLearners(NodeId leader, Accepted accepted, List<Outgoing> outbox)
     {
         if (leader != _self)
@@ -534,8 +532,8 @@ public sealed class Acceptor
 
     private void Vote(Slot slot, Ballot ballot, Value value)
     {
-        // The slot is chosen and cut. A leader that still asks for a vote there has adopted the chosen value, and no
-        // promise of this node covers the slot any more.
+        // The slot is chosen and truncated. A leader that still proposes for it has adopted the chosen value, and this
+        // node's promises no longer cover the slot.
         if (slot <= _log.Base)
         {
             return;
@@ -596,7 +594,8 @@ public sealed class Acceptor
         }
         else if (HasLeft(from, first, governing))
         {
-            // The node holds all slots that it could vote in. It may go once this disk has recorded them as chosen.
+            // The removed node has every slot that it could vote in. It may leave once those slots are durably recorded
+            // as chosen here.
             RecordChosen();
             _effects.AfterDurable.Add(
                 new Outgoing(from, Role.Learner, new NotMember(governing[^1].Configuration.Version))
@@ -612,8 +611,7 @@ public sealed class Acceptor
         first >= governing[0].From && !governing.Nodes().Contains(node);
 
     /// <summary>
-    /// Repeats votes that this node's learner may have dropped because they lay beyond its window, as far as they are
-    /// of one ballot.
+    /// Resends consecutive votes of one ballot to the local learner, which drops votes beyond its window.
     /// </summary>
     private void RepeatVotes(Slot from)
     {
@@ -663,7 +661,7 @@ public sealed class Acceptor
         }
     }
 
-    /// <summary>Writes the watermark together with other records only: alone it is not worth a write.</summary>
+    /// <summary>Records the chosen watermark. It normally accompanies other records, to avoid an extra write.</summary>
     private void RecordChosen()
     {
         if (_log.Chosen <= _chosenRecorded)
@@ -676,7 +674,7 @@ public sealed class Acceptor
     }
 
     /// <summary>
-    /// Tells this node's proposer that a leader is alive, but not for every message of a busy leader.
+    /// Notifies the local proposer of a live leader, at most twice per heartbeat interval and ballot.
     /// </summary>
     private void RelayLeader(Ballot ballot, TimeSpan now)
     {

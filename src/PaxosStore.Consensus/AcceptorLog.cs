@@ -4,12 +4,12 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// What an acceptor holds of the log: votes and chosen values after a base, and the configurations that govern them.
+/// The acceptor's in-memory log: the votes and chosen values after the base, and their configurations.
 /// </summary>
 internal sealed class AcceptorLog
 {
     /// <summary>
-    /// Ballot of a value known to be chosen. It is above every other ballot, since none can change the value any more.
+    /// The ballot that marks a value as chosen. It is higher than any real ballot, so no vote replaces the value.
     /// </summary>
     public static readonly Ballot Decided = new(long.MaxValue, new NodeId(ulong.MaxValue));
 
@@ -29,28 +29,26 @@ internal sealed class AcceptorLog
     }
 
     /// <summary>
-    /// A snapshot on this node's disk replaces the slots up to it. Invariant: ≤ <see cref="Chosen"/>.
+    /// Gets the last truncated slot, which a local snapshot covers. Never exceeds <see cref="Chosen"/>.
     /// </summary>
     public Slot Base { get; private set; }
 
-    /// <summary>All slots ≤ it are chosen and held here. Invariant: never decreases.</summary>
+    /// <summary>Gets the slot through which all values are chosen and stored locally. Never decreases.</summary>
     public Slot Chosen { get; private set; }
 
-    /// <summary>Highest slot voted in.</summary>
+    /// <summary>Gets the highest slot that has a vote.</summary>
     public Slot Last => _votes.Last;
 
-    /// <summary>Highest log time of any value held here, ever. Invariant: never decreases.</summary>
+    /// <summary>Gets the highest log time of any value stored so far. Never decreases.</summary>
     public TimeSpan LogTime { get; private set; }
 
-    /// <summary>
-    /// The configurations that govern the slots after <see cref="Chosen"/>, as far as the log up to it decides them.
-    /// </summary>
+    /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<Governing> Configurations => _configurations.From(Chosen.Next);
 
     /// <summary>The newest configuration known to be chosen.</summary>
     public Configuration Newest => _configurations.Newest;
 
-    /// <summary>Whether a change of the members was accepted here that is not known to be chosen.</summary>
+    /// <summary>Whether the log contains a membership change that is not yet known to be chosen.</summary>
     public bool HasUndecidedChange => _votes.HasChangeAfter(Chosen);
 
     public bool TryGet(Slot slot, out Ballot ballot, out Value value) => _votes.TryGet(slot, out ballot, out value);
@@ -66,7 +64,7 @@ internal sealed class AcceptorLog
         }
     }
 
-    /// <summary>Replaces the log up to the slot of <paramref name="start"/>; later votes stay.</summary>
+    /// <summary>Truncates the log through the slot of <paramref name="start"/> and keeps later votes.</summary>
     public void Rebase(LogBase start)
     {
         if (start.Through < Base)
@@ -90,7 +88,7 @@ internal sealed class AcceptorLog
         _configurations = new ConfigurationHistory(start.Configurations);
     }
 
-    /// <summary>Notes that all slots ≤ <paramref name="chosen"/> are chosen.</summary>
+    /// <summary>Marks all slots through <paramref name="chosen"/> as chosen.</summary>
     public void MoveChosen(Slot chosen)
     {
         for (var slot = Chosen.Next; slot <= chosen; slot = slot.Next)
@@ -105,20 +103,21 @@ internal sealed class AcceptorLog
         _configurations.ForgetBefore(Chosen.Next);
     }
 
-    /// <summary>The values of consecutive slots, as many as fit a message.</summary>
+    /// <summary>Returns as many values of consecutive slots as fit in one message.</summary>
     public ImmutableArray<Value> Values(Slot from, Slot last) => Values(from, last, _ => true);
 
     /// <summary>
-    /// The votes of one ballot in consecutive slots, as many as fit a message and a learner's window.
+    /// Returns as many consecutive votes of one ballot as fit in one message and the learner's window.
     /// </summary>
     public ImmutableArray<Value> Votes(Slot from, Ballot ballot) =>
         Values(from, from + (_options.LearnerWindow - 1), held => held == ballot);
 
     /// <summary>
-    /// The messages that the node's learner gets after a start, in order. If all snapshots of this node are damaged,
-    /// the log begins after the learner's state: the learner then hears how far the log reaches, and fetches.
+    /// Returns, in order, the messages to replay to the learner at startup. If all local snapshots are damaged, the log
+    /// starts after the learner's state. The learner then receives only the chosen watermark and fetches the state from
+    /// a peer.
     /// </summary>
-    /// <exception cref="InvariantViolationException">The journal lacks what it says is chosen.</exception>
+    /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public IEnumerable<Message> After(Slot learned)
     {
         if (learned < Base)

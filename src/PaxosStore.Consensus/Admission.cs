@@ -3,33 +3,33 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Keeps a node from voting under an identity whose journal was lost. A node introduces itself with an incarnation,
-/// drawn when its journal was made. Each other node records the first incarnation that it hears, and answers with that
-/// one.
+/// Decides when a node may start to vote, so that it never votes under an identity whose journal was lost. The node
+/// sends a <c>Hello</c> with its incarnation, a random number generated when its journal was created. Each peer records
+/// the first incarnation that it receives for a node ID and always replies with that one.
 /// <para>
-/// A founder may vote once so many other founders know it that any two groups of that size share a node that kept its
-/// journal. Had the founder ever voted under another incarnation, that node would say so.
+/// A founder (a voter of the first configuration) needs replies from enough other founders that any two such groups
+/// share a node with an intact journal. That node would report any earlier incarnation that has voted.
 /// </para>
 /// <para>
-/// An added node may vote once a majority of the voters of the newest configuration that it knows vouch that it never
-/// had a vote. A voter vouches only while it knows no newer configuration and has accepted none. Had the node got a
-/// vote later, a quorum of those voters would have accepted the change after this configuration before the node could
-/// vote in its earlier life, and any majority includes one of that quorum.
+/// A node added later needs a majority of the voters of its newest known configuration to vouch that it has never been
+/// a voter. A voter vouches only if it has neither learned nor accepted a newer configuration. If an earlier
+/// incarnation had been promoted, a quorum of those voters would have accepted a newer configuration, and every
+/// majority overlaps that quorum.
 /// </para>
 /// <para>
-/// A node that kept its identity but lost records (damage) needs the answers of all other voters: they tell what it
-/// must learn and promise before it votes. One of them knows of whatever was decided with its lost votes, also of the
-/// next configuration. A node that still holds a promise which this one forgot is itself among them.
+/// A node that kept its identity but lost journal records needs replies from all other voters. The replies state what
+/// it must learn and promise before it votes. Every value chosen with a lost vote, including the next configuration, is
+/// known to one of those voters. Any proposer that holds a lost promise is also among them.
 /// </para>
 /// <para>
-/// Such a node asks twice, for a leader may still count a vote that was lost. That leader's acceptor got the proposal
-/// before the vote was given, so before it answers the first question. If it holds the value or has put it off, its
-/// answer covers the slot. If it has refused the value, the leader hears of that before any vote that is given after
-/// the first answers; earlier votes are reported in the second answers.
+/// Such a node asks in two rounds, because a leader may still count a lost vote. The leader's acceptor received the
+/// proposal before that vote was cast, and therefore before the first round. If it accepted the value, or dropped it
+/// because its disk was behind, its reply covers the slot. If it rejected the value, the leader sees the rejection
+/// before any vote cast after the first round, and the second round reports all earlier votes.
 /// </para>
 /// <para>
-/// Where the node itself led, learners may count a vote that it lost. So with the second question the others promise
-/// that no ballot up to then gets a vote any more.
+/// If the node was the leader, learners may still count one of its lost votes. In the second round the peers therefore
+/// promise to reject all of its earlier ballots.
 /// </para>
 /// </summary>
 internal sealed class Admission(
@@ -43,25 +43,25 @@ internal sealed class Admission(
     SafetyRules rules
 )
 {
-    // Election time-outs that a founder which missed changes waits for another founder to remember it. The other one
-    // may be cut off for a while.
+    // The number of election timeouts that a founder waits to be recognized after it missed a membership change. The
+    // founder that can recognize it may be temporarily unreachable.
     private const int TimeoutInElections = 10;
 
     // Invariant: an entry never changes.
     private readonly SortedDictionary<NodeId, MetRecord> _met = [];
 
-    // The nodes that answered the current question, and the version of the configuration that each vouched for.
+    // The peers that replied in the current round, and the configuration version that each vouched for.
     private readonly Dictionary<NodeId, long> _welcomes = [];
 
-    // The nodes that answered the first question.
+    // The peers that replied in the first round.
     private readonly HashSet<NodeId> _answered = [];
 
-    // Another founder has known this node since the cluster was founded, and has promised a ballot, so it has kept its
-    // journal.
+    // Whether another founder recognizes this node from the first configuration and has an intact journal, which it
+    // shows by having promised a ballot.
     private bool _remembered;
 
-    // When this founder began to listen for members that came later, whether it has listened long enough, and when it
-    // first heard one.
+    // When this founder started to listen for an existing cluster, whether that period has ended, and when it first
+    // received a message from a member that is not a founder.
     private TimeSpan? _listenedSince;
     private bool _listened = listening <= TimeSpan.Zero;
     private TimeSpan? _missedSince;
@@ -72,10 +72,10 @@ internal sealed class Admission(
 
     public bool Admitted { get; private set; }
 
-    /// <summary>The journal has been given the record of the admission.</summary>
+    /// <summary>Whether the admission record is in the journal or queued for it.</summary>
     public bool Recorded { get; private set; }
 
-    /// <summary>Highest promise that the answers report.</summary>
+    /// <summary>Gets the highest promise reported by any peer.</summary>
     public Ballot Promised { get; private set; }
 
     public ImmutableArray<MetRecord> Met => [.. _met.Values];
@@ -85,8 +85,8 @@ internal sealed class Admission(
     public void Admit() => Admitted = Recorded = true;
 
     /// <summary>
-    /// The node takes part only once the record is on disk. A leader counts on the nodes that answer it: if one of them
-    /// came back as a stranger, the others might lack the quorum to decide what it needs to be admitted.
+    /// Queues the admission record. The node participates only after the record is durable. A leader relies on the
+    /// nodes that reply to it, and if one restarted unadmitted, the others might lack the quorum to admit it again.
     /// </summary>
     public void Record(Effects effects)
     {
@@ -95,7 +95,7 @@ internal sealed class Admission(
         effects.AfterDurable.Add(new Outgoing(self, Role.Acceptor, new AdmissionDurable()));
     }
 
-    /// <summary>Introduces the node until it is admitted.</summary>
+    /// <summary>Sends a <c>Hello</c> to the other voters periodically until the node is admitted.</summary>
     public void Tick(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
     {
         _listenedSince ??= now;
@@ -115,10 +115,10 @@ internal sealed class Admission(
         }
     }
 
-    /// <summary>Identifies the current question; the answers repeat it.</summary>
+    /// <summary>Identifies the current round. Replies echo it.</summary>
     private ulong Nonce => unchecked(nonce + (_round << 32));
 
-    /// <summary>A node that lost records asks a second time, once all others have answered the first.</summary>
+    /// <summary>Starts the second round for a node that lost records, once all other voters have replied.</summary>
     public void AskAgain(ImmutableArray<Governing> governing)
     {
         var voters = governing.Voters();
@@ -139,7 +139,7 @@ internal sealed class Admission(
         _helloAt = TimeSpan.MinValue;
     }
 
-    /// <summary>Whether the node knows all that it needs to vote.</summary>
+    /// <summary>Returns whether the node meets the conditions for admission.</summary>
     public bool MayAdmit(ImmutableArray<Governing> governing, Slot chosen)
     {
         if (Recorded)
@@ -166,8 +166,8 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// Whether a changed cluster knows this node as a voter although it was no founder, or as the only voter. The node
-    /// must then have been admitted before, and does not remember it.
+    /// Returns whether a later configuration lists this node as a voter that is not a founder, or as the only voter.
+    /// The node must then have been admitted before and lost the record.
     /// </summary>
     public bool HasLostItsVotes(ImmutableArray<Governing> governing) =>
         !Recorded
@@ -180,19 +180,16 @@ internal sealed class Admission(
     public bool WasFoundedWithout(NodeId other) => founders.Contains(self) && !founders.Contains(other);
 
     /// <summary>
-    /// Whether this founder may have lost its journal when it hears that a node which is no founder leads, or tries to:
-    /// the members have changed, and this node knows of no change. One that founded the cluster alone has lost its
-    /// journal, for no node is added without its vote. Others may only be late.
+    /// Returns whether this founder may have lost its journal, given that a non-founder is acting as a proposer
+    /// although this node knows of no membership change. For a sole founder the loss is certain, because no node can be
+    /// added without its vote. Any other founder may just have started late.
     /// </summary>
-    /// <param name="changeAccepted">
-    /// Whether a change of the members was accepted here that is not known to be chosen.
-    /// </param>
+    /// <param name="changeAccepted">Whether the log contains a membership change not yet known to be chosen.</param>
     public bool HasMissedHistory(bool changeAccepted) =>
         !forgetful && (founders is [_] ? !changeAccepted : !Recorded && !_remembered);
 
     /// <summary>
-    /// Notes that the cluster has changed without this founder. Returns true when this proves that the journal was
-    /// lost.
+    /// Records that this founder missed a membership change. Returns true if that proves the journal was lost.
     /// </summary>
     public bool NoteMissedHistory(TimeSpan now)
     {
@@ -201,14 +198,14 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// True after missed changes for as long as no other founder remembers this node. Founders that have left may have
-    /// lost their journals too. No quorum counts those any more, so they and this node could vouch for each other and
-    /// form a new cluster.
+    /// Whether this founder missed a membership change and no other founder has recognized it. Removed founders may
+    /// have lost their journals too, since no quorum depends on them. Without this check, they and this node could
+    /// vouch for each other and form a second cluster.
     /// </summary>
     private bool MayHaveForgotten => _missedSince is not null && !_remembered;
 
     /// <summary>
-    /// Whether this founder has waited so long to be remembered that it must count as one that lost its journal.
+    /// Returns whether this founder timed out waiting to be recognized, so its journal counts as lost.
     /// </summary>
     public bool HasWaitedInVain(TimeSpan now, TimeSpan electionTimeout) =>
         !Recorded && MayHaveForgotten && now - _missedSince >= TimeoutInElections * electionTimeout;
@@ -219,10 +216,10 @@ internal sealed class Admission(
     private IEnumerable<NodeId> VouchedFor(Func<long, bool> counts) =>
         _welcomes.Where(w => counts(w.Value)).Select(w => w.Key);
 
-    /// <summary>Another node introduces itself. The answer leaves once its record is durable.</summary>
-    /// <param name="changeAccepted">
-    /// Whether a change of the members was accepted here that is not known to be chosen.
-    /// </param>
+    /// <summary>
+    /// Handles a peer's admission request. The reply is sent after the peer's incarnation is durable.
+    /// </summary>
+    /// <param name="changeAccepted">Whether the log contains a membership change not yet known to be chosen.</param>
     public void OnHello(
         NodeId from,
         Hello m,
@@ -233,8 +230,8 @@ internal sealed class Admission(
         Effects effects
     )
     {
-        // A node without a vote may have forgotten whom it met. It may vouch only while the first cluster forms, and
-        // only after it has listened for an existing one.
+        // A node that is not admitted may have lost its records of peers. It may vouch only during cluster bootstrap,
+        // and only after it has listened for an existing cluster.
         if (!Admitted && (forgetful || m.Forgetful || !_listened || MayHaveForgotten))
         {
             return;
@@ -246,7 +243,7 @@ internal sealed class Admission(
         var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), forgetful);
         if (!_met.TryGetValue(from, out var known))
         {
-            // A member that lost records asks all others for what it forgot, even nodes that have never met it.
+            // A member that lost records needs a reply from every voter, even one that has no record of it.
             if (!vouches && !(isMember && m.Forgetful))
             {
                 return;

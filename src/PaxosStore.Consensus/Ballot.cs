@@ -1,22 +1,22 @@
 namespace PaxosStore.Consensus;
 
-/// <summary>Identity of a node, fixed for its life. Never re-used for a node that lost its journal.</summary>
-/// <param name="Value">Opaque, positive.</param>
+/// <summary>The permanent ID of a node. A node that loses its journal needs a new ID.</summary>
+/// <param name="Value">An opaque positive number.</param>
 public readonly record struct NodeId(ulong Value) : IComparable<NodeId>
 {
     /// <inheritdoc/>
     public int CompareTo(NodeId other) => Value.CompareTo(other.Value);
 
-    /// <summary>Order of ids.</summary>
+    /// <summary>Compares two IDs numerically.</summary>
     public static bool operator <(NodeId a, NodeId b) => a.Value < b.Value;
 
-    /// <summary>Order of ids.</summary>
+    /// <summary>Compares two IDs numerically.</summary>
     public static bool operator >(NodeId a, NodeId b) => a.Value > b.Value;
 
-    /// <summary>Order of ids.</summary>
+    /// <summary>Compares two IDs numerically.</summary>
     public static bool operator <=(NodeId a, NodeId b) => a.Value <= b.Value;
 
-    /// <summary>Order of ids.</summary>
+    /// <summary>Compares two IDs numerically.</summary>
     public static bool operator >=(NodeId a, NodeId b) => a.Value >= b.Value;
 
     /// <inheritdoc/>
@@ -24,44 +24,44 @@ public readonly record struct NodeId(ulong Value) : IComparable<NodeId>
 }
 
 /// <summary>
-/// One attempt of one node to lead. Ballots are totally ordered, and none is used for two attempts, not even across
-/// restarts (Lamport, "Paxos Made Simple" §2.2: proposal numbers of different proposers come from disjoint sets).
+/// Identifies one attempt by a node to become leader. Ballots are totally ordered and never reused, even across
+/// restarts (Lamport, "Paxos Made Simple" §2.2: proposers take their proposal numbers from disjoint sets).
 /// </summary>
 /// <param name="Round">Attempt counter; compared first.</param>
 /// <param name="Node">The attempting node; makes ballots of different nodes distinct.</param>
 public readonly record struct Ballot(long Round, NodeId Node) : IComparable<Ballot>
 {
-    /// <summary>Below every ballot a node can use.</summary>
+    /// <summary>A ballot lower than any that a node can use.</summary>
     public static readonly Ballot None;
 
     /// <inheritdoc/>
     public int CompareTo(Ballot other) =>
         Round != other.Round ? Round.CompareTo(other.Round) : Node.CompareTo(other.Node);
 
-    /// <summary>Strictly older attempt.</summary>
+    /// <summary>Returns whether the first ballot is lower than the second.</summary>
     public static bool operator <(Ballot a, Ballot b) => a.CompareTo(b) < 0;
 
-    /// <summary>Strictly newer attempt.</summary>
+    /// <summary>Returns whether the first ballot is higher than the second.</summary>
     public static bool operator >(Ballot a, Ballot b) => a.CompareTo(b) > 0;
 
-    /// <summary>Older or the same attempt.</summary>
+    /// <summary>Returns whether the first ballot is lower than or equal to the second.</summary>
     public static bool operator <=(Ballot a, Ballot b) => a.CompareTo(b) <= 0;
 
-    /// <summary>Newer or the same attempt.</summary>
+    /// <summary>Returns whether the first ballot is higher than or equal to the second.</summary>
     public static bool operator >=(Ballot a, Ballot b) => a.CompareTo(b) >= 0;
 
     /// <inheritdoc/>
     public override string ToString() => $"{Round}.{Node}";
 }
 
-/// <summary>A position in the log. The first slot is 1; 0 stands before it.</summary>
-/// <param name="Number">Position.</param>
+/// <summary>A position in the log.</summary>
+/// <param name="Number">The position, starting at 1.</param>
 public readonly record struct Slot(long Number) : IComparable<Slot>
 {
-    /// <summary>Before the first slot.</summary>
+    /// <summary>The position before the first slot.</summary>
     public static readonly Slot Zero;
 
-    /// <summary>After every slot.</summary>
+    /// <summary>The position after every slot.</summary>
     public static readonly Slot End = new(long.MaxValue);
 
     /// <summary>The slot after this one.</summary>
@@ -70,25 +70,25 @@ public readonly record struct Slot(long Number) : IComparable<Slot>
     /// <inheritdoc/>
     public int CompareTo(Slot other) => Number.CompareTo(other.Number);
 
-    /// <summary>The later of two.</summary>
+    /// <summary>Returns the later of two slots.</summary>
     public static Slot Max(Slot a, Slot b) => a.Number >= b.Number ? a : b;
 
-    /// <summary>The earlier of two.</summary>
+    /// <summary>Returns the earlier of two slots.</summary>
     public static Slot Min(Slot a, Slot b) => a.Number <= b.Number ? a : b;
 
-    /// <summary>Earlier.</summary>
+    /// <summary>Returns whether the first slot is before the second.</summary>
     public static bool operator <(Slot a, Slot b) => a.Number < b.Number;
 
-    /// <summary>Later.</summary>
+    /// <summary>Returns whether the first slot is after the second.</summary>
     public static bool operator >(Slot a, Slot b) => a.Number > b.Number;
 
-    /// <summary>Earlier or the same.</summary>
+    /// <summary>Returns whether the first slot is before or equal to the second.</summary>
     public static bool operator <=(Slot a, Slot b) => a.Number <= b.Number;
 
-    /// <summary>Later or the same.</summary>
+    /// <summary>Returns whether the first slot is after or equal to the second.</summary>
     public static bool operator >=(Slot a, Slot b) => a.Number >= b.Number;
 
-    /// <summary>The slot <paramref name="n"/> further on.</summary>
+    /// <summary>Returns the slot <paramref name="n"/> positions later.</summary>
     public static Slot operator +(Slot a, long n) => new(a.Number + n);
 
     /// <summary>The distance between two slots.</summary>

@@ -3,9 +3,9 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The commands of a leader that wait for their slot. A client that was just answered is likely to ask again at once,
-/// and a slot costs every node a flush whatever it carries. So the next slot waits a moment for as many commands as
-/// were just answered. A lone client never waits.
+/// Batches the commands that a leader has not proposed yet. Every slot costs each node a disk flush, and a client that
+/// has just received a reply often sends its next request immediately. The queue therefore waits briefly for as many
+/// commands as have just completed. A single client is never delayed.
 /// </summary>
 internal sealed class CommandQueue(PaxosOptions options)
 {
@@ -13,22 +13,20 @@ internal sealed class CommandQueue(PaxosOptions options)
     private readonly Queue<ReadOnlyMemory<byte>> _waiting = new();
     private int _bytes;
 
-    // The next batch is complete once so many commands wait, or at that time.
+    // The next batch is ready when the queue reaches this count or this deadline passes.
     private int _complete;
     private TimeSpan _completeAt;
 
     public int Count => _waiting.Count;
 
-    /// <summary>Whether enough commands wait to be proposed whatever is in flight.</summary>
+    /// <summary>Whether the batch is large enough to propose without waiting for the slots in flight.</summary>
     public bool HasFullBatch => _bytes >= options.BatchBytes;
 
-    /// <summary>
-    /// When the waiting commands stop waiting for others; null when none wait or no others are expected.
-    /// </summary>
+    /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
     public TimeSpan? GathersUntil(TimeSpan now) =>
         _waiting.Count > 0 && _waiting.Count < _complete && now < _completeAt ? _completeAt : null;
 
-    /// <summary>Takes all commands or none; returns false when the queue has no room for them.</summary>
+    /// <summary>Adds all of the commands, or adds none and returns false if they do not fit.</summary>
     public bool TryAdd(ImmutableArray<ReadOnlyMemory<byte>> commands)
     {
         var bytes = commands.Sum(c => c.Length);
@@ -49,14 +47,14 @@ internal sealed class CommandQueue(PaxosOptions options)
         return true;
     }
 
-    /// <summary>Nothing is in flight any more. The last slots answered that many commands and took that long.</summary>
+    /// <summary>Sets the next batch's target size and deadline after the last slots in flight were chosen.</summary>
     public void Answered(int commands, TimeSpan took, TimeSpan now)
     {
         _complete = _waiting.Count + commands;
         _completeAt = now + TimeSpan.FromTicks(Math.Min(took.Ticks / 2, options.Gathering.Ticks));
     }
 
-    /// <summary>The next batch; empty when nothing waits.</summary>
+    /// <summary>Removes and returns the next batch, which may be empty.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Take()
     {
         var commands = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();

@@ -3,23 +3,23 @@ using System.Numerics;
 
 namespace PaxosStore.Consensus;
 
-/// <summary>What a member may do.</summary>
+/// <summary>Specifies whether a member votes.</summary>
 public enum MemberKind
 {
-    /// <summary>Votes.</summary>
+    /// <summary>A member that votes and counts toward quorums.</summary>
     Voter,
 
-    /// <summary>Learns only.</summary>
+    /// <summary>A member that replicates the log but does not vote.</summary>
     NonVoting,
 
-    /// <summary>Learns only until it has caught up; then the leader makes it a voter.</summary>
+    /// <summary>A non-voting member that the leader promotes to voter once it has caught up.</summary>
     Candidate,
 }
 
 /// <summary>One member of a configuration.</summary>
-/// <param name="Id">Identity. The id of a member that left is never used again.</param>
-/// <param name="Kind">What it may do.</param>
-/// <param name="Address">Its address; opaque here.</param>
+/// <param name="Id">The member's ID. The ID of a removed member is never reused.</param>
+/// <param name="Kind">Whether the member votes.</param>
+/// <param name="Address">The member's address. This library does not interpret it.</param>
 public sealed record Member(NodeId Id, MemberKind Kind, string Address = "");
 
 /// <summary>
@@ -28,10 +28,10 @@ public sealed record Member(NodeId Id, MemberKind Kind, string Address = "");
 /// </summary>
 public sealed class Configuration : IEquatable<Configuration>
 {
-    /// <summary>Default number of slots from the one that holds a configuration to the first that it governs.</summary>
+    /// <summary>The default number of slots after which a chosen configuration takes effect.</summary>
     public const int UsualAlpha = 64;
 
-    /// <summary>A first configuration whose members have no address.</summary>
+    /// <summary>Creates an initial configuration whose members have no addresses.</summary>
     public Configuration(IEnumerable<NodeId> voters, IEnumerable<NodeId>? nonVoting = null)
         : this(
             0,
@@ -43,14 +43,13 @@ public sealed class Configuration : IEquatable<Configuration>
         ) { }
 
     /// <summary>Creates a configuration.</summary>
-    /// <param name="version">Counts the configurations of a cluster from 0.</param>
+    /// <param name="version">The version, starting at 0.</param>
     /// <param name="alpha">
-    /// Slots from the entry that holds a successor to the first slot that the successor governs. Fixed for the life of
-    /// a cluster.
+    /// The number of slots after which a chosen configuration takes effect. It never changes within a cluster.
     /// </param>
-    /// <param name="members">The members: 1 to 63 voters among them, each node once.</param>
-    /// <param name="change">Opaque number by which the requester recognises the configuration.</param>
-    /// <exception cref="ArgumentException">No voter, too many, or a node named twice.</exception>
+    /// <param name="members">The distinct members, including 1 to 63 voters.</param>
+    /// <param name="change">The ID of the request that created the configuration.</param>
+    /// <exception cref="ArgumentException">The number of voters is out of range, or a node is listed twice.</exception>
     public Configuration(long version, int alpha, IEnumerable<Member> members, ulong change = 0)
     {
         Version = version;
@@ -75,28 +74,28 @@ public sealed class Configuration : IEquatable<Configuration>
         }
     }
 
-    /// <summary>Counts the configurations of a cluster from 0.</summary>
+    /// <summary>Gets the version, which starts at 0 and increases by one with each change.</summary>
     public long Version { get; }
 
     /// <summary>
-    /// A successor chosen in slot s governs from slot s + α on; a leader has at most α slots in flight (Paxos Made
-    /// Simple §3).
+    /// Gets α. A configuration chosen in slot s takes effect at slot s + α, so a leader has at most α slots in flight
+    /// (Paxos Made Simple §3).
     /// </summary>
     public int Alpha { get; }
 
-    /// <summary>Opaque number by which the requester recognises this configuration.</summary>
+    /// <summary>Gets the ID of the request that created this configuration.</summary>
     public ulong Change { get; }
 
-    /// <summary>Voters, then the others; each ascending.</summary>
+    /// <summary>Gets the voters followed by the other members, each group ordered by ID.</summary>
     public ImmutableArray<Member> Members { get; }
 
-    /// <summary>Nodes with a vote, ascending.</summary>
+    /// <summary>Gets the IDs of the voters in ascending order.</summary>
     public ImmutableArray<NodeId> Voters { get; }
 
     /// <summary>All members' ids in the order of <see cref="Members"/>.</summary>
     public ImmutableArray<NodeId> Nodes { get; }
 
-    /// <summary>Votes that decide: a strict majority, so that any two quorums share a voter.</summary>
+    /// <summary>Gets the size of a quorum: a strict majority, so that any two quorums overlap.</summary>
     public int QuorumSize => Voters.Length / 2 + 1;
 
     /// <summary>Whether <paramref name="node"/> votes.</summary>
@@ -116,10 +115,10 @@ public sealed class Configuration : IEquatable<Configuration>
         return null;
     }
 
-    /// <summary>The successor with other members.</summary>
+    /// <summary>Returns the next version with the given members.</summary>
     public Configuration With(IEnumerable<Member> members, ulong change) => new(Version + 1, Alpha, members, change);
 
-    /// <summary>The successor in which <paramref name="node"/> has another kind.</summary>
+    /// <summary>Returns the next version, with the kind of <paramref name="node"/> changed.</summary>
     public Configuration With(NodeId node, MemberKind kind, ulong change = 0) =>
         With(Members.Select(m => m.Id == node ? m with { Kind = kind } : m), change);
 
@@ -147,7 +146,7 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Position of <paramref name="node"/> among the voters, or −1.</summary>
     internal int IndexOf(NodeId node) => Voters.IndexOf(node);
 
-    /// <summary>The voter's bit in a <see cref="VoterSet"/>; none for a node without a vote.</summary>
+    /// <summary>Returns a set that contains only the node, or an empty set if the node is not a voter.</summary>
     internal VoterSet SetOf(NodeId node)
     {
         var index = IndexOf(node);
@@ -167,9 +166,7 @@ public sealed class Configuration : IEquatable<Configuration>
     }
 }
 
-/// <summary>
-/// A set of voters of one configuration, one bit each. It counts voters, not votes, so a duplicate adds nothing.
-/// </summary>
+/// <summary>A bit set of the voters of one configuration. Duplicate votes count once.</summary>
 internal readonly record struct VoterSet(ulong Bits)
 {
     public int Count => BitOperations.PopCount(Bits);

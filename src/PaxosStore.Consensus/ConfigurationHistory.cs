@@ -3,19 +3,17 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>A configuration and the first slot that it governs.</summary>
-/// <param name="From">First slot governed.</param>
-/// <param name="Configuration">The configuration that governs from there on.</param>
+/// <param name="From">The slot at which the configuration takes effect.</param>
+/// <param name="Configuration">The configuration.</param>
 public readonly record struct Governing(Slot From, Configuration Configuration);
 
 /// <summary>
-/// Replaces the log up to a slot, together with the state at that slot: it holds all that a node needs to know of the
-/// slots before.
+/// The starting point of a truncated log. Together with a snapshot of the state, it replaces all earlier slots.
 /// </summary>
-/// <param name="Through">All slots ≤ it are chosen and covered by that state.</param>
-/// <param name="LogTime">Highest log time up to there.</param>
+/// <param name="Through">The last slot that the snapshot covers.</param>
+/// <param name="LogTime">The highest log time in the covered slots.</param>
 /// <param name="Configurations">
-/// The configurations that govern the slots after <paramref name="Through"/>, ascending, as far as the log up to it
-/// decides them.
+/// The known configurations that govern the slots after <paramref name="Through"/>, in slot order.
 /// </param>
 public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<Governing> Configurations)
 {
@@ -23,7 +21,7 @@ public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<Gove
     public static LogBase Initial(Configuration configuration) =>
         new(Slot.Zero, TimeSpan.Zero, [new Governing(Slot.Zero.Next, configuration)]);
 
-    /// <summary>The voters of a cluster whose members have never changed; empty for any other.</summary>
+    /// <summary>Gets the initial voters, or an empty array if the membership has changed.</summary>
     internal ImmutableArray<NodeId> Founders =>
         Configurations is [{ Configuration: { Version: 0 } first }] ? first.Voters : [];
 
@@ -39,8 +37,8 @@ public sealed record LogBase(Slot Through, TimeSpan LogTime, ImmutableArray<Gove
 }
 
 /// <summary>
-/// Tells which configuration governs which slot, as far as the known log decides. Invariant: ascending, never empty;
-/// the first entry governs every slot that is still asked about.
+/// Maps slots to the configurations that govern them. Invariant: the list is in slot order and never empty, and its
+/// first entry covers the oldest slot still in use.
 /// </summary>
 internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
 {
@@ -75,9 +73,8 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
     }
 
     /// <summary>
-    /// Adds the configuration that the log holds in <paramref name="slot"/>. Returns false when it is void: two leaders
-    /// that did not know of each other may both have left a successor of the same configuration, and only the first in
-    /// the log counts.
+    /// Adds the configuration stored in <paramref name="slot"/>. Returns false if it is not the next version. Two
+    /// competing leaders may each propose a successor of the same configuration, and only the first in the log counts.
     /// </summary>
     public bool Add(Slot slot, Configuration next, SafetyRules rules)
     {
@@ -107,26 +104,26 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
     }
 }
 
-/// <summary>Questions about several configurations at once.</summary>
+/// <summary>Provides queries over several configurations.</summary>
 public static class GoverningExtensions
 {
-    /// <summary>All members, each once.</summary>
+    /// <summary>Returns the distinct members of all configurations.</summary>
     public static ImmutableArray<NodeId> Nodes(this ImmutableArray<Governing> governing) =>
         governing is [var only]
             ? only.Configuration.Nodes
             : [.. governing.SelectMany(g => g.Configuration.Nodes).Distinct()];
 
-    /// <summary>All voters, each once.</summary>
+    /// <summary>Returns the distinct voters of all configurations.</summary>
     public static ImmutableArray<NodeId> Voters(this ImmutableArray<Governing> governing) =>
         governing is [var only]
             ? only.Configuration.Voters
             : [.. governing.SelectMany(g => g.Configuration.Voters).Distinct()];
 
-    /// <summary>Whether a node votes in any of them.</summary>
+    /// <summary>Returns whether the node is a voter in any of the configurations.</summary>
     public static bool IsVoter(this ImmutableArray<Governing> governing, NodeId node) =>
         governing.Any(g => g.Configuration.IsVoter(node));
 
-    /// <summary>Whether a node votes in all of them.</summary>
+    /// <summary>Returns whether the node is a voter in all of the configurations.</summary>
     public static bool VotesEverywhere(this ImmutableArray<Governing> governing, NodeId node) =>
         governing.All(g => g.Configuration.IsVoter(node));
 }

@@ -9,8 +9,8 @@ namespace PaxosStore.Consensus;
 public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
 {
     /// <summary>
-    /// Rough size in bytes while the message waits for the disk. The values that a promise reports are in the log
-    /// anyway.
+    /// Gets the approximate memory, in bytes, that the message uses while it waits for the disk. The values in a
+    /// promise are excluded because the log shares them.
     /// </summary>
     internal int WaitingSize =>
         JournalRecord.Overhead * (1 + (Message is Promise promise ? promise.Entries.Length : 0));
@@ -20,12 +20,11 @@ public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
 /// <param name="Slot">Its slot.</param>
 /// <param name="Value">The value.</param>
 /// <param name="Next">
-/// The configuration that the value brings; null when it brings none, or a void one because another successor came
-/// first.
+/// The new configuration, or null if the value contains none or an earlier slot already took its version.
 /// </param>
 public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next);
 
-/// <summary>A fact that an acceptor must not forget.</summary>
+/// <summary>A change to the acceptor's state that must survive a restart.</summary>
 public abstract record JournalRecord
 {
     /// <summary>Rough size in bytes.</summary>
@@ -35,7 +34,7 @@ public abstract record JournalRecord
     internal const int Overhead = 128;
 }
 
-/// <summary>The acceptor takes part in nothing below <paramref name="Ballot"/> any more.</summary>
+/// <summary>A promise to reject ballots lower than <paramref name="Ballot"/>.</summary>
 public sealed record PromiseRecord(Ballot Ballot) : JournalRecord;
 
 /// <summary>A vote; it also raises the promise to <paramref name="Ballot"/>.</summary>
@@ -53,22 +52,21 @@ public sealed record LearnRecord(Slot Slot, Value Value) : JournalRecord
 }
 
 /// <summary>
-/// All slots ≤ <paramref name="Chosen"/> are chosen, and this journal holds them. Losing the record costs time, never
-/// safety.
+/// Marks all slots through <paramref name="Chosen"/> as chosen and stored in this journal. Losing this record slows
+/// recovery but is safe.
 /// </summary>
 public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 
 /// <summary>
-/// Replaces all records before it, except votes for slots after its base. The acceptor writes it when it cuts the log
-/// or starts from a snapshot. Once it is durable, the journal may delete what it replaces.
+/// A checkpoint that replaces all earlier records except votes for slots after its base. The acceptor writes it when it
+/// truncates the log or installs a snapshot. Once it is durable, the replaced records may be deleted.
 /// </summary>
-/// <param name="Base">Replaces the part of the log that was cut.</param>
-/// <param name="Promised">As <see cref="PromiseRecord"/>.</param>
-/// <param name="Chosen">As <see cref="ChosenRecord"/>.</param>
-/// <param name="Met">As <see cref="MetRecord"/>, for all nodes met.</param>
+/// <param name="Base">The new log base.</param>
+/// <param name="Promised">The highest promised ballot.</param>
+/// <param name="Chosen">The chosen watermark.</param>
+/// <param name="Met">The incarnations of all known peers.</param>
 /// <param name="JoinedAt">
-/// Version of the configuration that a member told this node when it joined; null for a founder. A snapshot may know
-/// only older ones.
+/// The configuration version at which this node joined, or null for a founder. A snapshot may predate it.
 /// </param>
 public sealed record BaseRecord(
     LogBase Base,
@@ -92,58 +90,57 @@ public sealed record BaseRecord(
 }
 
 /// <summary>
-/// The first incarnation under which a node introduced itself here. Another one under the same id has lost its journal.
+/// The first incarnation received from a peer. A different incarnation for the same ID means that the peer has lost its
+/// journal.
 /// </summary>
-/// <param name="Node">The node that introduced itself.</param>
-/// <param name="Incarnation">Drawn when the journal of that node was made.</param>
+/// <param name="Node">The peer.</param>
+/// <param name="Incarnation">A random number generated when the peer's journal was created.</param>
 /// <param name="Configuration">
-/// Version of the configuration in which this node vouched for it, as in <see cref="Welcome"/>.
+/// The configuration version in which this node vouched for the peer; see <see cref="Welcome"/>.
 /// </param>
 public sealed record MetRecord(NodeId Node, ulong Incarnation, long Configuration = 0) : JournalRecord;
 
 /// <summary>
-/// This node may vote: enough others know its incarnation, and all slots in which it may have forgotten a vote are
-/// decided.
+/// Records that this node may vote: enough peers know its incarnation, and every slot in which it may have lost a vote
+/// is chosen.
 /// </summary>
 public sealed record AdmittedRecord : JournalRecord;
 
-/// <summary>Why a node must stop for good.</summary>
+/// <summary>The reason why a node must stop permanently.</summary>
 public enum StopReason
 {
-    /// <summary>The node need not stop.</summary>
+    /// <summary>The node keeps running.</summary>
     None,
 
     /// <summary>
-    /// The node has voted before and forgotten it: another node knows it under an earlier incarnation, or a changed
-    /// cluster knows it as a voter.
+    /// The node has lost its journal: a peer knows an earlier incarnation, or a later configuration lists it as a voter
+    /// although it has no admission record.
     /// </summary>
     JournalLost,
 
-    /// <summary>The node is no member any more.</summary>
+    /// <summary>The node was removed from the cluster.</summary>
     Removed,
 }
 
 /// <summary>
-/// The results of one step of a role. <see cref="Replica"/> decides when the node carries them out. The role reuses the
-/// instance in its next step.
+/// The output of one step of a role. <see cref="Replica"/> decides when to act on it. The role reuses the instance in
+/// its next step.
 /// </summary>
 public sealed class Effects
 {
     /// <summary>Records to make durable, in order. Several steps may share one write.</summary>
     public List<JournalRecord> Records { get; } = [];
 
-    /// <summary>Messages that may leave at once.</summary>
+    /// <summary>Messages to send immediately.</summary>
     public List<Outgoing> Now { get; } = [];
 
-    /// <summary>
-    /// Messages that wait for the disk: they leave only when all records up to and including this step's are durable.
-    /// </summary>
+    /// <summary>Messages to send once the records of this step and all earlier steps are durable.</summary>
     public List<Outgoing> AfterDurable { get; } = [];
 
     /// <summary>Chosen values for the state machine, contiguous.</summary>
     public List<ChosenValue> Deliver { get; } = [];
 
-    /// <summary>The reason for which the node must stop and not come back under this identity.</summary>
+    /// <summary>Gets the reason, if any, why the node must stop and never restart with this ID.</summary>
     public StopReason Stop { get; internal set; }
 
     internal void Clear()
@@ -166,7 +163,7 @@ public sealed class Effects
     }
 }
 
-/// <summary>An invariant of the protocol is broken. The node must stop before it does harm.</summary>
+/// <summary>The exception thrown when a protocol invariant is violated. The node must stop.</summary>
 public sealed class InvariantViolationException(string message) : Exception(message)
 {
     internal static void ThrowUnless(bool condition, string invariant)

@@ -1,22 +1,18 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Tells how far the members are behind a leader and which of them are alive, from their acceptors' answers to
-/// confirmations. An answer speaks for the time when its question was asked, not when it arrived: since then the node
-/// may have died or lost its journal.
+/// Tracks the liveness and lag of each member from its heartbeat replies. A reply is dated by when the heartbeat was
+/// sent, because the member may have crashed or lost its journal before the reply arrived.
 /// </summary>
-/// <param name="window">Number of heartbeats back for which an answer counts.</param>
+/// <param name="window">The number of recent heartbeats whose replies count.</param>
 internal sealed class Followers(int window)
 {
     private readonly Dictionary<NodeId, (Slot Chosen, long Number)> _members = [];
 
-    // Invariant: ascending, at most as many as the window.
+    // Invariant: in ascending order, and no longer than the window.
     private readonly Queue<(long Number, Slot Chosen)> _heartbeats = new();
 
-    /// <summary>
-    /// Notes that a heartbeat leaves as confirmation <paramref name="number"/> while all slots ≤
-    /// <paramref name="chosen"/> are chosen.
-    /// </summary>
+    /// <summary>Records a sent heartbeat and the leader's chosen watermark at that time.</summary>
     public void Asked(long number, Slot chosen)
     {
         if (_heartbeats.Count == window)
@@ -32,16 +28,15 @@ internal sealed class Followers(int window)
             ? (Slot.Max(chosen, member.Chosen), Math.Max(number, member.Number))
             : (chosen, number);
 
-    /// <summary>All slots ≤ it are chosen and held by the member.</summary>
+    /// <summary>Returns the member's chosen watermark.</summary>
     public Slot Chosen(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;
 
     /// <summary>Whether the member has answered one of the last heartbeats.</summary>
     public bool IsAlive(NodeId node) => Behind(node) is not null;
 
     /// <summary>
-    /// Number of slots that the member lacked of those chosen when the newest heartbeat that it answered left; null
-    /// when it answered none of the last heartbeats. Slots chosen since do not count: a busy leader decides more in
-    /// between than a member may lack.
+    /// Returns the member's lag in slots as of the latest heartbeat that it answered, or null if it answered no recent
+    /// heartbeat. Slots chosen since then are ignored; otherwise no member would ever catch up with a busy leader.
     /// </summary>
     public long? Behind(NodeId node)
     {

@@ -3,21 +3,21 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Finds the writes of the journal that a durable <see cref="BaseRecord"/> makes superfluous: those before it, from the
-/// first on, up to the first one with a vote above its base.
+/// Finds the journal writes that can be deleted: the longest prefix that precedes a durable <see cref="BaseRecord"/>
+/// and contains no vote after its base.
 /// </summary>
 internal sealed class JournalCut(SafetyRules rules)
 {
-    // Invariant: ascending; the writes not deleted yet.
+    // The writes not yet deleted, oldest first.
     private readonly Queue<(long Number, Slot Highest)> _writes = new();
     private long _last;
     private Slot _base;
     private long _baseAt;
 
-    /// <summary>Notes that the next write is durable.</summary>
+    /// <summary>Records that the next write is durable.</summary>
     public void Written(ImmutableArray<JournalRecord> records) => Written(_last + 1, records);
 
-    /// <summary>Notes a write that was found in the journal.</summary>
+    /// <summary>Records a write that was read from the journal.</summary>
     public void Written(long number, ImmutableArray<JournalRecord> records)
     {
         _last = number;
@@ -42,7 +42,7 @@ internal sealed class JournalCut(SafetyRules rules)
         _writes.Enqueue((number, highest));
     }
 
-    /// <summary>Number of the last write to delete; 0 when there is none.</summary>
+    /// <summary>Returns the number of the last write to delete, or 0 if there is none.</summary>
     public long Next()
     {
         var through = 0L;

@@ -3,18 +3,18 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Records on their way to the disk, and the messages that must not leave before them. One write is under way at a
-/// time; records that arrive meanwhile share the next one (group commit).
+/// Queues journal records and the messages that must wait until those records are durable. Only one write is in
+/// progress at a time, and records added meanwhile share the next write (group commit).
 /// </summary>
 internal sealed class JournalQueue(SafetyRules rules)
 {
-    // Databases take no more in one statement.
+    // Keeps a write within the statement size limits of databases.
     private const int WriteBytes = 2 << 20;
 
     private readonly Queue<JournalRecord> _records = new();
     private readonly Queue<(long After, Outgoing Message)> _messages = new();
 
-    // Counted since the start. Invariant: _durable ≤ _added.
+    // Record counts since startup. Invariant: _durable ≤ _added.
     private long _added;
     private long _durable;
     private ImmutableArray<JournalRecord> _underWay = [];
@@ -24,7 +24,7 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// </summary>
     public long Bytes { get; private set; }
 
-    /// <summary>Takes the records of a step and the messages that wait for them.</summary>
+    /// <summary>Queues the records of a step and the messages that wait for them.</summary>
     public void Add(List<JournalRecord> records, List<Outgoing> messages)
     {
         foreach (var record in records)
@@ -41,7 +41,7 @@ internal sealed class JournalQueue(SafetyRules rules)
         }
     }
 
-    /// <summary>The next write; nothing while one is under way.</summary>
+    /// <summary>Returns the records of the next write, or an empty array while a write is in progress.</summary>
     public ImmutableArray<JournalRecord> Next()
     {
         if (_underWay.Length > 0 || _records.Count == 0)
@@ -58,7 +58,7 @@ internal sealed class JournalQueue(SafetyRules rules)
         return _underWay = write.ToImmutable();
     }
 
-    /// <summary>The write under way is durable; returns its records.</summary>
+    /// <summary>Marks the current write as durable and returns its records.</summary>
     public ImmutableArray<JournalRecord> Written()
     {
         var written = _underWay;
@@ -72,7 +72,7 @@ internal sealed class JournalQueue(SafetyRules rules)
         return written;
     }
 
-    /// <summary>Moves the messages that need not wait any more to <paramref name="into"/>.</summary>
+    /// <summary>Moves the messages whose records are durable to <paramref name="into"/>.</summary>
     public void Release(List<Outgoing> into)
     {
         while (_messages.TryPeek(out var next) && rules.IsDurable(next.After, _durable, _underWay.Length))

@@ -1,25 +1,26 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Log time under one ballot: the leader's elapsed time since it took over, added to the log time at which it took
-/// over. The leader tells it to the acceptors with every confirmation, and they tell the next leader. The clock stands
-/// still while no quorum has heard it for long. So a leader that was replaced without knowing can't run ahead of its
-/// successor by more than the limit, and time that a leader slept through does not count.
+/// Computes the log time for one ballot: the log time at election plus the time elapsed since. The leader sends it to
+/// the acceptors with every confirmation request, and they report it to the next leader. The clock pauses when no
+/// quorum has replied within the limit. A deposed leader therefore cannot get ahead of its successor by more than the
+/// limit, and the time for which a process was suspended does not count.
 /// </summary>
 internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan now, TimeSpan limit)
 {
-    // Invariant: ascending. Holds the confirmations that no quorum has answered; stepping down bounds their number.
+    // The confirmation requests that no quorum has answered, oldest first. The queue is bounded because a leader
+    // without a quorum steps down.
     private readonly Queue<(long Number, TimeSpan Time, TimeSpan Elapsed)> _told = new();
     private TimeSpan _offset = start - now;
 
-    // The newest time that a quorum has heard, and the elapsed time at which it was told.
+    // The latest log time that a quorum acknowledged, and the local time at which it was sent.
     private TimeSpan _heard = start;
     private TimeSpan _heardFrom = now;
 
     /// <summary>
-    /// Whether the clock stands still because no quorum has heard the leader for too long. A value proposed now would
-    /// carry a time that may be long past: if a successor adopts it, key leases renewed in it end early by as much.
-    /// Answers to what the leader told before a sleep do not start the clock again.
+    /// Returns whether the clock is paused because no quorum has replied within the limit. A value proposed now could
+    /// carry a stale time, and if a successor adopted it, the key leases that it renews would expire early. Replies to
+    /// requests sent before a process suspension do not resume the clock.
     /// </summary>
     public bool StandsStill(TimeSpan elapsed) => elapsed - _heardFrom >= limit;
 
@@ -33,7 +34,7 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
         return reading;
     }
 
-    /// <summary>The time to tell with confirmation <paramref name="number"/>.</summary>
+    /// <summary>Returns and records the log time to send with confirmation request <paramref name="number"/>.</summary>
     public TimeSpan Tell(long number, TimeSpan elapsed)
     {
         var reading = Read(elapsed);
@@ -41,7 +42,7 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
         return reading;
     }
 
-    /// <summary>A quorum has answered all confirmations up to <paramref name="number"/>.</summary>
+    /// <summary>Records that a quorum has answered all requests through <paramref name="number"/>.</summary>
     public void Heard(long number)
     {
         while (_told.TryPeek(out var told) && told.Number <= number)

@@ -4,8 +4,8 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Phase 2 under one ballot: slots in flight, the queue behind them, and read barriers. It is made when phase 1 has its
-/// quorum and thrown away when the node steps down, so nothing of one ballot can leak into another.
+/// Runs phase 2 for one ballot: the slots in flight, the command queue and the read barriers. The proposer creates an
+/// instance when phase 1 succeeds and discards it when it steps down, so no state leaks between ballots.
 /// </summary>
 internal sealed class Leadership
 {
@@ -18,13 +18,13 @@ internal sealed class Leadership
     private readonly ReadRounds _reads;
     private readonly Followers _followers;
 
-    // The configurations by all values proposed under this ballot. _governing are those that govern the slots after
-    // _chosen, _audience all their members.
+    // _configurations includes all changes proposed under this ballot. _governing holds those that govern the slots
+    // after _chosen, and _audience holds their members.
     private readonly ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _governing;
     private ImmutableArray<NodeId> _audience;
 
-    // No-ops fill the slots up to this one, so that the newest configuration governs soon.
+    // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
     private Slot _fillThrough;
 
     // Invariant: _inFlight[i] is the value of slot _chosen + 1 + i.
@@ -33,7 +33,7 @@ internal sealed class Leadership
     private Slot _chosen;
     private Slot _announced;
 
-    // Last slot whose votes go to the learners, too.
+    // The last slot whose votes are also sent to the learners.
     private Slot _told;
 
     // Highest slot that each node has voted in under this ballot.
@@ -80,24 +80,26 @@ internal sealed class Leadership
 
     public Ballot Ballot { get; }
 
-    /// <summary>All slots ≤ it are chosen.</summary>
+    /// <summary>Gets the slot through which all values are chosen.</summary>
     public Slot Chosen => _chosen;
 
-    /// <summary>The first slot whose value this ballot makes itself. Reads open once it is chosen.</summary>
+    /// <summary>
+    /// Gets the first slot after the adopted values. The leader serves reads once this slot is chosen.
+    /// </summary>
     public Slot OwnFirst { get; }
 
     /// <summary>
-    /// True when no quorum has answered for an election time-out's worth of heartbeats. Counts heartbeats sent, so a
-    /// suspended process is not misled.
+    /// Whether no quorum has replied for an election timeout. The time is measured in heartbeats sent, so a process
+    /// suspension does not count.
     /// </summary>
     public bool LostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
 
     private int HeartbeatsInElectionTimeout => (int)(_options.ElectionTimeout / _options.HeartbeatInterval);
 
-    /// <summary>The newest configuration in the log. It may not govern yet.</summary>
+    /// <summary>Gets the newest configuration in the log, which may not be in effect yet.</summary>
     public Configuration Newest => _configurations.Newest;
 
-    /// <summary>The live voter that has caught up furthest; null when there is none.</summary>
+    /// <summary>Returns the most up-to-date live voter other than this node, or null if there is none.</summary>
     public NodeId? BestSuccessor()
     {
         NodeId? best = null;
@@ -117,7 +119,7 @@ internal sealed class Leadership
         return best;
     }
 
-    /// <summary>When the commands that wait for company must be proposed; null when none wait.</summary>
+    /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
     public TimeSpan? GathersUntil(Instant now) => _queue.GathersUntil(now.Elapsed);
 
     public TimeSpan LogTime(Instant now) => _clock.Read(now.Elapsed);
@@ -205,7 +207,7 @@ internal sealed class Leadership
     }
 
     /// <summary>
-    /// Tells the learners the new watermark. Voters that count the votes themselves get it with the next message.
+    /// Sends the new watermark to the learners. Voters that count votes themselves receive it with the next message.
     /// </summary>
     private void Announce(Effects effects)
     {
@@ -255,10 +257,10 @@ internal sealed class Leadership
     }
 
     /// <summary>Proposes another configuration; see <see cref="SafetyRules.MayReconfigure"/>.</summary>
-    /// <returns>The reason of a refusal; null when the configuration was proposed.</returns>
+    /// <returns>The reason for the rejection, or null if the configuration was proposed.</returns>
     public Rejection? TryReconfigure(Configuration next, Instant now, Effects effects)
     {
-        // A leader that is to lose its vote first hands over to a voter that stays.
+        // A leader cannot remove its own vote. It must first transfer leadership to a remaining voter.
         if (_configurations.Newest.IsVoter(_self) && !next.IsVoter(_self))
         {
             return Rejection.NotLeader;
@@ -312,8 +314,7 @@ internal sealed class Leadership
     private bool HasCaughtUp(NodeId node) => _rules.HasCaughtUp(_followers.Behind(node));
 
     /// <summary>
-    /// Tells waiting readers to ask elsewhere. The fate of commands in the queue or in flight is unknown; their senders
-    /// repeat them.
+    /// Rejects the pending reads. Queued and in-flight commands have an unknown outcome, and their senders retry.
     /// </summary>
     public void Abandon(Effects effects) => _reads.RejectAll(effects);
 
@@ -366,9 +367,7 @@ internal sealed class Leadership
     private bool HasQuorum(InFlight slot) =>
         _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
 
-    /// <summary>
-    /// Tells members that have left the watermark that ends their membership. After that the leader sends them nothing.
-    /// </summary>
+    /// <summary>Sends removed members a final message with the watermark that ends their membership.</summary>
     private void TellFormerMembers(ImmutableArray<NodeId> before, Effects effects)
     {
         foreach (var node in before)
@@ -381,8 +380,8 @@ internal sealed class Leadership
     }
 
     /// <summary>
-    /// Fills the slots before the newest configuration, even one of an earlier leader: in an idle cluster nothing else
-    /// would bring it into force.
+    /// Schedules no-ops until the newest configuration takes effect, even if an earlier leader proposed it. An idle
+    /// cluster would otherwise never reach that slot.
     /// </summary>
     private void FillUntilNewestGoverns() => _fillThrough = _configurations.NewestFrom + -1;
 
@@ -402,8 +401,8 @@ internal sealed class Leadership
         && _rules.KnowsVoters(NextSlot, _chosen, Newest.Alpha);
 
     /// <summary>
-    /// Proposes what waits, as far as the window allows. While a few slots are in flight, commands gather: a batch
-    /// holds what arrived during the last write and just after it.
+    /// Proposes queued commands while the pipeline window has room. Commands that arrive while slots are in flight, or
+    /// shortly afterward, form one batch.
     /// </summary>
     private void Flush(Instant now, Effects effects)
     {
@@ -416,7 +415,7 @@ internal sealed class Leadership
 
     private bool SomethingWaits => _queue.Count > 0 || _tickWanted;
 
-    /// <summary>The first slot of this ballot's own waits for nothing but the window.</summary>
+    /// <summary>Returns whether to propose the next batch now. The ballot's first new slot is never delayed.</summary>
     private bool MayGoOn(TimeSpan now) =>
         NextSlot == OwnFirst
         || _queue.HasFullBatch
@@ -441,8 +440,8 @@ internal sealed class Leadership
     }
 
     /// <summary>
-    /// Learners are told of votes only while all voters vote. A read must see every slot that learners were told of, so
-    /// it would wait for a slot that gets no quorum, for example because a disk is full.
+    /// Returns whether all voters have voted recently. Only then are votes sent to learners: reads must wait for such
+    /// slots, and would block on one that cannot reach a quorum, for example because a disk is full.
     /// </summary>
     private bool AllVote(Configuration configuration) =>
         configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVotesLate));
@@ -485,12 +484,12 @@ internal sealed class Leadership
     }
 
     /// <summary>
-    /// A learner may count the vote of this node, and this proposer hears of that vote first. From then on a read must
-    /// see the slot.
+    /// Gets the slot that a new read must wait for. It includes a slot whose votes go to the learners as soon as the
+    /// local acceptor has voted. This proposer receives that vote before any learner can count it.
     /// </summary>
     private Slot Barrier => HasVoted(_self, _told) ? _rules.ReadsSee(_chosen, _told) : _chosen;
 
-    /// <summary>Messages get lost: a voter gets again what it has not answered for two heartbeats.</summary>
+    /// <summary>Resends the values that a voter has not acknowledged within two heartbeat intervals.</summary>
     private void Resend(Instant now, Effects effects)
     {
         var due = 0;

@@ -4,9 +4,8 @@ using static PaxosStore.Consensus.InvariantViolationException;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Finds out which values are chosen and delivers them to the state machine in order. The leader's watermark covers
-/// votes of its own ballot, which came through the acceptor beside the learner. The learner fetches whatever is missing
-/// from another node.
+/// The Paxos learner. It delivers chosen values to the state machine in order. A vote of the local acceptor is chosen
+/// once the watermark of that ballot's leader covers it. The learner fetches missing values from peers.
 /// </summary>
 public sealed class Learner
 {
@@ -17,7 +16,7 @@ public sealed class Learner
     private readonly Effects _effects = new();
     private readonly SnapshotFetch _snapshot;
 
-    // The configurations by all delivered values. _governing are those that govern the slots after _delivered.
+    // _configurations includes all delivered changes. _governing holds those that govern the slots after _delivered.
     private ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _governing;
 
@@ -26,13 +25,13 @@ public sealed class Learner
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
     private readonly ImmutableArray<(Slot, Value)>.Builder _missing = ImmutableArray.CreateBuilder<(Slot, Value)>();
 
-    // Invariant: never decreases; _delivered ≤ _known unless nothing was claimed yet.
+    // Invariant: never decreases; _delivered ≤ _known once a watermark has been received.
     private Slot _delivered;
     private Slot _known;
     private (Ballot Ballot, Slot Chosen) _claim;
     private NodeId? _leader;
 
-    // The last votes that the learner was told of: that of this node's acceptor and that of the leader's.
+    // The latest votes received from the local acceptor and from the leader's acceptor.
     private (Ballot Ballot, Slot Slot) _ownVote;
     private (Ballot Ballot, Slot Slot) _leadersVote;
 
@@ -42,8 +41,7 @@ public sealed class Learner
     private int _nextPeer;
     private bool _rereading;
 
-    // The newest configuration leaves this node out. The node stays until a quorum of that configuration needs it no
-    // longer.
+    // Whether this node has been removed. It keeps running until a quorum of the new configuration releases it.
     private bool _leaving;
     private readonly HashSet<NodeId> _dismissedBy = [];
     private TimeSpan _askedToLeave;
@@ -52,11 +50,10 @@ public sealed class Learner
     /// <summary>Creates a learner that delivers the slots after <paramref name="start"/>.</summary>
     /// <param name="self">This node.</param>
     /// <param name="start">The base that the state machine starts from.</param>
-    /// <param name="options">Timing and bounds.</param>
+    /// <param name="options">The timeouts and limits.</param>
     /// <param name="memberSince">
-    /// Version of the configuration that the node was told when it joined. The node is a member there, so an older
-    /// configuration without it (from an older snapshot, or from a peer that is behind) does not mean that it was
-    /// removed.
+    /// The configuration version at which this node joined. An older configuration without the node, from an old
+    /// snapshot or a lagging peer, does not mean that the node was removed.
     /// </param>
     public Learner(NodeId self, LogBase start, PaxosOptions options, long memberSince = 0)
         : this(self, start, options, memberSince, SafetyRules.Paxos) { }
@@ -74,21 +71,19 @@ public sealed class Learner
         Regovern();
     }
 
-    /// <summary>
-    /// The configurations that govern the slots after <see cref="Delivered"/>, as far as the log up to it decides them.
-    /// </summary>
+    /// <summary>Gets the known configurations that govern the slots after <see cref="Delivered"/>.</summary>
     public ImmutableArray<Governing> Governing => _governing;
 
     /// <summary>Highest log time delivered.</summary>
     public TimeSpan LogTime { get; private set; }
 
-    /// <summary>Replaces the log up to <see cref="Delivered"/>, together with the state there.</summary>
+    /// <summary>Gets the log base for a snapshot taken at <see cref="Delivered"/>.</summary>
     public LogBase Base => new(_delivered, LogTime, _governing);
 
     /// <summary>Highest slot delivered.</summary>
     public Slot Delivered => _delivered;
 
-    /// <summary>Highest slot known to be chosen together with all slots before it.</summary>
+    /// <summary>Gets the highest known chosen watermark.</summary>
     public Slot Known => Slot.Max(_known, _delivered);
 
     /// <summary>Handles one input and returns all its effects.</summary>
@@ -142,7 +137,7 @@ public sealed class Learner
         return _effects;
     }
 
-    /// <summary>Time passes: the learner fetches what stays missing.</summary>
+    /// <summary>Advances the timers and fetches values that are still missing.</summary>
     public Effects Tick(TimeSpan now)
     {
         Begin();
@@ -163,7 +158,7 @@ public sealed class Learner
 
         if (_fetching && now >= _fetchUntil)
         {
-            // The learner does not ask a peer that did not help twice in a row.
+            // The fetch timed out, so try another peer.
             _fetching = false;
             _nextPeer++;
             _rereading = true;
@@ -175,17 +170,15 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// Whether a piece of a snapshot is the awaited one. The driver then stores it and calls <see cref="Stored"/>.
+    /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls <see cref="Stored"/>.
     /// </summary>
     public bool Awaits(NodeId from, SnapshotPiece piece) =>
         piece.Base.Through > _delivered && _snapshot.Awaits(from, piece);
 
-    /// <summary>The driver has begun to store the awaited piece.</summary>
+    /// <summary>Records that the caller has started to store the expected piece.</summary>
     public void Storing() => _snapshot.Storing();
 
-    /// <summary>
-    /// The awaited piece is stored. The learner asks for the next one as soon as <see cref="Tick"/> finds it due.
-    /// </summary>
+    /// <summary>Records that the expected piece is stored. The learner requests the next one after a pause.</summary>
     public Effects Stored(SnapshotPiece piece, TimeSpan now)
     {
         Begin();
@@ -194,9 +187,7 @@ public sealed class Learner
         return _effects;
     }
 
-    /// <summary>
-    /// A whole snapshot on this node's disk replaces the log up to its base. The state machine already holds its state.
-    /// </summary>
+    /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
     public Effects Install(LogBase snapshot, TimeSpan now)
     {
         Begin();
@@ -225,7 +216,7 @@ public sealed class Learner
         return _effects;
     }
 
-    /// <summary>The snapshot being fetched is of no use: the learner looks again for what is missing.</summary>
+    /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
     public void Abandon() => _snapshot.End();
 
     private void Regovern()
@@ -247,9 +238,9 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// A removed node leaves only once a quorum of the remaining voters has recorded as chosen what was chosen while
-    /// the node had a vote. Until then they need its promises: a cluster of two that becomes one would stand still for
-    /// ever.
+    /// Asks the remaining voters to release this removed node. Until a quorum of them has recorded as chosen every slot
+    /// that this node could vote in, they need its promises. If it left earlier, a cluster that shrinks from two nodes
+    /// to one could stall forever.
     /// </summary>
     private void AskToLeave(TimeSpan now)
     {
@@ -262,7 +253,7 @@ public sealed class Learner
         _effects.SendTo(_configurations.Newest.Voters, Role.Acceptor, new Fetch(_delivered.Next));
     }
 
-    /// <summary>Nothing new has come for long: perhaps no node sends to this one any more.</summary>
+    /// <summary>Polls a peer after a long idle period, in case the cluster has stopped sending to this node.</summary>
     private void AskAround(TimeSpan now)
     {
         _askedAround = now;
@@ -335,7 +326,8 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// The leader had nothing else in flight when it asked for the two votes, so all slots before this one are chosen.
+    /// Delivers the next slot if the local vote and the leader's vote form a quorum. The leader requests these votes
+    /// only when nothing else is in flight, so all earlier slots are chosen.
     /// </summary>
     private void CountVotes()
     {
@@ -393,8 +385,7 @@ public sealed class Learner
         }
 
         DeliverVotes(_claim.Ballot, _claim.Chosen);
-        // Without progress the running fetch times out, so that the learner does not ask peers that lack the slot too
-        // in a tight loop.
+        // Without progress, let the fetch time out. Retrying immediately would spin if the peers lack the slot too.
         if (_delivered == before)
         {
             return;
@@ -402,7 +393,7 @@ public sealed class Learner
 
         _fetching = false;
 
-        // Ask the peer that helped again, even if it took so long that the learner asked another one meanwhile.
+        // Continue with the peer that replied, even if its request had already timed out.
         _nextPeer = Math.Max(0, Peers().IndexOf(from));
         if (_known > _delivered)
         {
@@ -427,9 +418,7 @@ public sealed class Learner
         }
     }
 
-    /// <summary>
-    /// This node's acceptor may hold the missing votes: they lay outside the learner's window when they were given.
-    /// </summary>
+    /// <summary>Asks the local acceptor for votes that were outside the learner's window when they were cast.</summary>
     private void Reread() => _effects.Send(_self, Role.Acceptor, new Fetch(_delivered.Next));
 
     private void Fetch(TimeSpan now)
@@ -452,8 +441,8 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// The members and the leader. The leader has what is missing, while all members that this node knows may have left
-    /// since.
+    /// Returns the known members and the leader. The leader is included because all known members may have been
+    /// removed.
     /// </summary>
     private ImmutableArray<NodeId> Peers()
     {

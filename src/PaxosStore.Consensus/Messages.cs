@@ -5,16 +5,16 @@ namespace PaxosStore.Consensus;
 /// <summary>The role of a node that a message is for.</summary>
 public enum Role
 {
-    /// <summary>Leads, or tries to.</summary>
+    /// <summary>The role that runs for leader and proposes values.</summary>
     Proposer,
 
-    /// <summary>Votes and remembers.</summary>
+    /// <summary>The role that makes and stores promises and votes.</summary>
     Acceptor,
 
-    /// <summary>Finds out which values are chosen.</summary>
+    /// <summary>The role that delivers chosen values.</summary>
     Learner,
 
-    /// <summary>The facade: proposes commands and asks for read barriers.</summary>
+    /// <summary>The client-facing side of a node, which submits commands and requests read barriers.</summary>
     Client,
 }
 
@@ -30,29 +30,25 @@ public abstract record Message;
 public readonly record struct AcceptedEntry(Slot Slot, Ballot Ballot, Value Value);
 
 /// <summary>
-/// Phase 1a for all slots after <paramref name="Held"/>: asks the acceptor to take part in no ballot older than
+/// Phase 1a for all slots after <paramref name="Held"/>: asks the acceptor to reject ballots lower than
 /// <paramref name="Ballot"/>.
 /// </summary>
 /// <param name="Ballot">The new ballot.</param>
-/// <param name="Held">
-/// All slots ≤ it are chosen and held by the asking node, so the promise need not report them.
-/// </param>
+/// <param name="Held">The sender's chosen watermark. The promise omits the slots through this one.</param>
 public sealed record Prepare(Ballot Ballot, Slot Held) : Message;
 
 /// <summary>
-/// Phase 1b, or a part of it: the votes of one stretch of the log. Parts that together cover all slots from the asking
-/// node's <see cref="Prepare.Held"/> to <see cref="Slot.End"/> make a promise. Each part names the slots that it
-/// covers: the parts of a promise that was sent twice, cut at different slots, can't be mistaken for a whole one.
+/// Phase 1b: reports the votes in a range of slots. A promise may be split into parts, and is complete when they cover
+/// all slots from <see cref="Prepare.Held"/> to <see cref="Slot.End"/>. Each part states its range, because a resent
+/// promise may be split differently.
 /// </summary>
 /// <param name="Ballot">The ballot promised.</param>
-/// <param name="Chosen">All slots ≤ it are chosen and held by this acceptor.</param>
-/// <param name="LogTime">Highest log time that this acceptor has heard of, in votes and in confirmations.</param>
+/// <param name="Chosen">The acceptor's chosen watermark.</param>
+/// <param name="LogTime">The highest log time that the acceptor knows from votes and confirmations.</param>
 /// <param name="First">First slot this part covers.</param>
-/// <param name="Last">Last slot it covers; the last part reaches to <see cref="Slot.End"/>.</param>
-/// <param name="Entries">All votes this acceptor gave from <paramref name="First"/> to <paramref name="Last"/>.</param>
-/// <param name="Governing">
-/// The configurations that govern the slots after <paramref name="Chosen"/>, as far as the log up to it decides them.
-/// </param>
+/// <param name="Last">Last slot this part covers; <see cref="Slot.End"/> in the final part.</param>
+/// <param name="Entries">All of the acceptor's votes in the range.</param>
+/// <param name="Governing">The known configurations that govern the slots after <paramref name="Chosen"/>.</param>
 public sealed record Promise(
     Ballot Ballot,
     Slot Chosen,
@@ -63,7 +59,7 @@ public sealed record Promise(
     ImmutableArray<Governing> Governing
 ) : Message;
 
-/// <summary>Phase 1 refused.</summary>
+/// <summary>Rejects a phase 1 request.</summary>
 /// <param name="Ballot">The ballot asked for.</param>
 /// <param name="Promised">The newer ballot that the acceptor has promised.</param>
 public sealed record PrepareRejected(Ballot Ballot, Ballot Promised) : Message;
@@ -74,8 +70,8 @@ public sealed record PrepareRejected(Ballot Ballot, Ballot Promised) : Message;
 /// <param name="Values">One value per slot.</param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
 /// <param name="TellsLearners">
-/// Asks the acceptors to tell the learners of their votes, so that a follower applies the value before the leader
-/// announces it. Set only when nothing else is in flight and two votes are a quorum.
+/// Whether the acceptors also send their votes to the learners, so that a follower can apply the value before the
+/// leader announces it. Set only when nothing else is in flight and two votes are a quorum.
 /// </param>
 public sealed record Accept(
     Ballot Ballot,
@@ -86,16 +82,16 @@ public sealed record Accept(
 ) : Message;
 
 /// <summary>
-/// Phase 2b: the votes for <paramref name="Count"/> slots from <paramref name="First"/> on are on disk.
+/// Phase 2b: the votes for <paramref name="Count"/> slots starting at <paramref name="First"/> are durable.
 /// </summary>
 public sealed record Accepted(Ballot Ballot, Slot First, int Count) : Message;
 
-/// <summary>Phase 2 refused.</summary>
+/// <summary>Rejects a phase 2 request.</summary>
 public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
 
 /// <summary>The leader's heartbeat and read confirmation: asks whether <paramref name="Ballot"/> still leads.</summary>
 /// <param name="Ballot">The leader's ballot.</param>
-/// <param name="Number">Counts the confirmations of this ballot. The answer repeats ballot and number.</param>
+/// <param name="Number">A sequence number within the ballot. The reply echoes the ballot and the number.</param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
 /// <param name="LogTime">The leader's clock. The clock of the next leader continues from it.</param>
 public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen, TimeSpan LogTime) : Message;
@@ -103,7 +99,7 @@ public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen, TimeSpan L
 /// <summary>The acceptor had promised no newer ballot when confirmation <paramref name="Number"/> arrived.</summary>
 /// <param name="Ballot">The ballot confirmed.</param>
 /// <param name="Number">The number of the confirmation.</param>
-/// <param name="Chosen">All slots ≤ it are chosen and held by the acceptor: how far the member has caught up.</param>
+/// <param name="Chosen">The acceptor's chosen watermark.</param>
 public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen) : Message;
 
 /// <summary>The acceptor has promised a newer ballot.</summary>
@@ -112,9 +108,7 @@ public sealed record ConfirmRejected(Ballot Ballot, Ballot Promised) : Message;
 /// <summary>Leader to learners: all slots ≤ <paramref name="Chosen"/> are chosen.</summary>
 public sealed record ChosenUpTo(Ballot Ballot, Slot Chosen) : Message;
 
-/// <summary>
-/// Asks a voter, before a ballot is raised, whether it would listen: whether it follows no live leader.
-/// </summary>
+/// <summary>Asks a voter whether it has no live leader, before the sender starts a new ballot (pre-vote).</summary>
 public sealed record Probe(long Number) : Message;
 
 /// <summary>Answer to <see cref="Probe"/>.</summary>
@@ -123,7 +117,7 @@ public sealed record Probe(long Number) : Message;
 /// <param name="Round">Highest round the answering node has seen.</param>
 public sealed record ProbeAnswer(long Number, bool Granted, long Round) : Message;
 
-/// <summary>A learner that is behind asks another node's acceptor for chosen values.</summary>
+/// <summary>Requests chosen values from an acceptor for a learner that is behind.</summary>
 /// <param name="From">First slot wanted.</param>
 public sealed record Fetch(Slot From) : Message;
 
@@ -134,16 +128,16 @@ public sealed record Fetch(Slot From) : Message;
 public sealed record Entries(Slot First, ImmutableArray<Value> Values, Slot Chosen) : Message;
 
 /// <summary>
-/// Answer to <see cref="Fetch"/>: the wanted slots are cut from the sender's log. The asking node needs a snapshot.
+/// Reply to <see cref="Fetch"/>: the requested slots are truncated, so the requester needs a snapshot.
 /// </summary>
-/// <param name="Base">Last slot that was cut.</param>
+/// <param name="Base">The last truncated slot.</param>
 /// <param name="Chosen">The sender's chosen watermark.</param>
 public sealed record Truncated(Slot Base, Slot Chosen) : Message;
 
 /// <summary>Asks a learner for a piece of a snapshot.</summary>
-/// <param name="Above">Only a snapshot that reaches beyond this slot is of use.</param>
-/// <param name="Slot">Slot of the wanted snapshot; <see cref="Slot.Zero"/> = the newest.</param>
-/// <param name="Index">Index of the wanted piece, from 0.</param>
+/// <param name="Above">The snapshot must be newer than this slot.</param>
+/// <param name="Slot">The slot of the snapshot, or <see cref="Slot.Zero"/> for the newest.</param>
+/// <param name="Index">The zero-based index of the piece.</param>
 public sealed record SnapshotRequest(Slot Above, Slot Slot, int Index) : Message;
 
 /// <summary>A piece of a snapshot.</summary>
@@ -163,19 +157,20 @@ public sealed record SnapshotPiece(
 /// <summary>The sender has no such snapshot.</summary>
 public sealed record SnapshotGone(Slot Slot) : Message;
 
-/// <summary>A node that may not vote yet introduces itself.</summary>
-/// <param name="Incarnation">Drawn when the node's journal was made.</param>
+/// <summary>Requests admission for a node that may not vote yet.</summary>
+/// <param name="Incarnation">A random number generated when the node's journal was created.</param>
 /// <param name="Forgetful">
 /// True when the node kept its identity but lost records of its journal. Only admitted nodes answer it.
 /// </param>
-/// <param name="Nonce">Drawn when the node started, and changed when it asks again. The answer repeats it.</param>
+/// <param name="Nonce">Identifies the process run and the round of requests. The reply echoes it.</param>
 /// <param name="Void">
-/// No ballot below this one may get a vote any more: the node may have led under one and forgotten its own votes.
+/// The receiver must reject ballots lower than this one, because the sender may have led under one of them and lost its
+/// own votes.
 /// </param>
 public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Nonce = 0, Ballot Void = default) : Message;
 
-/// <summary>Answer to <see cref="Hello"/>. It leaves once the record behind it is on disk.</summary>
-/// <param name="Incarnation">The incarnation under which the sender knows the asking node.</param>
+/// <summary>Reply to <see cref="Hello"/>, sent after the requester's incarnation is durable.</summary>
+/// <param name="Incarnation">The first incarnation that the sender recorded for the requester.</param>
 /// <param name="Promised">The sender's promise.</param>
 /// <param name="Last">Highest slot that the sender has voted in or proposed.</param>
 /// <param name="Configuration">
@@ -186,25 +181,24 @@ public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Nonce = 0, B
 public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Nonce = 0)
     : Message
 {
-    /// <summary>The sender tells what it knows, but does not vouch.</summary>
+    /// <summary>The configuration version in a reply that reports the sender's state without vouching.</summary>
     public const long OfNone = -1;
 }
 
 /// <summary>
-/// Answer to <see cref="Fetch"/> of a node that is no member any more: the sender has recorded as chosen all slots that
-/// the node could vote in, and does not need it.
+/// Reply to a <see cref="Fetch"/> from a removed node. The sender has recorded as chosen every slot that the node could
+/// vote in, and no longer needs it.
 /// </summary>
 /// <param name="Version">Version of the newest configuration that the sender knows.</param>
 public sealed record NotMember(long Version) : Message;
 
-/// <summary>The leader of <paramref name="Ballot"/> asks a voter to lead in its place at once.</summary>
+/// <summary>Asks a voter to take over immediately from the leader of <paramref name="Ballot"/>.</summary>
 public sealed record TakeOver(Ballot Ballot) : Message;
 
-// Between the roles of one node. These messages never leave it.
+// Local messages between the roles of one node.
 
 /// <summary>
-/// Driver to acceptor: a snapshot on this node's disk covers the log up to <paramref name="Base"/>, so the acceptor may
-/// cut it.
+/// Host to acceptor: a local snapshot covers the log through <paramref name="Base"/>, so it may be truncated.
 /// </summary>
 public sealed record Truncate(LogBase Base) : Message;
 
@@ -213,19 +207,19 @@ public sealed record Truncate(LogBase Base) : Message;
 /// </summary>
 public sealed record Installed(LogBase Base) : Message;
 
-/// <summary>Acceptor to itself: the record that this node may vote is on disk.</summary>
+/// <summary>Acceptor to itself: the admission record is durable.</summary>
 public sealed record AdmissionDurable : Message;
 
 /// <summary>Learner to proposer: the configurations that govern the slots after the delivered ones.</summary>
 public sealed record Configured(ImmutableArray<Governing> Governing) : Message;
 
-/// <summary>Driver to proposer: if this node leads, it asks another voter to lead.</summary>
-/// <param name="To">The successor; null = the voter that has caught up furthest.</param>
+/// <summary>Host to proposer: transfer leadership if this node is the leader.</summary>
+/// <param name="To">The successor, or null for the most up-to-date voter.</param>
 public sealed record HandOver(NodeId? To) : Message;
 
 /// <summary>
-/// Acceptor to its learner: votes just given. They need not be durable here, for the disks of a quorum decide what is
-/// chosen.
+/// Acceptor to its learner: votes just cast. They need not be durable locally, because only the durable votes of a
+/// quorum make a value chosen.
 /// </summary>
 public sealed record LocallyAccepted(Ballot Ballot, Slot First, ImmutableArray<Value> Values, Slot Chosen) : Message;
 
@@ -237,36 +231,38 @@ public sealed record Learned(Slot Through, ImmutableArray<(Slot Slot, Value Valu
 /// <summary>Acceptor to its proposer: a leader with this ballot is alive.</summary>
 public sealed record LeaderSeen(Ballot Ballot) : Message;
 
-// Between the facade of any node and the leader.
+// Messages between the facade of any node and the leader.
 
-/// <summary>Commands to agree on. Success has no answer: the sender sees the commands in its own applied log.</summary>
+/// <summary>
+/// Submits commands to the leader. On success there is no reply: the sender sees them in its applied log.
+/// </summary>
 /// <param name="Batch">The sender's number for this message, echoed in a rejection.</param>
-/// <param name="Commands">Opaque commands, in order; none = only advance the log time.</param>
+/// <param name="Commands">The opaque commands in order. An empty array only advances the log time.</param>
 public sealed record Propose(long Batch, ImmutableArray<ReadOnlyMemory<byte>> Commands) : Message;
 
 /// <summary>Why the leader refused a request.</summary>
 public enum Rejection
 {
-    /// <summary>This node does not lead.</summary>
+    /// <summary>This node is not the leader.</summary>
     NotLeader,
 
-    /// <summary>The bounded queue is full. The leader took nothing of the message.</summary>
+    /// <summary>The queue is full, and the leader discarded the whole request.</summary>
     Overloaded,
 
     /// <summary>
-    /// The configuration does not succeed the newest one, the newest one does not govern yet, or no entry of the
-    /// leader's own ballot is chosen.
+    /// The configuration is not the next version, the previous change is not in effect yet, or no entry of the leader's
+    /// own ballot is chosen yet.
     /// </summary>
     NotNext,
 
-    /// <summary>A node that would get a vote has not caught up.</summary>
+    /// <summary>A node to be promoted has not caught up.</summary>
     NotCaughtUp,
 
     /// <summary>Too few voters of the new configuration are alive.</summary>
     TooFewAlive,
 }
 
-/// <summary>This attempt has put none of the message's commands into the log, and will not.</summary>
+/// <summary>Rejects a batch. This attempt will never add any of its commands to the log.</summary>
 public sealed record ProposeRejected(long Batch, Rejection Reason) : Message;
 
 /// <summary>Asks for a read barrier.</summary>
@@ -276,16 +272,16 @@ public sealed record ReadBarrierRequest(long Number) : Message;
 /// <summary>Every write acknowledged before the request is in the log at or before <paramref name="Slot"/>.</summary>
 public sealed record ReadBarrier(long Number, Slot Slot) : Message;
 
-/// <summary>The node gives no read barrier.</summary>
+/// <summary>Rejects a read barrier request.</summary>
 public sealed record ReadBarrierRejected(long Number, Rejection Reason) : Message;
 
 /// <summary>
-/// Asks for another configuration. Success has no answer: the sender finds it in its own applied log by its
+/// Requests a membership change. On success there is no reply: the sender finds the configuration in its applied log by
 /// <see cref="Configuration.Change"/>.
 /// </summary>
 /// <param name="Number">The sender's number, echoed in a rejection.</param>
 /// <param name="Next">Successor of the newest configuration.</param>
 public sealed record Reconfigure(long Number, Configuration Next) : Message;
 
-/// <summary>This attempt did not propose the configuration.</summary>
+/// <summary>Rejects a membership change without proposing it.</summary>
 public sealed record ReconfigureRejected(long Number, Rejection Reason) : Message;

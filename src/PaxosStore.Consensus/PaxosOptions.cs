@@ -1,7 +1,7 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Timing and bounds of the engine. Safety depends on none of them, as long as founders keep their journals (see
+/// The timeouts and limits of the protocol. None affects safety unless a founder loses its journal (see
 /// <see cref="Listening"/>).
 /// </summary>
 public sealed record PaxosOptions
@@ -10,38 +10,37 @@ public sealed record PaxosOptions
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Shortest time without a leader's sign of life before a node tries to lead. Each wait is drawn from 1 to 2 times
-    /// this.
+    /// Minimum time without a message from the leader before a node starts an election. The actual timeout is random,
+    /// between one and two times this value.
     /// </summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(600);
 
     /// <summary>
-    /// How long a founder that has never voted listens before it votes. In that time the leader of a cluster that has
-    /// changed without it shows itself. Must be longer than members take to find a returning node: the pause between
-    /// their attempts to connect, plus the longest time between two probes.
+    /// How long a new founder listens for an existing cluster before it first votes. Must exceed the time that members
+    /// need to reach a restarted node: their reconnect interval plus the maximum time between two probes.
     /// </summary>
     public TimeSpan Listening { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>α: most slots in flight.</summary>
+    /// <summary>Maximum number of slots in flight.</summary>
     public int PipelineWindow { get; init; } = 64;
 
     /// <summary>Maximum number of bytes in flight.</summary>
     public int PipelineBytes { get; init; } = 8 << 20;
 
     /// <summary>
-    /// While this many slots are in flight, further commands gather into the next batch (group commit).
+    /// Number of slots in flight at which new commands start to wait for the next batch (group commit).
     /// </summary>
     public int EagerSlots { get; init; } = 1;
 
     /// <summary>
-    /// Learners hear of the votes for a value with fewer commands than this, when nothing else is in flight: a follower
-    /// then answers its client earlier. With more commands the additional messages cost more than they save.
+    /// Votes for a value with fewer commands than this also go to the learners if nothing else is in flight, so
+    /// followers reply to their clients sooner. For larger batches the extra messages cost more than they save.
     /// </summary>
     public int TellsLearnersBelow { get; init; } = 5;
 
     /// <summary>
-    /// Longest time that commands wait for others to join them while nothing is in flight. They wait half as long as
-    /// the last slot took, but no longer than this.
+    /// Maximum time that a batch waits for more commands while nothing is in flight. Within this limit, it waits for
+    /// half the latency of the last slot.
     /// </summary>
     public TimeSpan Gathering { get; init; } = TimeSpan.FromMilliseconds(5);
 
@@ -51,24 +50,24 @@ public sealed record PaxosOptions
     /// <summary>Maximum number of bytes of one batch, unless a single command is larger.</summary>
     public int MaxBatchBytes { get; init; } = 1 << 20;
 
-    /// <summary>Maximum number of commands waiting behind the window.</summary>
+    /// <summary>Maximum number of commands waiting to be proposed.</summary>
     public int QueueCommands { get; init; } = 20_000;
 
-    /// <summary>Maximum number of bytes waiting behind the window.</summary>
+    /// <summary>Maximum number of bytes waiting to be proposed.</summary>
     public int QueueBytes { get; init; } = 32 << 20;
 
-    /// <summary>Most read barriers waiting.</summary>
+    /// <summary>Maximum number of pending read barriers.</summary>
     public int QueueReads { get; init; } = 20_000;
 
-    /// <summary>Read confirmation rounds in flight before further reads share the next one.</summary>
+    /// <summary>Maximum number of read confirmation rounds in flight. Further reads share the next round.</summary>
     public int ReadRounds { get; init; } = 2;
 
     /// <summary>Maximum number of bytes of entries in one message (parts of promises, catch-up).</summary>
     public int MessageBytes { get; init; } = 1 << 20;
 
     /// <summary>
-    /// While so many bytes wait for the disk, the node drops whatever would add to them, as if it had been lost on its
-    /// way. So a full or stalled disk costs no more memory than this.
+    /// Number of bytes waiting for the disk at which the node starts to drop messages that would add more. This limits
+    /// memory use when the disk is full or stalled.
     /// </summary>
     public int BacklogBytes { get; init; } = 64 << 20;
 

@@ -3,9 +3,9 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Phase 1 of one ballot: gathers promises and, from a quorum of them, finds the values to propose again. These are all
-/// values above what this node's own acceptor holds as chosen, even where another acceptor reports a slot as chosen:
-/// that acceptor may be gone before this node could fetch the slot from it.
+/// Runs phase 1 for one ballot: collects promises and determines the values to propose again. It covers the suffix,
+/// that is, all slots after the local chosen watermark. This includes slots that another acceptor reports as chosen,
+/// because that acceptor may fail before this node can fetch them.
 /// </summary>
 internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governing, SafetyRules rules)
 {
@@ -14,22 +14,18 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
 
-    // The configurations that govern the suffix: by the values up to Held alone, and together with those that the
-    // promises report after it.
+    // The configurations that govern the suffix: first without, then with the changes reported in promises.
     private ImmutableArray<Governing> _fromHeld = governing;
     private ImmutableArray<Governing> _governing = governing;
     private bool _reportsNext;
 
     /// <summary>
-    /// Whether the voters of the whole suffix are known. A node that joined, or that started from the snapshot of such
-    /// a node, knows the configurations that it was told of and the slots from which they govern, but not the voters of
-    /// the slots before.
+    /// Whether the voters of the whole suffix are known. A node that joined, or that started from such a node's
+    /// snapshot, does not know the voters of slots before the configurations that it received on joining.
     /// </summary>
     public bool KnowsVoters => _governing[0].From <= Held.Next;
 
-    /// <summary>
-    /// Whether a quorum of every configuration that governs a slot of the suffix has promised, this node among them.
-    /// </summary>
+    /// <summary>Whether this node and a quorum of every configuration that governs the suffix have promised.</summary>
     public bool HasQuorum =>
         KnowsVoters
         && rules.LeadsOnPromises(HasPromised(self))
@@ -38,7 +34,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
             .All(g => rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration));
 
     /// <summary>
-    /// Once there is a quorum: whether this node votes in every configuration that governs a slot of the suffix.
+    /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
     /// </summary>
     public bool MayLead => rules.MayLead(_governing.VotesEverywhere(self));
 
@@ -48,12 +44,10 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     /// <summary>The nodes whose promises count.</summary>
     public ImmutableArray<NodeId> Voters => _governing.Voters();
 
-    /// <summary>The configurations that govern the suffix by the values up to <see cref="Held"/> alone.</summary>
+    /// <summary>Gets the configurations that govern the suffix, ignoring changes after <see cref="Held"/>.</summary>
     public ImmutableArray<Governing> GoverningFromHeld => _fromHeld;
 
-    /// <summary>
-    /// This node's own acceptor holds all slots ≤ it as chosen. Fixed once that acceptor has promised.
-    /// </summary>
+    /// <summary>Gets the local acceptor's chosen watermark at the time of its promise.</summary>
     public Slot Held { get; private set; }
 
     /// <summary>Highest log time that the promises report.</summary>
@@ -98,9 +92,9 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     }
 
     /// <summary>
-    /// Reported configurations decide who votes further on. A slot that such a configuration would govern is proposed
-    /// only once the configuration is chosen, and then a quorum's promises report it. So the result is certain for
-    /// every slot that any acceptor has voted in.
+    /// Updates the governing configurations from the reported votes. A slot is proposed only after its configuration is
+    /// chosen, and a quorum's promises report every chosen value. The result is therefore correct for every slot that
+    /// has a vote.
     /// </summary>
     private void FindGoverning()
     {
@@ -144,8 +138,8 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     }
 
     /// <summary>
-    /// The values to propose again, from the slot after <see cref="Held"/> on: for each slot the reported value of the
-    /// highest ballot, or a no-op where the quorum reports no vote and so nothing can have been chosen.
+    /// Returns the values to propose again after <see cref="Held"/>. Each slot gets the reported value with the highest
+    /// ballot, or a no-op if the quorum reported no vote, in which case nothing can have been chosen.
     /// </summary>
     public IEnumerable<Value> Adopted(Ballot ballot, long wallClock)
     {

@@ -3,30 +3,30 @@ using static PaxosStore.Consensus.InvariantViolationException;
 
 namespace PaxosStore.Consensus;
 
-/// <summary>What a proposer is doing.</summary>
+/// <summary>The state of a proposer.</summary>
 public enum ProposerPhase
 {
     /// <summary>Follows a leader, or waits for its election time-out.</summary>
     Idle,
 
-    /// <summary>Asks whether a quorum would listen, before it raises a ballot.</summary>
+    /// <summary>Checks that a quorum has no live leader before starting a ballot (pre-vote).</summary>
     Probing,
 
-    /// <summary>Phase 1 under a new ballot.</summary>
+    /// <summary>Runs phase 1 with a new ballot.</summary>
     Preparing,
 
-    /// <summary>Phase 2: this node leads.</summary>
+    /// <summary>Runs phase 2 as the leader.</summary>
     Leading,
 }
 
-/// <summary>The time a driver gives to a step.</summary>
+/// <summary>The current time, which the host passes to each step.</summary>
 /// <param name="Elapsed">Monotonic time of this node; only differences matter.</param>
 /// <param name="WallClock">Unix milliseconds, stamped on values. No decision depends on it.</param>
 public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 
 /// <summary>
-/// The role that leads or tries to: it holds elections, runs phase 1 and adopts reported values, then runs phase 2 and
-/// read barriers in one <see cref="Leadership"/> at a time.
+/// The Paxos proposer. It runs elections and phase 1. As the leader, it delegates phase 2 and read barriers to a
+/// <see cref="Leadership"/>.
 /// </summary>
 public sealed class Proposer
 {
@@ -39,11 +39,11 @@ public sealed class Proposer
 
     private ProposerPhase _phase;
 
-    // The configurations that govern the slots after the delivered ones. They tell whom to probe; phase 1 finds out by
-    // itself which configurations govern.
+    // The configurations that govern the undelivered slots. They select the nodes to probe; phase 1 determines its own
+    // configurations from the promises.
     private ImmutableArray<Governing> _governing;
 
-    // Invariant: strictly increases with each attempt; its node is this one.
+    // Invariant: belongs to this node and increases with each attempt.
     private Ballot _ballot;
     private long _highestRound;
 
@@ -58,18 +58,17 @@ public sealed class Proposer
     private readonly HashSet<NodeId> _probeGrants = [];
     private Preparation _preparation;
 
-    // Invariant: not null exactly while Leading; bound to _ballot.
+    // Invariant: non-null if and only if the phase is Leading. Its ballot is _ballot.
     private Leadership? _leadership;
 
-    /// <summary>Creates a proposer that does not lead.</summary>
+    /// <summary>Creates an idle proposer.</summary>
     /// <param name="self">This node.</param>
     /// <param name="governing">The configurations that govern the slots after the delivered ones.</param>
-    /// <param name="options">Timing and bounds.</param>
+    /// <param name="options">The timeouts and limits.</param>
     /// <param name="promised">
-    /// The promise of this node's acceptor after its journal was replayed. Every ballot that this node has used is ≤
-    /// it.
+    /// The local acceptor's promise after journal replay. This node has never used a higher ballot.
     /// </param>
-    /// <param name="seed">Seed for time-outs.</param>
+    /// <param name="seed">The seed for randomized timeouts.</param>
     public Proposer(NodeId self, ImmutableArray<Governing> governing, PaxosOptions options, Ballot promised, ulong seed)
         : this(self, governing, options, promised, seed, SafetyRules.Paxos) { }
 
@@ -91,27 +90,25 @@ public sealed class Proposer
         _preparation = new Preparation(self, governing, rules);
     }
 
-    /// <summary>What it is doing.</summary>
+    /// <summary>Gets the current phase.</summary>
     public ProposerPhase Phase => _phase;
 
-    /// <summary>Its newest ballot.</summary>
+    /// <summary>Gets the latest ballot that this proposer started.</summary>
     public Ballot Ballot => _ballot;
 
-    /// <summary>The node it believes to lead, null when none gives signs of life.</summary>
+    /// <summary>Gets the presumed leader, or null if no live leader is known.</summary>
     public NodeId? Leader =>
         _phase == ProposerPhase.Leading ? _self
         : _leaderAlive ? _leaderBallot.Node
         : null;
 
-    /// <summary>While leading: the log time of a value proposed now.</summary>
+    /// <summary>Returns the current log time, or null if this node is not the leader.</summary>
     public TimeSpan? LogTime(Instant now) => _leadership?.LogTime(now);
 
-    /// <summary>While leading: all slots ≤ it are chosen.</summary>
+    /// <summary>Gets the chosen watermark, or null if this node is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
-    /// <summary>
-    /// While leading: when commands that wait for company need a <see cref="Tick"/>; null when none wait.
-    /// </summary>
+    /// <summary>Returns when the current batch needs a <see cref="Tick"/>, or null if no batch is waiting.</summary>
     public TimeSpan? GathersUntil(Instant now) => _leadership?.GathersUntil(now);
 
     /// <summary>Handles one input and returns all its effects.</summary>
@@ -172,7 +169,7 @@ public sealed class Proposer
         return _effects;
     }
 
-    /// <summary>Time passes.</summary>
+    /// <summary>Advances the election, heartbeat and batch timers.</summary>
     public Effects Tick(Instant now)
     {
         _effects.Clear();
@@ -208,8 +205,7 @@ public sealed class Proposer
     // Election.
 
     /// <summary>
-    /// A node that lost its vote while it tried to lead follows leaders again, also those with lower ballots than its
-    /// own.
+    /// Cancels the election when this node is no longer a voter, so that it follows a leader even with a lower ballot.
     /// </summary>
     private void GiveUpElection()
     {
@@ -237,10 +233,7 @@ public sealed class Proposer
 
     private TimeSpan RandomTimeout() => _options.ElectionTimeout * (1 + _random.NextUnit());
 
-    /// <summary>
-    /// After a failed attempt a rival waits a random time, longer after each failure, so that one of the rivals gets
-    /// through.
-    /// </summary>
+    /// <summary>Returns a random exponential backoff, so that one of several competing proposers wins.</summary>
     private TimeSpan BackOff() =>
         _options.HeartbeatInterval * (0.5 + (_random.NextUnit() * (1 << Math.Min(_failedAttempts, 4))));
 
@@ -298,8 +291,8 @@ public sealed class Proposer
         {
             if (voter == _self ? !_preparation.HasPromised(_self) : everybody && !_preparation.HasPromised(voter))
             {
-                // This node's acceptor promises first and tells up to which slot it holds the chosen values. The others
-                // need not report those.
+                // The local acceptor promises first and reports its chosen watermark. The other acceptors then omit the
+                // slots through that watermark.
                 var held = voter == _self && _rules.OwnPromiseFirst ? Slot.End : _preparation.Held;
                 _effects.Send(voter, Role.Acceptor, new Prepare(_ballot, held));
             }
@@ -340,8 +333,8 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// An undecided change takes this node's vote, so it may not lead. It asks a voter that keeps its vote to lead, and
-    /// then waits: nodes that can't lead would otherwise overtake that voter again and again.
+    /// Asks another voter to take over, because a pending membership change removes this node's vote. The proposer then
+    /// waits a full timeout so that it does not keep preempting that voter.
     /// </summary>
     private void Yield(TimeSpan now)
     {
@@ -371,7 +364,7 @@ public sealed class Proposer
             return;
         }
 
-        // A rival got through phase 1: give way.
+        // Another proposer completed phase 1, so follow it.
         _phase = ProposerPhase.Idle;
         _failedAttempts = 0;
         _leaderAlive = true;
@@ -400,7 +393,7 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Asks another voter to lead. This node leads until it hears of the newer ballot, so the cluster does not pause.
+    /// Asks another voter to take over. This node leads until it sees the higher ballot, so the cluster does not pause.
     /// </summary>
     private void HandOver(NodeId? to)
     {
@@ -411,8 +404,8 @@ public sealed class Proposer
     }
 
     /// <summary>
-    /// Prepares without a probe: the request comes from the leader itself, or from a node that won phase 1 but may not
-    /// lead.
+    /// Starts phase 1 without probing, because the request comes from the leader or from a node that won phase 1 but
+    /// may not lead.
     /// </summary>
     private void OnTakeOver(Ballot ballot, Instant now)
     {
@@ -435,7 +428,7 @@ public sealed class Proposer
         _deadline = now.Elapsed + RandomTimeout();
     }
 
-    // Requests of facades.
+    // Client requests.
 
     private void OnPropose(NodeId from, Propose m, Instant now)
     {

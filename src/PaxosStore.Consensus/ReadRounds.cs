@@ -3,9 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Read barriers of one leadership. Waiting reads share a confirmation round. A round is done once a quorum of
-/// acceptors has answered confirmations of this ballot with the round's number or a higher one. Numbers are never
-/// re-used, so a late answer can't vouch for a younger round.
+/// Manages the read barriers of one ballot. Pending reads share a confirmation round, which completes when a quorum has
+/// acknowledged its number or a higher one. Numbers are never reused, so a delayed reply cannot confirm a later round.
 /// </summary>
 internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot ballot)
 {
@@ -20,7 +19,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
 
     public long NextNumber() => ++_number;
 
-    /// <summary>Takes a read; returns false when too many wait already.</summary>
+    /// <summary>Queues a read. Returns false if the queue is full.</summary>
     public bool TryAdd(NodeId from, long number)
     {
         if (_count >= options.QueueReads)
@@ -33,7 +32,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         return true;
     }
 
-    /// <summary>Starts a round for the waiting reads, unless enough rounds are under way.</summary>
+    /// <summary>Starts a round for the pending reads, unless the maximum number of rounds is in flight.</summary>
     public bool TryBegin(Slot barrier, out long number)
     {
         number = 0;
@@ -48,7 +47,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
         return true;
     }
 
-    /// <summary>Notes an answer; returns the highest number that a quorum has answered.</summary>
+    /// <summary>Records a reply and returns the highest number that a quorum has acknowledged.</summary>
     public long Confirm(NodeId from, long number, ImmutableArray<Governing> governing, Effects effects)
     {
         _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
@@ -79,8 +78,8 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     }
 
     /// <summary>
-    /// A rival must have won a quorum of the configuration that governs the first slot not yet chosen. So a quorum of
-    /// every configuration known to govern shares a voter with it.
+    /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
+    /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it.
     /// </summary>
     private long QuorumNumber(ImmutableArray<Governing> governing)
     {

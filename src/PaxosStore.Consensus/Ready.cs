@@ -3,37 +3,36 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The work that one step of a role of a <see cref="Replica"/> leaves to its node. The node may die between any two
-/// parts. The role reuses the instance in its next step.
+/// The actions that the host must perform after a step of a <see cref="Replica"/>. A crash between any two actions is
+/// safe. The role reuses the instance in its next step.
 /// </summary>
 public sealed class Ready
 {
     /// <summary>
-    /// Records for one write to the journal. Call <see cref="Replica.Written"/> once they are durable. Empty while a
-    /// write is under way.
+    /// The records to write to the journal. Call <see cref="Replica.Written"/> once they are durable. Empty while a
+    /// write is in progress.
     /// </summary>
     public ImmutableArray<JournalRecord> Write { get; internal set; } = [];
 
-    /// <summary>The journal may delete all writes up to this number; 0 = none.</summary>
+    /// <summary>The number of the last journal write that may be deleted, or 0 for none.</summary>
     public long Delete { get; internal set; }
 
     /// <summary>
-    /// Messages that may leave now, in order. Deliver those to this node's own roles first: they must arrive before
-    /// another node can answer.
+    /// The messages to send, in order. Deliver local messages first: they must arrive before a peer can reply.
     /// </summary>
     public IReadOnlyList<Outgoing> Send { get; internal set; } = [];
 
     /// <summary>Chosen values for the state machine, contiguous.</summary>
     public IReadOnlyList<ChosenValue> Apply { get; internal set; } = [];
 
-    /// <summary>The piece of a snapshot that a peer asks for.</summary>
+    /// <summary>A peer's request for a snapshot piece.</summary>
     public (NodeId To, SnapshotRequest Request)? Serve { get; internal set; }
 
-    /// <summary>The awaited piece of a snapshot. Store it, then call <see cref="Replica.Stored"/>.</summary>
+    /// <summary>A received snapshot piece. Store it, then call <see cref="Replica.Stored"/>.</summary>
     public SnapshotPiece? Store { get; internal set; }
 
     /// <summary>
-    /// The reason for which the node must stop and not come back under this identity. The replica does nothing more.
+    /// The reason, if any, why the node must stop and never restart with this ID. The replica ignores further input.
     /// </summary>
     public StopReason Stop { get; internal set; }
 

@@ -2,56 +2,56 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Consensus;
 
-/// <summary>One write found in a journal.</summary>
-/// <param name="Number">Grows by one with each write.</param>
-/// <param name="Records">In the order written.</param>
+/// <summary>One write read from a journal.</summary>
+/// <param name="Number">The sequence number of the write.</param>
+/// <param name="Records">The records in the order written.</param>
 public readonly record struct JournalWrite(long Number, ImmutableArray<JournalRecord> Records);
 
-/// <summary>What a replica starts from.</summary>
+/// <summary>The initial state of a replica.</summary>
 /// <param name="Self">This node.</param>
-/// <param name="Log">The beginning of the log, unless the journal or the snapshot holds another.</param>
-/// <param name="Incarnation">Drawn when the journal was made.</param>
+/// <param name="Log">The log base to use if neither the journal nor the snapshot contains one.</param>
+/// <param name="Incarnation">A random number generated when the journal was created.</param>
 public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
 {
     /// <summary>The journal, oldest write first.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
     /// <summary>
-    /// A round that the state has seen, perhaps in the cluster that it was restored from. The node leads only in later
+    /// The highest round in the stored state, which may come from another cluster's backup. The node uses only higher
     /// rounds.
     /// </summary>
     public long UsedRound { get; init; }
 
-    /// <summary>The newest whole snapshot on this node's disk; null when there is none.</summary>
+    /// <summary>The base of the newest intact local snapshot, or null if there is none.</summary>
     public LogBase? Snapshot { get; init; }
 
     /// <summary>
-    /// The journal has lost records: the node takes part only after all others have told it what it must know.
+    /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their
+    /// state.
     /// </summary>
     public bool IsForgetful { get; init; }
 
     /// <summary>
-    /// Version of the newest configuration in <see cref="Log"/> if a member told it; null for a founder. A base in the
-    /// journal overrides it.
+    /// The configuration version at which this node joined, or null for a founder. A base record in the journal
+    /// overrides it.
     /// </summary>
     public long? JoinedAt { get; init; }
 
-    /// <summary>The node founds a cluster alone from existing data, and votes at once.</summary>
+    /// <summary>Whether the node starts a single-member cluster from existing data and may vote immediately.</summary>
     public bool FoundsAlone { get; init; }
 
-    /// <summary>
-    /// Drawn at every start, to tell the answers to this start's introductions from answers to earlier ones.
-    /// </summary>
+    /// <summary>A random number generated at each start, used to ignore replies meant for an earlier run.</summary>
     public ulong Nonce { get; init; }
 
-    /// <summary>Drawn at every start, so that waits differ between nodes.</summary>
+    /// <summary>A random seed generated at each start, so that timeouts differ between nodes.</summary>
     public ulong Seed { get; init; }
 }
 
 /// <summary>
-/// The three roles of one node and the rules for driving them: what waits for the disk, what the node drops while the
-/// disk is behind, and when the node may lead. Actors, simulator and tests drive this class and carry out what it
-/// returns. One thread at a time drives a role; different roles may run at once.
+/// Combines the proposer, acceptor and learner of one node. It holds messages back until their records are durable,
+/// drops input while the disk is behind, and delays elections until the node has its state. The host (the actors, the
+/// simulator or a test) calls it and performs the returned actions. Each role must be called by one thread at a time;
+/// different roles may run concurrently.
 /// </summary>
 public sealed class Replica
 {
@@ -73,7 +73,7 @@ public sealed class Replica
     /// Builds the roles from the journal and the snapshot. Call <see cref="Begin"/> and <see cref="BeginLearner"/>
     /// before any other step.
     /// </summary>
-    /// <exception cref="InvariantViolationException">The journal lacks what it says is chosen.</exception>
+    /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public Replica(ReplicaStart start, PaxosOptions options)
         : this(start, options, SafetyRules.Paxos) { }
 
@@ -115,7 +115,7 @@ public sealed class Replica
             _journal.Add([new AdmittedRecord()], []);
         }
 
-        // The snapshot is whole, but the node died before its journal recorded it.
+        // The node crashed after it saved the snapshot but before the journal recorded it.
         if (snapshot is not null && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
         {
             _journal.Add(Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero).Records, []);
@@ -142,28 +142,25 @@ public sealed class Replica
         Proposer = new Proposer(_self, Acceptor.Configurations, options, used, start.Seed, rules);
     }
 
-    /// <summary>The role that leads or tries to.</summary>
+    /// <summary>Gets the role that runs for leader and proposes values.</summary>
     public Proposer Proposer { get; }
 
-    /// <summary>The role that promises and votes.</summary>
+    /// <summary>Gets the role that promises and votes.</summary>
     public Acceptor Acceptor { get; }
 
-    /// <summary>The role that finds out which values are chosen.</summary>
+    /// <summary>Gets the role that delivers chosen values.</summary>
     public Learner Learner { get; }
 
     /// <summary>
-    /// The log begins after the state of every snapshot here. The state must come from a peer, and the node does not
-    /// lead before.
+    /// Whether no local snapshot reaches the start of the log. The node must fetch the state from a peer before it
+    /// starts an election.
     /// </summary>
     public bool LacksState { get; }
 
-    /// <summary>
-    /// So much waits for the disk that the node drops what would add to it; see
-    /// <see cref="PaxosOptions.BacklogBytes"/>.
-    /// </summary>
+    /// <summary>Whether the write backlog has reached <see cref="PaxosOptions.BacklogBytes"/>.</summary>
     public bool DiskIsBehind => _diskIsBehind;
 
-    /// <summary>The first step of the acceptor: it writes the beginning of a new journal.</summary>
+    /// <summary>Runs the acceptor's first step, which writes the records queued at startup.</summary>
     public Ready Begin()
     {
         var ready = Clear(Role.Acceptor);
@@ -172,8 +169,8 @@ public sealed class Replica
     }
 
     /// <summary>
-    /// The first steps of the learner: they apply what the journal holds beyond the state. Carry out each before the
-    /// next.
+    /// Runs the learner's first steps, which replay the journal after the snapshot. Process each result before
+    /// requesting the next.
     /// </summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
     public IEnumerable<Ready> BeginLearner(Instant now)
@@ -223,7 +220,7 @@ public sealed class Replica
         }
     }
 
-    /// <summary>Time passes for one role.</summary>
+    /// <summary>Advances the timers of one role.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
     public Ready Tick(Role role, Instant now)
     {
@@ -243,7 +240,7 @@ public sealed class Replica
         };
     }
 
-    /// <summary>The acceptor's write is durable.</summary>
+    /// <summary>Reports that the current journal write is durable.</summary>
     public Ready Written()
     {
         var ready = Clear(Role.Acceptor);
@@ -259,15 +256,13 @@ public sealed class Replica
         return GoOn(ready, _released);
     }
 
-    /// <summary>The piece of a snapshot that the learner asked to store is stored.</summary>
+    /// <summary>Reports that a snapshot piece has been stored.</summary>
     public Ready Stored(SnapshotPiece piece, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Stored(piece, now));
 
-    /// <summary>
-    /// A whole snapshot on this node's disk replaces the log up to its base. The state machine already holds its state.
-    /// </summary>
+    /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
     public Ready Install(LogBase snapshot, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
 
-    /// <summary>The snapshot being fetched is of no use: the learner looks again for what is missing.</summary>
+    /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
     public void Abandon() => Learner.Abandon();
 
     private Ready Clear(Role role)
@@ -282,7 +277,7 @@ public sealed class Replica
         ready.Apply = effects.Deliver;
         ready.Stop = effects.Stop;
 
-        // A node that must stop sends nothing more: it may have forgotten what its messages rest on.
+        // A node that must stop sends nothing, because its messages may contradict records that it has lost.
         if (effects.Stop == StopReason.None)
         {
             ready.Send = effects.Now;
@@ -326,8 +321,8 @@ public sealed class Replica
     }
 
     /// <summary>
-    /// Entries of peers make this node write. It neither asks for them nor takes them while its disk is behind, and
-    /// asks again later.
+    /// Returns whether to drop a catch-up message because the disk is behind. Fetched entries would add to the backlog.
+    /// The learner retries later.
     /// </summary>
     private bool IsTooMuch(NodeId peer, Message message) =>
         _diskIsBehind && peer != _self && message is Fetch or Entries;

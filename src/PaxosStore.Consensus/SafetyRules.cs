@@ -3,9 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The decisions that agreement and linearizability depend on, one line each, in one place. The product uses only
-/// <see cref="Paxos"/>. The simulator overrides one rule at a time with a mistake that other systems made, and must
-/// notice it (see tests/PaxosStore.Simulator).
+/// The rules that agreement and linearizability depend on. Production code uses only <see cref="Paxos"/>. The simulator
+/// replaces one rule at a time with a bug known from other systems and must detect it (see tests/PaxosStore.Simulator).
 /// </summary>
 internal class SafetyRules
 {
@@ -13,25 +12,23 @@ internal class SafetyRules
 
     // Acceptor.
 
-    /// <summary>Phase 1: the acceptor takes part in no ballot older than its promise.</summary>
+    /// <summary>Phase 1: the acceptor rejects ballots lower than its promise.</summary>
     public virtual bool MayPromise(Ballot asked, Ballot promised) => asked >= promised;
 
-    /// <summary>Phase 2: the acceptor votes in no ballot older than its promise.</summary>
+    /// <summary>Phase 2: the acceptor rejects ballots lower than its promise.</summary>
     public virtual bool MayAccept(Ballot asked, Ballot promised) => asked >= promised;
 
-    /// <summary>
-    /// A vote is a promise too: without it an older ballot could still gather promises that miss this vote.
-    /// </summary>
+    /// <summary>A vote implies a promise. Otherwise a lower ballot could collect promises that omit the vote.</summary>
     public virtual Ballot PromiseAfterAccept(Ballot accepted, Ballot promised) =>
         accepted > promised ? accepted : promised;
 
     /// <summary>The acceptor confirms a leader only while it has promised nothing newer.</summary>
     public virtual bool MayConfirm(Ballot asked, Ballot promised) => asked >= promised;
 
-    /// <summary>A promise leaves only once its record is durable.</summary>
+    /// <summary>A promise is sent only after its record is durable.</summary>
     public virtual bool PromiseWaitsForDisk => true;
 
-    /// <summary>A vote leaves only once its record is durable.</summary>
+    /// <summary>A vote is sent only after its record is durable.</summary>
     public virtual bool VoteWaitsForDisk => true;
 
     /// <summary>The journal records every promise.</summary>
@@ -40,26 +37,24 @@ internal class SafetyRules
     /// <summary>The journal records every vote.</summary>
     public virtual bool VoteIsRecorded => true;
 
-    /// <summary>A promise reports every vote above what the asking node holds.</summary>
+    /// <summary>A promise reports every vote after the proposer's chosen watermark.</summary>
     public virtual bool PromiseReports(Slot slot, Slot held) => slot > held;
 
     // Proposer.
 
     /// <summary>
-    /// A ballot is used once: its round is above every round seen and above all that this node had promised before it
-    /// stopped.
+    /// A ballot is never reused: its round exceeds every round seen and every round promised before the restart.
     /// </summary>
     public virtual long NextRound(long seen, long promisedAtStart) => Math.Max(seen, promisedAtStart) + 1;
 
     /// <summary>
-    /// This node's journal records a ballot before others hear of it, so the node can't use it again after a restart.
+    /// The local journal records a ballot before peers receive it, so the node cannot reuse it after a restart.
     /// </summary>
     public virtual bool OwnPromiseFirst => true;
 
     /// <summary>
-    /// A node leads only after its own acceptor has promised. The others are asked later, and yet may answer first: to
-    /// a request that the node sent before it lost records. It would then lead a second time under a ballot that it has
-    /// forgotten.
+    /// A node leads only after its own acceptor has promised. Peers may still reply to a request that the node sent
+    /// before it lost records, and those replies alone would let it lead twice with the same ballot.
     /// </summary>
     public virtual bool LeadsOnPromises(bool ownIsOneOfThem) => ownIsOneOfThem;
 
@@ -70,9 +65,7 @@ internal class SafetyRules
     /// <summary>Only parts that together cover the whole suffix of the log make a promise.</summary>
     public virtual bool PromiseComplete(bool covered) => covered;
 
-    /// <summary>
-    /// Of several votes for one slot, the proposer adopts that of the highest ballot (Paxos Made Simple, P2c).
-    /// </summary>
+    /// <summary>For each slot, the proposer adopts the vote with the highest ballot (Paxos Made Simple, P2c).</summary>
     public virtual bool Supersedes(Ballot candidate, Ballot best) => candidate > best;
 
     /// <summary>The proposer proposes all reported slots again. Only slots beyond them are free.</summary>
@@ -91,14 +84,14 @@ internal class SafetyRules
     public virtual bool WatermarkPasses(bool quorumHere, bool quorumBeyond) => quorumHere;
 
     /// <summary>
-    /// Reads open once an entry of the leader's own ballot is chosen. Before that, the leader may not know every
+    /// The leader serves reads only after an entry of its own ballot is chosen. Until then it may not know every
     /// acknowledged write.
     /// </summary>
     public virtual bool ReadsOpen(Slot chosen, Slot ownFirst) => chosen >= ownFirst;
 
     /// <summary>
-    /// A read sees the slots whose votes went to the learners. They may have counted these votes, and a client may know
-    /// its write as done, before the leader knows that the slot is chosen.
+    /// A read barrier includes slots whose votes were sent to the learners. A learner may acknowledge such a write to a
+    /// client before the leader knows that it is chosen.
     /// </summary>
     public virtual Slot ReadsSee(Slot chosen, Slot told) => Slot.Max(chosen, told);
 
@@ -114,9 +107,9 @@ internal class SafetyRules
     public virtual TimeSpan TakeoverLogTime(TimeSpan highest) => highest;
 
     /// <summary>
-    /// The clock of a leader that no quorum has heard for long stands still. The leader may have been replaced without
-    /// knowing, and what it proposes may yet be chosen: if its time ran ahead of its successor's, key leases renewed
-    /// there would expire early.
+    /// The leader's clock pauses when no quorum has replied for too long. The leader may have been deposed, yet its
+    /// proposals may still be chosen. If its time were ahead of its successor's, key leases renewed by the successor
+    /// would expire early.
     /// </summary>
     public virtual TimeSpan LogTime(TimeSpan clock, TimeSpan most) => clock < most ? clock : most;
 
@@ -126,13 +119,13 @@ internal class SafetyRules
     // Configurations.
 
     /// <summary>
-    /// A configuration in the log governs from α slots further on, so the voters of every slot in flight are known.
+    /// A configuration takes effect α slots after its own slot, so the voters of every slot in flight are known.
     /// </summary>
     public virtual Slot GovernsFrom(Slot slot, Configuration next) => slot + next.Alpha;
 
     /// <summary>
-    /// Only a direct successor of the newest configuration counts. Two leaders that did not know of each other may both
-    /// have left one: the first in the log counts, the other is void.
+    /// Only the next version of the configuration is valid. If two competing leaders each proposed one, the first in
+    /// the log takes effect and the second is ignored.
     /// </summary>
     public virtual bool Succeeds(long newest, long next) => next == newest + 1;
 
@@ -140,9 +133,9 @@ internal class SafetyRules
     public virtual ImmutableArray<Governing> ToPrepare(ImmutableArray<Governing> governing) => governing;
 
     /// <summary>
-    /// Only a node that votes in every configuration which governs a slot of the suffix may run phase 1 and lead. A
-    /// node that forgot its promises asks the voters that govern where it goes on: any proposer that could still use
-    /// such a promise there must be among them.
+    /// A leader must be a voter in every configuration that governs the suffix. A node that lost its promises queries
+    /// only the voters of the slots where it resumes, so they must include every proposer that could use such a
+    /// promise.
     /// </summary>
     public virtual bool MayLead(bool votesEverywhere) => votesEverywhere;
 
@@ -154,8 +147,8 @@ internal class SafetyRules
         isNext && newestGoverns && ownChosen;
 
     /// <summary>
-    /// A node gets a vote only once it lacks few of the slots that were chosen when the leader last asked it.
-    /// <paramref name="behind"/> is their number, or null when the node has not answered lately.
+    /// A member is promoted only if its lag is small. <paramref name="behind"/> is the lag in slots at the last
+    /// heartbeat, or null if the member has not replied recently.
     /// </summary>
     public virtual bool HasCaughtUp(long? behind) => behind <= Configuration.UsualAlpha;
 
@@ -163,28 +156,29 @@ internal class SafetyRules
     public virtual bool KnowsVoters(Slot slot, Slot chosen, int alpha) => slot - chosen <= alpha;
 
     /// <summary>
-    /// A removed node leaves only once a quorum of the remaining voters can prove without it what was chosen with its
-    /// vote.
+    /// A removed node leaves only after a quorum of the remaining voters has recorded as chosen every slot that it
+    /// could vote in.
     /// </summary>
     public virtual bool MayLeave(bool dismissedByQuorum) => dismissedByQuorum;
 
     // Snapshots and identity.
 
-    /// <summary>The acceptor cuts only slots that it knows to be chosen.</summary>
+    /// <summary>The acceptor truncates only chosen slots.</summary>
     public virtual bool MayTruncate(Slot through, Slot chosen) => through <= chosen;
 
-    /// <summary>A promise must report all slots asked about. An acceptor that has cut one of them refuses.</summary>
+    /// <summary>
+    /// A promise must report all requested slots. An acceptor that has truncated any of them rejects the request.
+    /// </summary>
     public virtual bool ReportsAll(Slot held, Slot cut) => held >= cut;
 
-    /// <summary>A node that may have forgotten votes takes no part until it is admitted.</summary>
+    /// <summary>A node does not promise or vote until it is admitted, because it may have lost votes.</summary>
     public virtual bool TakesPart(bool admitted) => admitted;
 
     /// <summary>
-    /// How many of the <paramref name="others"/> must vouch. An added node needs a majority of the voters, which shares
-    /// a voter with every quorum of theirs. Founders need more: any two groups of that size share enough nodes that one
-    /// of them remembers, even if as many journals were lost as a quorum can do without. A node that lost records needs
-    /// all: a proposer may hold a promise of it that no other node has heard of. A node without others may vote only if
-    /// it founds a cluster: to become the only voter left, it must have voted before.
+    /// Enough of the <paramref name="others"/> must vouch for a node. An added node needs a majority, which overlaps
+    /// every quorum. A founder needs more: any two such groups must share a node with an intact journal even if a
+    /// minority lost theirs. A node that lost records needs all, because a single proposer may hold one of its lost
+    /// promises. A sole voter is admitted only as a founder; otherwise it must have voted before.
     /// </summary>
     public virtual bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) =>
         others == 0 ? !forgetful && founds
@@ -192,28 +186,29 @@ internal class SafetyRules
         : welcomes >= (founds ? (others + (others / 2) + 1) / 2 : (others / 2) + 1);
 
     /// <summary>
-    /// A node vouches only where not having met the other one proves that it is new. That holds for a member without a
-    /// vote. It holds for a voter only among founders, and not at a node that has forgotten whom it met: any other
-    /// voter may have been admitted when this node was not there.
+    /// A node vouches for a peer only if having no record of the peer proves that the peer is new. This is true for a
+    /// non-voting member. For a voter it is true only among founders, and only if this node has lost no records. Any
+    /// other voter may have been admitted in this node's absence.
     /// </summary>
     public virtual bool MayVouch(bool isNewcomer, bool isFounder, bool forgetful) =>
         isNewcomer || (isFounder && !forgetful);
 
-    /// <summary>A node that has accepted a change which may be chosen can't tell which members have no vote.</summary>
+    /// <summary>
+    /// While an accepted membership change is undecided, any non-voting member may have been promoted.
+    /// </summary>
     public virtual bool MayHaveGotVote(bool changeAccepted) => changeAccepted;
 
-    /// <summary>A voter vouches for one configuration only: a later one has other voters.</summary>
+    /// <summary>Vouching is valid for one configuration only, because a later one has different voters.</summary>
     public virtual bool StandsFor(long newest, long given) => given == newest;
 
     /// <summary>
-    /// A node that is not admitted may have lost a newer vote for a chosen value. So it records the value as chosen,
-    /// and does not report it under the older ballot of a vote that it kept.
+    /// A node that is not admitted may have lost a newer vote for a chosen value. It therefore records the value as
+    /// chosen instead of keeping the ballot of an older vote.
     /// </summary>
     public virtual bool KeepsBallot(bool admitted) => admitted;
 
     /// <summary>
-    /// Only answers to the current question count. A node that lost records again needs to hear what the others know
-    /// since then.
+    /// Only replies to the current request count. A node that lost records again needs its peers' current state.
     /// </summary>
     public virtual bool IsAnswer(ulong nonce, ulong answered) => answered == nonce;
 
@@ -221,25 +216,25 @@ internal class SafetyRules
     public virtual bool IsSame(ulong known, ulong own) => known == own;
 
     /// <summary>
-    /// Learners may count votes that this node has lost. Before it votes again, the others promise to vote no more
-    /// under the ballots of those votes.
+    /// Learners may still count votes that this node has lost. Before it votes again, its peers promise to reject the
+    /// ballots of those votes.
     /// </summary>
     public virtual Ballot VoidsBefore(Ballot newest) => newest;
 
     /// <summary>
-    /// A node votes again only once every slot in which it may have forgotten a vote is chosen and held here.
+    /// A node votes again only after every slot in which it may have lost a vote is chosen and stored locally.
     /// </summary>
     public virtual bool NothingForgotten(Slot chosen, Slot lastElsewhere) => chosen >= lastElsewhere;
 
-    // Driver.
+    // Journal.
 
     /// <summary>
-    /// A message that waits for the disk leaves only when all records up to those of its step are durable, not when
-    /// they are merely on their way.
+    /// A message that waits for the disk is sent only after the records of its step and all earlier steps are durable.
+    /// A write in progress does not count.
     /// </summary>
     /// <param name="needed">Records that must be durable, counted since the start.</param>
     /// <param name="durable">Records that are durable.</param>
-    /// <param name="underWay">Records in the write under way.</param>
+    /// <param name="underWay">Records in the write in progress.</param>
     public virtual bool IsDurable(long needed, long durable, int underWay) => needed <= durable;
 
     /// <summary>The journal may delete a write only if a base covers every vote in it.</summary>
@@ -250,11 +245,11 @@ internal class SafetyRules
     /// <summary>A vote in the journal is a promise, too.</summary>
     public virtual Ballot PromiseRecovered(Ballot vote, Ballot promised) => vote > promised ? vote : promised;
 
-    /// <summary>At a start the learner applies what the journal knows to be chosen, not all votes.</summary>
+    /// <summary>At startup the learner applies only the votes that the journal marks as chosen.</summary>
     public virtual Slot ChosenAtStart(Slot chosen, Slot last) => chosen;
 
     /// <summary>
-    /// A snapshot may be durable although the node died before its journal recorded it. The log then begins after the
+    /// If the node crashed after it saved a snapshot but before the journal recorded it, the log starts after the
     /// snapshot.
     /// </summary>
     public virtual bool IsNewToJournal(Slot snapshot, Slot chosen) => snapshot > chosen;
@@ -262,13 +257,12 @@ internal class SafetyRules
     // Learner.
 
     /// <summary>
-    /// A leader's watermark covers a vote given here only if the vote is of that leader's ballot or a newer one.
+    /// A leader's watermark covers a local vote only if the vote has that leader's ballot or a higher one.
     /// </summary>
     public virtual bool LocalVoteIsChosen(Ballot vote, Ballot claim) => vote >= claim;
 
     /// <summary>
-    /// Where two votes are a quorum, a learner counts that of its own node and that of the leader's node, if ballot and
-    /// slot agree.
+    /// If the quorum size is two, the local vote and the leader's vote form a quorum when ballot and slot match.
     /// </summary>
     public virtual bool AreQuorum((Ballot Ballot, Slot Slot) own, (Ballot Ballot, Slot Slot) leaders) => own == leaders;
 

@@ -1,13 +1,13 @@
 namespace PaxosStore.Consensus;
 
-/// <summary>Votes by slot, dense from <see cref="First"/> on; a slot without a vote is a gap.</summary>
+/// <summary>A list of votes indexed by slot, starting at <see cref="First"/>. Slots may be empty.</summary>
 internal sealed class SlotLog
 {
     private readonly List<(Ballot Ballot, Value? Value)> _entries = [];
 
     private int _dead;
 
-    /// <summary>Slot of the first position.</summary>
+    /// <summary>Gets the first slot that has not been dropped.</summary>
     public Slot First { get; private set; } = new(1);
 
     /// <summary>Highest slot that may hold a vote; the slot before <see cref="First"/> when empty.</summary>
@@ -28,10 +28,7 @@ internal sealed class SlotLog
         return false;
     }
 
-    /// <summary>
-    /// Whether a change of the members was accepted after <paramref name="slot"/>. After the last slot known to be
-    /// chosen, it may outdate the known members.
-    /// </summary>
+    /// <summary>Returns whether any vote after <paramref name="slot"/> contains a membership change.</summary>
     public bool HasChangeAfter(Slot slot)
     {
         for (slot = slot.Next; slot <= Last; slot = slot.Next)
@@ -57,7 +54,7 @@ internal sealed class SlotLog
     }
 
     /// <summary>
-    /// Drops all votes up to <paramref name="slot"/>, and frees their memory once half of the list is dead.
+    /// Drops all votes through <paramref name="slot"/>, and shrinks the list once half of it is unused.
     /// </summary>
     public void DropThrough(Slot slot)
     {

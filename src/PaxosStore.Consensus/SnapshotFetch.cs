@@ -1,10 +1,9 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Fetches a snapshot piece by piece, with one request under way and a pause after each piece, so that a transfer never
-/// delays the messages that keep the cluster alive. When a peer falls silent, the transfer moves to the next one: it
-/// continues with a snapshot of the same base and digest, and begins anew with any other. The patience with a peer
-/// doubles at each move, so that pieces which take longer than an election time-out get through, too.
+/// Fetches a snapshot one piece at a time, pausing after each so that the transfer does not delay heartbeats. If a peer
+/// times out, the transfer moves to the next peer. It resumes if that peer's snapshot has the same base and digest, and
+/// restarts otherwise. The timeout doubles with each move, so that the transfer also completes on slow links.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
@@ -19,10 +18,10 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private TimeSpan _dueAt;
     private TimeSpan _maxWait = options.ElectionTimeout;
 
-    /// <summary>A peer has been chosen and not left.</summary>
+    /// <summary>Whether a transfer from a peer is in progress.</summary>
     public bool IsUnderWay { get; private set; }
 
-    /// <summary>Pieces stored.</summary>
+    /// <summary>Gets the number of pieces stored.</summary>
     public int Pieces => _next;
 
     public void Begin(NodeId from, Slot above, TimeSpan now, Effects effects)
@@ -52,7 +51,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         return piece.Index == _next;
     }
 
-    /// <summary>The awaited piece is being stored. That time does not count against the peer.</summary>
+    /// <summary>Suspends the peer's timeout while the received piece is being stored.</summary>
     public void Storing() => _storing = _asked;
 
     public void Stored(SnapshotPiece piece, TimeSpan now, Effects effects)
@@ -77,7 +76,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         }
     }
 
-    /// <summary>The peer has no such snapshot: the transfer begins anew with whatever there is.</summary>
+    /// <summary>Ends the transfer if the peer no longer has the snapshot, so that a new transfer can start.</summary>
     public void OnGone(NodeId from, Slot slot)
     {
         if (!IsUnderWay || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through))
@@ -88,9 +87,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         End();
     }
 
-    /// <summary>
-    /// Asks for the next piece when it is due. Returns true when the peer fell silent and another one must be tried.
-    /// </summary>
+    /// <summary>Requests the next piece when it is due. Returns true if the peer timed out.</summary>
     public bool Tick(TimeSpan now, Effects effects)
     {
         if (!IsUnderWay || now < _dueAt || _storing || (!_asked && _next == _first?.Count))
@@ -100,7 +97,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
         if (_asked)
         {
-            // The stored pieces stay: another peer with the same snapshot continues from there.
+            // Keep the stored pieces, so that a peer with the same snapshot can resume the transfer.
             IsUnderWay = false;
             _asked = false;
             _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeout);
@@ -111,14 +108,14 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         return false;
     }
 
-    /// <summary>A snapshot is installed. The next one may travel faster, so the patience starts anew.</summary>
+    /// <summary>Ends the transfer and resets the timeout after a snapshot is installed.</summary>
     public void Installed()
     {
         End();
         _maxWait = options.ElectionTimeout;
     }
 
-    /// <summary>Ends the transfer and forgets its pieces.</summary>
+    /// <summary>Ends the transfer and resets its progress.</summary>
     public void End()
     {
         IsUnderWay = false;

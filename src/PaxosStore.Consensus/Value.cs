@@ -3,20 +3,17 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The content of one slot: a batch of opaque commands, rarely the next configuration, and the stamps of its first
-/// proposer. A leader that adopts a value in phase 1 proposes it unchanged, stamps included, so the stamps are a pure
-/// function of the log.
+/// The content of one slot: a batch of opaque commands or a new configuration, with the timestamps of its first
+/// proposer. A leader that adopts a value in phase 1 proposes it unchanged, so all nodes see the same timestamps.
 /// </summary>
-/// <param name="Round">Round of the ballot it was first proposed under.</param>
+/// <param name="Round">The round in which the value was first proposed.</param>
 /// <param name="LogTime">
-/// The first proposer's elapsed time since it took over, added to the log time at which it took over. Values adopted
-/// from several leaders may carry stamps out of order: the state machine goes by the highest so far.
+/// The first proposer's log time. Values adopted from different leaders may be out of order, so the state machine uses
+/// the highest time so far.
 /// </param>
-/// <param name="WallClock">
-/// Unix milliseconds at the leader, for times shown to people. No decision depends on it.
-/// </param>
+/// <param name="WallClock">The leader's Unix time in milliseconds, for display only.</param>
 /// <param name="Commands">The batch, in order.</param>
-/// <param name="Next">The configuration that governs from α slots further on; null in almost all values.</param>
+/// <param name="Next">The configuration that takes effect α slots later, or null if there is no change.</param>
 public sealed record Value(
     long Round,
     TimeSpan LogTime,
@@ -25,10 +22,10 @@ public sealed record Value(
     Configuration? Next = null
 )
 {
-    /// <summary>True for a value without commands and configuration. It fills gaps and opens a leadership.</summary>
+    /// <summary>Whether the value is empty. A leader proposes no-ops to fill gaps and as its first value.</summary>
     public bool IsNoOp => Commands.IsEmpty && Next is null;
 
-    /// <summary>Bytes of all commands plus a fixed overhead each. Windows and batches are measured in it.</summary>
+    /// <summary>Gets the approximate size in bytes, which counts toward the window and batch limits.</summary>
     public int Size { get; } =
         64 + Commands.Sum(c => c.Length + 8) + (Next?.Members.Sum(m => 32 + m.Address.Length) ?? 0);
 
