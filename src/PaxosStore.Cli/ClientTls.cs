@@ -8,7 +8,7 @@ namespace PaxosStore.Cli;
 internal static class ClientTls
 {
     /// <exception cref="UsageException">The certificate or its key is missing.</exception>
-    /// <exception cref="CtlException">A file is unusable.</exception>
+    /// <exception cref="CtlException">A certificate or key file is invalid.</exception>
     internal static SslClientAuthenticationOptions Read(Session session)
     {
         var options = new SslClientAuthenticationOptions();

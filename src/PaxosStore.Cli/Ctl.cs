@@ -3,7 +3,7 @@ using PaxosStore.Cli.Commands;
 
 namespace PaxosStore.Cli;
 
-/// <summary>One run of <c>paxosctl</c>, from its arguments to its exit code.</summary>
+/// <summary>Runs <c>paxosctl</c> and maps errors to exit codes.</summary>
 public static class Ctl
 {
     /// <summary>The command succeeded.</summary>
@@ -12,7 +12,7 @@ public static class Ctl
     /// <summary>The command failed; the last line gives the reason.</summary>
     public const int Failure = 1;
 
-    /// <summary>The arguments are wrong.</summary>
+    /// <summary>The arguments are invalid.</summary>
     public const int Usage = 2;
 
     /// <summary>Parses the arguments and runs the command.</summary>
@@ -76,11 +76,11 @@ public static class Ctl
 /// <summary>The command failed. The message gives the reason and the next step.</summary>
 internal sealed class CtlException(string message) : Exception(message);
 
-/// <summary>The arguments are wrong. The message names the wrong one and what it should be.</summary>
-/// <param name="message">The mistake.</param>
-/// <param name="command">The command whose help explains more, or null.</param>
+/// <summary>Thrown for an invalid argument. The message names the argument and the expected value.</summary>
+/// <param name="message">The error message.</param>
+/// <param name="command">The command whose help to suggest, or null.</param>
 internal sealed class UsageException(string message, Command? command = null) : Exception(message)
 {
-    /// <summary>The command's name for the hint at <c>--help</c>.</summary>
+    /// <summary>Gets the command name to insert into the <c>--help</c> hint.</summary>
     internal string Help { get; } = command is null ? "" : command.Words + " ";
 }

@@ -10,7 +10,7 @@ internal static class HelpText
     private static readonly string[] HelpWords = ["--help", "-h", "help", "-help"];
 
     /// <summary>
-    /// The requested help: for one command, for a group, or for all. Null if the arguments request none.
+    /// Returns the help for a command, a command group or the program, or null if no help was requested.
     /// </summary>
     internal static string? Asked(IReadOnlyList<string> arguments)
     {

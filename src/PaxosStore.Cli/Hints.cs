@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace PaxosStore.Cli;
 
-/// <summary>Explains errors of the cluster and adds the next step.</summary>
+/// <summary>Adds a suggested action to error messages from the cluster.</summary>
 internal static class Hints
 {
     private const string Prefix = "etcdserver: ";
@@ -71,12 +71,12 @@ internal static class Hints
         return known.NextStep is null ? $"{text} ({refused.StatusCode})" : $"{text}: {known.NextStep}";
     }
 
-    /// <summary>Whether the member did not answer. Otherwise it refused the request.</summary>
+    /// <summary>Returns true if the member is unavailable, or false if it rejected the request.</summary>
     internal static bool IsUnreachable(RpcException failure) =>
         failure.StatusCode
             is not (StatusCode.InvalidArgument or StatusCode.PermissionDenied or StatusCode.Unauthenticated);
 
-    /// <summary>The short reason why an endpoint does not answer.</summary>
+    /// <summary>Returns a short description of a connection failure.</summary>
     internal static string Unreachable(RpcException failure) =>
         failure.StatusCode switch
         {

@@ -4,7 +4,7 @@ namespace PaxosStore.Cli;
 
 /// <summary>A parsed command line.</summary>
 /// <param name="Command">The command.</param>
-/// <param name="Operands">Its operands, in the right number.</param>
+/// <param name="Operands">The operands. Their count has been validated.</param>
 /// <param name="Options">Values by option name; a switch has the value <c>true</c>.</param>
 internal sealed record Invocation(
     Command Command,
@@ -14,7 +14,7 @@ internal sealed record Invocation(
 {
     private static readonly string[] FromEnvironment = ["endpoints", "user", "cacert", "cert", "key"];
 
-    /// <exception cref="UsageException">The arguments are wrong.</exception>
+    /// <exception cref="UsageException">The arguments are invalid.</exception>
     internal static Invocation Parse(IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment)
     {
         var words = new List<string>();

@@ -43,7 +43,7 @@ internal sealed class Member : IDisposable
         return handler;
     }
 
-    /// <summary>The address as operators type it.</summary>
+    /// <summary>Gets the address as host:port.</summary>
     internal string Name => Url.Authority;
 
     internal KV.KVClient Kv { get; }
@@ -52,20 +52,20 @@ internal sealed class Member : IDisposable
 
     internal Maintenance.MaintenanceClient Maintenance { get; }
 
-    /// <summary>Options of a call with the time-out of <c>--timeout</c>.</summary>
+    /// <summary>Gets call options with the deadline from <c>--timeout</c>.</summary>
     internal CallOptions InTime =>
         new(Headers, TimeProvider.System.GetUtcNow().UtcDateTime + _session.Timeout, _session.Cancellation);
 
-    /// <summary>Options of a call without a time-out.</summary>
+    /// <summary>Gets call options without a deadline.</summary>
     internal CallOptions Patient => new(Headers, cancellationToken: _session.Cancellation);
 
     private Metadata? Headers => _session.Token is { } token ? new Metadata { { "token", token } } : null;
 
     /// <summary>
-    /// Connects to the first member that answers, has a vote and knows a leader, or else to the first that answers. The
-    /// search only requests statuses, so the actual request goes to one member once.
+    /// Connects to the first reachable voting member that has a leader, or else to the first reachable member. Only
+    /// status requests are used for probing, so the actual request is sent once.
     /// </summary>
-    /// <exception cref="CtlException">No member answers.</exception>
+    /// <exception cref="CtlException">No member is reachable.</exception>
     internal static async Task<Member> AnyAsync(Session session)
     {
         var failures = new List<string>();
@@ -106,7 +106,7 @@ internal sealed class Member : IDisposable
         return second ?? throw Nobody(failures);
     }
 
-    /// <summary>The error when no member answers.</summary>
+    /// <summary>Creates the exception that reports that no member is reachable.</summary>
     internal static CtlException Nobody(IEnumerable<string> failures) =>
         new(
             $"no member answers ({string.Join("; ", failures)}): are they running? Name others with "
@@ -114,10 +114,10 @@ internal sealed class Member : IDisposable
         );
 
     /// <summary>
-    /// Gets a token for the user's password from the first member that answers. The token is valid on every member. A
-    /// cluster that does not check users needs none.
+    /// Authenticates with the first reachable member and stores the token, which is valid on all members. No token is
+    /// needed if authentication is disabled.
     /// </summary>
-    /// <exception cref="CtlException">No member answers.</exception>
+    /// <exception cref="CtlException">No member is reachable.</exception>
     internal static async Task SignInAsync(Session session)
     {
         if (await session.UserAsync() is not { } user)

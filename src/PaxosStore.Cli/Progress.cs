@@ -3,9 +3,7 @@ using System.Globalization;
 
 namespace PaxosStore.Cli;
 
-/// <summary>
-/// Shows the progress of long work: on a terminal in one line that changes, otherwise in a new line now and then.
-/// </summary>
+/// <summary>Reports progress. On a terminal it updates one line; otherwise it prints a line periodically.</summary>
 internal sealed class Progress(Terminal terminal) : IDisposable
 {
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(200);
@@ -15,7 +13,7 @@ internal sealed class Progress(Terminal terminal) : IDisposable
     private TimeSpan _told;
     private bool _begun;
 
-    /// <summary>Shows the bytes of a download.</summary>
+    /// <summary>Reports the progress of a download.</summary>
     internal void Report(long received, long remaining) =>
         Report(
             $"{Shown(received)} of about {Shown(received + remaining)}, "
@@ -42,7 +40,7 @@ internal sealed class Progress(Terminal terminal) : IDisposable
         _begun = true;
     }
 
-    /// <summary>A number of bytes in MiB.</summary>
+    /// <summary>Formats a size in MiB.</summary>
     internal static string Shown(long bytes) =>
         string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB");
 

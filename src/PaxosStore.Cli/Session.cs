@@ -15,7 +15,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
 
     internal CancellationToken Cancellation => cancellation;
 
-    /// <summary>Longest time to wait for an answer.</summary>
+    /// <summary>Gets the request timeout.</summary>
     internal TimeSpan Timeout => TimeSpan.FromSeconds(Number("timeout", DefaultTimeoutSeconds, 1, 86_400));
 
     /// <summary>Whether the output is JSON.</summary>
@@ -45,7 +45,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     /// <summary>The user's token, valid on every member; null without a user.</summary>
     internal string? Token { get; set; }
 
-    /// <summary>The user, or null. Asks for a missing password.</summary>
+    /// <summary>Returns the user name and password, or null. Prompts for a missing password.</summary>
     internal async Task<(string Name, string Password)?> UserAsync()
     {
         if (Option("user") is not { } text)
@@ -79,7 +79,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
 
     internal bool Has(string name) => invocation.Options.ContainsKey(name);
 
-    /// <summary>A number in an option.</summary>
+    /// <summary>Parses an option as an integer.</summary>
     internal long Number(string name, long fallback, long least, long most)
     {
         if (Option(name) is not { } text)
@@ -91,7 +91,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
             ?? throw Usage($"--{name}: '{text}' is not usable; expected a whole number from {least} to {most}");
     }
 
-    /// <summary>A number in an operand.</summary>
+    /// <summary>Parses an operand as an integer.</summary>
     internal long Number(int index, long least) =>
         Whole(Operand(index), least, long.MaxValue)
         ?? throw Usage(
@@ -99,7 +99,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
                 + $"of at least {least}"
         );
 
-    /// <summary>A member id in an operand, in hexadecimal form.</summary>
+    /// <summary>Parses an operand as a hexadecimal member ID.</summary>
     internal ulong MemberId(int index)
     {
         var text = Operand(index);

@@ -5,7 +5,7 @@ using System.Text.Json;
 
 namespace PaxosStore.Cli;
 
-/// <summary>Rows of output, as a table or as JSON.</summary>
+/// <summary>Formats rows as a text table or as JSON.</summary>
 internal sealed class Table(params string[] columns)
 {
     private static readonly JsonWriterOptions JsonOptions = new()
@@ -16,7 +16,7 @@ internal sealed class Table(params string[] columns)
 
     private readonly List<object[]> _rows = [];
 
-    /// <summary>Adds a row. Cells are texts, whole numbers or booleans.</summary>
+    /// <summary>Adds a row. Cells are strings, integers or booleans.</summary>
     internal void Add(params object[] cells) => _rows.Add(cells);
 
     /// <summary>Formats the rows. JSON is an array of objects, or one object if there can be only one row.</summary>

@@ -1,10 +1,8 @@
 namespace PaxosStore.Cli;
 
-/// <summary>Input and output of a run.</summary>
-/// <param name="Input">The operator's answers to questions.</param>
-/// <param name="Output">The result, and nothing else.</param>
-/// <param name="Error">Progress, warnings and errors.</param>
-/// <param name="Interactive">
-/// Whether a person uses the terminal: the command may overwrite progress and ask questions.
-/// </param>
+/// <summary>The standard streams of the program.</summary>
+/// <param name="Input">Supplies the responses to prompts.</param>
+/// <param name="Output">Receives only the command's result.</param>
+/// <param name="Error">Receives progress, warnings and errors.</param>
+/// <param name="Interactive">Whether the command may prompt the user and update progress in place.</param>
 public sealed record Terminal(TextReader Input, TextWriter Output, TextWriter Error, bool Interactive);

@@ -3,17 +3,20 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>etcd's options for automatic compaction.</summary>
+/// <summary>Parses etcd's auto-compaction options.</summary>
 public static class AutoCompaction
 {
     private const int LongestHours = 10 * 365 * 24;
 
     /// <summary>
-    /// Reads the two options. A bare number counts hours or revisions, depending on the mode; 0 is off.
+    /// Parses the options. A number without a unit means hours or revisions, depending on the mode. Zero disables
+    /// auto-compaction.
     /// </summary>
     /// <param name="mode"><c>periodic</c> or <c>revision</c>.</param>
-    /// <param name="retention">Such as <c>8</c>, <c>30m</c>, <c>1h30m</c> or, for revisions, <c>1000</c>.</param>
-    /// <exception cref="FormatException">An option is not usable; the message says what is expected.</exception>
+    /// <param name="retention">
+    /// For example <c>8</c>, <c>30m</c> or <c>1h30m</c>, or <c>1000</c> in revision mode.
+    /// </param>
+    /// <exception cref="FormatException">An option is invalid.</exception>
     public static Retention Parse(string mode, string retention)
     {
         if (mode is not ("periodic" or "revision"))

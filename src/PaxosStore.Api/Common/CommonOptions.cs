@@ -5,16 +5,16 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Options of all APIs of a node.</summary>
+/// <summary>The options that all APIs share.</summary>
 public sealed class CommonOptions
 {
     /// <summary>
-    /// How long streams that require a leader survive without one: three election time-outs, so that they outlive a
-    /// change of the leader.
+    /// How long a stream that requires a leader stays open while there is no leader. The default of three election
+    /// timeouts lets streams survive a leader change.
     /// </summary>
     public TimeSpan LeaderLossGrace { get; set; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Cost of hashing a password with bcrypt. Each step up doubles the work.</summary>
+    /// <summary>The bcrypt cost factor. Each increment doubles the work.</summary>
     public int BcryptCost { get; set; } = 10;
 
     /// <summary>
@@ -22,10 +22,10 @@ public sealed class CommonOptions
     /// </summary>
     public string AuthToken { get; set; } = "simple";
 
-    /// <summary>How long a simple token lasts unused.</summary>
+    /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; set; } = TimeSpan.FromSeconds(300);
 
-    /// <summary>The memory in bytes that all connections share until they sign in.</summary>
+    /// <summary>The maximum total memory of unauthenticated connections, in bytes.</summary>
     public long MaxUnauthenticatedBytes { get; set; } = 64 << 20;
 }
 
@@ -42,7 +42,7 @@ internal static class CommonServices
         services.TryAddSingleton<UnauthenticatedBudget>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, UnauthenticatedBudget.RequestFilter>());
 
-        // The budget does not see the bytes that the transport reads ahead.
+        // Limit the transport's read-ahead, which UnauthenticatedBudget cannot measure.
         services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenTouches>();

@@ -3,10 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Durations as programs in Go write and read them: <c>1m30s</c>, <c>1.5h</c>, <c>100ms</c>.</summary>
+/// <summary>Parses and formats Go durations, such as <c>1m30s</c>, <c>1.5h</c> and <c>100ms</c>.</summary>
 internal static partial class Durations
 {
-    /// <summary>The duration, or null when the text is none. A number needs a unit, but zero does not.</summary>
+    /// <summary>Parses a duration, or returns null if it is invalid. Every value except zero needs a unit.</summary>
     internal static TimeSpan? Parse(string text)
     {
         if (text == "0")
@@ -48,7 +48,7 @@ internal static partial class Durations
         return new TimeSpan((long)(text[0] == '-' ? -ticks : ticks));
     }
 
-    /// <summary>The duration as Go writes it: <c>1m30s</c>, <c>1h0m0s</c>, <c>1.5s</c>, <c>100ms</c>.</summary>
+    /// <summary>Formats a duration as Go does: <c>1m30s</c>, <c>1h0m0s</c>, <c>1.5s</c>, <c>100ms</c>.</summary>
     internal static string Format(TimeSpan duration)
     {
         if (duration < TimeSpan.Zero)

@@ -4,8 +4,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Ends the streams that require a leader once this node has known none for the grace time. One timer serves all
-/// streams; each stream holds the token that was current when it began.
+/// Cancels streams that require a leader when this node has had no leader for the grace period. All streams share one
+/// timer. Each stream uses the cancellation token that was current when it began.
 /// </summary>
 internal sealed class LeaderMonitor : IDisposable
 {
@@ -27,7 +27,7 @@ internal sealed class LeaderMonitor : IDisposable
         _timer = _time.CreateTimer(_ => Check(), null, period, period);
     }
 
-    /// <summary>Fires the next time that this node has known no leader for the grace time.</summary>
+    /// <summary>Gets a token that is cancelled when this node has had no leader for the grace period.</summary>
     internal CancellationToken LeaderLost
     {
         get

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Writes short responses in plain text, in the form that Go's HTTP server gives them.</summary>
+/// <summary>Writes short plain-text responses in the format of Go's HTTP server.</summary>
 internal static class PlainText
 {
     internal static Task WriteAsync(HttpContext http, int status, string text)

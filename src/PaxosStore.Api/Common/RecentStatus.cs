@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// This node's status, cheap enough for every request. A fresh status may cost system calls, so this one is up to
-/// <see cref="Age"/> old. Its readers need facts that change slowly: whether the node has a vote and a leader.
+/// Caches this node's status for up to <see cref="Age"/>, because computing it can require system calls. Use it for
+/// values that rarely change, such as whether the node is a voting member or has a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)
 {
@@ -26,7 +26,7 @@ internal sealed class RecentStatus(IKvStore store, TimeProvider time)
         }
     }
 
-    /// <summary>Takes and returns a fresh status, for decisions with a lasting effect.</summary>
+    /// <summary>Refreshes and returns the status. Use it when a stale value could have lasting effects.</summary>
     internal StoreStatus Refresh()
     {
         var fresh = new Sample(store.Status, time.GetTimestamp());

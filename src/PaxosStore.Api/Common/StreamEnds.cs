@@ -4,16 +4,13 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Ends long streams before their clients do: when the server stops, or when a stream requires a leader and this node
-/// has lost it.
+/// Cancels long-lived streams when the server stops, or when a stream requires a leader and this node has none.
 /// </summary>
 internal sealed class StreamEnds(LeaderMonitor leaders, IHostApplicationLifetime? lifetime = null)
 {
-    /// <summary>Returns the end of a new stream.</summary>
-    /// <param name="requiresLeader">
-    /// Whether the client wants an error instead of silence when there is no leader.
-    /// </param>
-    /// <param name="gone">Fires when the client is gone.</param>
+    /// <summary>Creates the cancellation scope for a new stream.</summary>
+    /// <param name="requiresLeader">Whether the stream should fail when there is no leader.</param>
+    /// <param name="gone">Cancelled when the client disconnects.</param>
     internal StreamEnd Begin(bool requiresLeader, CancellationToken gone) =>
         new(
             gone,
@@ -22,7 +19,7 @@ internal sealed class StreamEnds(LeaderMonitor leaders, IHostApplicationLifetime
         );
 }
 
-/// <summary>The end of one stream.</summary>
+/// <summary>The cancellation scope of one stream.</summary>
 internal sealed class StreamEnd(CancellationToken gone, CancellationToken stopping, CancellationToken leaderLost)
     : IDisposable
 {
@@ -32,11 +29,11 @@ internal sealed class StreamEnd(CancellationToken gone, CancellationToken stoppi
         leaderLost
     );
 
-    /// <summary>Fires when the stream must end, for whatever reason.</summary>
+    /// <summary>Gets a token that is cancelled when the stream must end.</summary>
     internal CancellationToken Token => _any.Token;
 
     /// <summary>
-    /// Returns the error for the client; null when the client left by itself or the stream has not ended.
+    /// Returns the error for the client, or null if the client disconnected or the stream is still open.
     /// </summary>
     internal KvException? Reason()
     {

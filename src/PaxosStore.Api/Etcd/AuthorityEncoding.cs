@@ -4,19 +4,19 @@ using System.Text.RegularExpressions;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// Reads the headers <c>:authority</c> and <c>Host</c>. Go clients write the operator's text there: <c>:2379</c>,
-/// <c>http://host:2379</c>, a list of endpoints, the path of a socket. etcd ignores it, but the web server resets a
-/// stream whose authority is no host. Only <c>--host-whitelist</c> needs the name, so this encoding reads any other
-/// text as an empty name, which the web server accepts.
+/// Decodes the <c>:authority</c> and <c>Host</c> headers. Go clients send the configured endpoint verbatim, such as
+/// <c>:2379</c>, <c>http://host:2379</c>, an endpoint list or a socket path. etcd ignores the value, but Kestrel resets
+/// the stream unless it is a valid host. Only <c>--host-whitelist</c> uses the value, so this encoding decodes an
+/// invalid host as an empty string, which Kestrel accepts.
 /// </summary>
 internal sealed partial class AuthorityEncoding : Encoding
 {
-    // The longest name in DNS, a port, and some room.
+    // The maximum length of a DNS name and a port, rounded up.
     private const int LongestHost = 300;
 
     private static readonly AuthorityEncoding Instance = new();
 
-    /// <summary>Selects the encoding of a header; null stands for the web server's own.</summary>
+    /// <summary>Returns the encoding for a header, or null to use Kestrel's default.</summary>
     internal static Encoding? Select(string header) => header is ":authority" or "Host" ? Instance : null;
 
     /// <inheritdoc/>

@@ -8,8 +8,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// Checks for every call that this member serves it, that a required leader is known, and that the caller may send it.
-/// Translates failures.
+/// Checks that this member can serve a call, that a leader exists if the client requires one, and that the caller is
+/// authorized. Maps exceptions to etcd errors.
 /// </summary>
 internal sealed class CallInterceptor(
     IKvStore store,
@@ -43,14 +43,13 @@ internal sealed class CallInterceptor(
 
         try
         {
-            // Calls for a lock or for leadership are unary, but may wait for days.
+            // Lock and election calls are unary, but can wait for days.
             await guarded.AdmitAsync(context, isLong: kind != MethodType.Unary || EtcdErrors.IsRecipe(context.Method));
             return await next();
         }
         catch (IOException reset) when (kind == MethodType.DuplexStreaming)
         {
-            // Such a call reads only from its client, so the client has reset its stream. Nobody waits for a reply, and
-            // the server has not failed.
+            // A duplex call reads only from its client, so the client has reset the stream. This is not a server error.
             throw EtcdErrors.Map(reset, context) ?? EtcdErrors.RequestCanceled;
         }
         catch (Exception e) when (e is not RpcException)

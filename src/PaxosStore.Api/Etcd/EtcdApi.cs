@@ -48,8 +48,8 @@ public static class EtcdApi
         {
             grpc.MaxSendMessageSize = null;
 
-            // The interceptor translates every failure after a message was parsed. The errors that remain tell clients
-            // what is wrong with their bytes.
+            // The interceptor maps all failures that occur after parsing, so detailed errors only describe malformed
+            // messages.
             grpc.EnableDetailedErrors = true;
             grpc.Interceptors.Add<TelemetryInterceptor>();
             grpc.Interceptors.Add<CallInterceptor>();
@@ -62,8 +62,8 @@ public static class EtcdApi
             )
         );
 
-        // The gRPC server would log refused requests and malformed messages, which are errors of clients. The
-        // interceptor logs the server's own errors.
+        // Suppress gRPC's logging of client errors, such as rejected requests and malformed messages. The interceptor
+        // logs server errors.
         services.AddLogging(logging =>
             logging
                 .AddFilter("Grpc", LogLevel.Warning)
@@ -108,7 +108,7 @@ public static class EtcdApi
         services.AddSingleton<IBoundService>(provider => provider.GetRequiredService<BoundService<TService>>());
     }
 
-    /// <summary>Maps the gRPC services, the JSON gateway, and the pages for health, version and metrics.</summary>
+    /// <summary>Maps the gRPC services, the JSON gateway, and the health, version and metrics endpoints.</summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
@@ -183,9 +183,8 @@ public static class EtcdApi
     }
 
     /// <summary>
-    /// Widens the web server's limits for etcd's clients: many streams per connection, pings that detect dead
-    /// connections, and any text in place of a host name. The web server has no limits per port, so these hold for the
-    /// clients of every API.
+    /// Configures Kestrel for etcd clients: allows many streams per connection and arbitrary host headers, and enables
+    /// keep-alive pings. Kestrel has no per-port limits, so these settings apply to all APIs.
     /// </summary>
     public static void WidenLimitsForEtcd(this KestrelServerOptions kestrel)
     {

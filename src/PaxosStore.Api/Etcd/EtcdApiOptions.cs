@@ -4,21 +4,22 @@ namespace PaxosStore.Api.Etcd;
 public sealed class EtcdApiOptions
 {
     /// <summary>
-    /// Most comparisons or operations of one transaction level, nested levels included (etcd: <c>--max-txn-ops</c>).
+    /// The maximum number of comparisons or operations per transaction, including nested levels (<c>--max-txn-ops</c>).
     /// </summary>
     public int MaxTxnOps { get; set; } = 128;
 
-    /// <summary>Largest encoded write in bytes (etcd: <c>--max-request-bytes</c>).</summary>
+    /// <summary>The maximum size of an encoded write request, in bytes (<c>--max-request-bytes</c>).</summary>
     public int MaxRequestBytes { get; set; } = 1_572_864;
 
-    /// <summary>Shortest TTL of a lease. Shorter requests are raised to it.</summary>
+    /// <summary>The minimum lease TTL. A shorter TTL is raised to this value.</summary>
     public long MinLeaseTtlSeconds { get; set; } = 2;
 
-    /// <summary>Longest TTL of a lease. Longer requests are refused.</summary>
+    /// <summary>The maximum lease TTL. A longer TTL is rejected.</summary>
     public long MaxLeaseTtlSeconds { get; set; } = 9_000_000_000;
 
     /// <summary>
-    /// The version of etcd that clients see. Three plain numbers: clients parse them and choose features by them.
+    /// The etcd version reported to clients. It must have the form major.minor.patch, because clients parse it to
+    /// detect features.
     /// </summary>
     public string ReportedVersion { get; set; } = "3.5.21";
 
@@ -35,17 +36,15 @@ public sealed class EtcdApiOptions
     /// Checks a value for <see cref="CommonOptions.AuthToken"/> (etcd: <c>--auth-token</c>) and the key files that it
     /// names.
     /// </summary>
-    /// <exception cref="FormatException">The value is not usable; the message says what is expected.</exception>
+    /// <exception cref="FormatException">The value is invalid.</exception>
     public static void CheckAuthToken(string value) => JwtTokens.Parse(value, TimeProvider.System);
 
-    /// <summary>Whether clients see etcd 3.6 or later.</summary>
+    /// <summary>Gets whether the reported version is 3.6 or later.</summary>
     internal bool IsAtLeast36 => Version.Parse(ReportedVersion) >= new Version(3, 6);
 
-    /// <summary>The cluster version that belongs to <see cref="ReportedVersion"/>: the same with patch 0.</summary>
+    /// <summary>Gets <see cref="ReportedVersion"/> with the patch number set to 0.</summary>
     internal string ClusterVersion => ReportedVersion[..ReportedVersion.LastIndexOf('.')] + ".0";
 
-    /// <summary>
-    /// Largest message from a client in bytes: the largest write and an allowance for the rest of the message.
-    /// </summary>
+    /// <summary>Gets the maximum size of a client message in bytes: the request limit plus protocol overhead.</summary>
     internal int MaxReceiveBytes => MaxRequestBytes + (512 * 1024);
 }

@@ -6,12 +6,12 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// All errors of this API. Clients recognise an error by its exact text, and decide by its code whether to try again.
-/// Both must be etcd's.
+/// The errors of the etcd API. Messages and status codes must match etcd's exactly, because clients identify an error
+/// by its message and use its code to decide whether to retry.
 /// </summary>
 internal static class EtcdErrors
 {
-    // The form of the request.
+    // Request validation.
     internal static RpcException EmptyKey => Error(StatusCode.InvalidArgument, "key is not provided");
     internal static RpcException KeyNotFound => Error(StatusCode.InvalidArgument, "key not found");
     internal static RpcException ValueProvided => Error(StatusCode.InvalidArgument, "value is provided");
@@ -32,7 +32,7 @@ internal static class EtcdErrors
 
     internal static RpcException Unexpected => new(new Status(StatusCode.Internal, "etcdserver: internal error"));
 
-    // The state.
+    // Revisions and leases.
     internal static RpcException Compacted =>
         Error(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
     internal static RpcException FutureRevision =>
@@ -40,7 +40,7 @@ internal static class EtcdErrors
     internal static RpcException LeaseNotFound => Error(StatusCode.NotFound, "requested lease not found");
     internal static RpcException LeaseExists => Error(StatusCode.FailedPrecondition, "lease already exists");
 
-    // The members.
+    // Membership.
     internal static RpcException MemberBadUrls => Error(StatusCode.InvalidArgument, "given member URLs are invalid");
     internal static RpcException MemberNotFound => Error(StatusCode.NotFound, "member not found");
     internal static RpcException PeerUrlExists => Error(StatusCode.FailedPrecondition, "Peer URLs already exists");
@@ -53,7 +53,7 @@ internal static class EtcdErrors
     internal static RpcException NotLeader => Error(StatusCode.FailedPrecondition, "not leader");
     internal static RpcException BadLeaderTransferee => Error(StatusCode.FailedPrecondition, "bad leader transferee");
 
-    // etcd, too, answers this one with the code Unknown.
+    // etcd also uses the code Unknown for this error.
     internal static RpcException MemberNotEnoughStarted =>
         Error(StatusCode.Unknown, "re-configuration failed due to not enough started members");
 
@@ -61,7 +61,7 @@ internal static class EtcdErrors
     internal static RpcException Reconfiguring =>
         Error(StatusCode.Unavailable, "another change of the members is under way, try again shortly");
 
-    // Users, roles and callers.
+    // Authentication and authorization.
     internal static RpcException UserEmpty => Error(StatusCode.InvalidArgument, "user name is empty");
     internal static RpcException RoleEmpty => Error(StatusCode.InvalidArgument, "role name is empty");
     internal static RpcException AuthFailed =>
@@ -85,11 +85,11 @@ internal static class EtcdErrors
     internal static RpcException PermissionDenied => Error(StatusCode.PermissionDenied, "permission denied");
     internal static RpcException InvalidAuthToken => Error(StatusCode.Unauthenticated, "invalid auth token");
 
-    // bcrypt ignores the bytes after these, so the password would be valid without them.
+    // bcrypt ignores all bytes after the first 72, so a truncated password would also be accepted.
     internal static RpcException PasswordTooLong =>
         Error(StatusCode.InvalidArgument, "password is longer than 72 bytes");
 
-    // etcd's own table of errors lacks this one, so etcd sends it without code and prefix.
+    // This error is missing from etcd's error table, so etcd sends it with the code Unknown and no prefix.
     internal static RpcException NoPasswordUser =>
         new(new Status(StatusCode.Unknown, "auth: authentication failed, password was given for no password user"));
 
@@ -100,7 +100,7 @@ internal static class EtcdErrors
         Error(StatusCode.InvalidArgument, "invalid downgrade target version");
     internal static RpcException NoDowngrade => Error(StatusCode.FailedPrecondition, "no inflight downgrade job");
 
-    // The store.
+    // Capacity and availability.
     internal static RpcException NoSpace => Error(StatusCode.ResourceExhausted, "mvcc: database space exceeded");
     internal static RpcException UnknownAlarm => Error(StatusCode.InvalidArgument, "unknown alarm");
     internal static RpcException TooManyRequests => Error(StatusCode.ResourceExhausted, "too many requests");
@@ -110,33 +110,31 @@ internal static class EtcdErrors
     internal static RpcException ServerStopped => Error(StatusCode.Unavailable, "server stopped");
     internal static RpcException CorruptCluster => Error(StatusCode.DataLoss, "corrupt cluster");
 
-    // The client itself.
+    // Cancellation by the client.
     internal static RpcException RequestCanceled => Error(StatusCode.Cancelled, "request canceled");
     internal static RpcException WatchCanceled => Error(StatusCode.Cancelled, "watch canceled");
     internal static RpcException DeadlineExceeded =>
         new(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
 
-    // Locks and elections. etcd answers these without the server's prefix.
+    // Locks and elections. etcd sends these errors without the "etcdserver:" prefix.
     internal static RpcException LockExpired => Plain("mutex: session is expired");
     internal static RpcException CandidateExpired => Plain("election: session is expired");
     internal static RpcException ElectionNoLeader => Plain("election: no leader");
     internal static RpcException ElectionNotLeader => Plain("election: not leader");
     internal static RpcException MissingLeaderKey => Plain("\"leader\" field must be provided");
 
-    // Ranges in pieces.
+    // RangeStream.
     internal static RpcException StreamSort =>
         new(new Status(StatusCode.Unimplemented, "RangeStream does not support custom sort orders"));
     internal static RpcException StreamFilter =>
         new(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
 
-    // Reasons to refuse a watcher. They travel inside the stream, as plain text.
+    // Watch cancel reasons, which are sent as text in a WatchResponse.
     internal const string WatchCompacted = "etcdserver: mvcc: required revision has been compacted";
     internal const string WatchDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
     internal const string WatchEmptyRange = "mvcc: watcher range is empty";
 
-    /// <summary>
-    /// Returns the reason for a watcher without permission: the error as Go prints it, which clients parse.
-    /// </summary>
+    /// <summary>Formats an error as a watch cancel reason. Clients parse it, so it uses Go's format.</summary>
     internal static string WatchRefused(RpcException error) =>
         $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
@@ -144,8 +142,8 @@ internal static class EtcdErrors
     internal const string StatusNoLeader = "etcdserver: no leader";
 
     /// <summary>
-    /// Returns the error for requests that a member without a vote does not serve. Clients expect the code that belongs
-    /// to the version they see.
+    /// Returns the error for requests that a non-voting member does not serve. The code depends on the reported etcd
+    /// version.
     /// </summary>
     internal static RpcException NotForLearner(bool atLeast36) =>
         Error(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner");
@@ -203,8 +201,7 @@ internal static class EtcdErrors
             KvErrorCode.PermissionDenied => PermissionDenied,
             KvErrorCode.AuthOldRevision => AuthOldRevision,
 
-            // Authenticate answers a wrong password with an error of its own. In all other calls, the token was
-            // invalid.
+            // Authenticate maps this code itself. In all other calls it means that the token is invalid.
             KvErrorCode.AuthFailed => InvalidAuthToken,
             KvErrorCode.AuthNotEnabled => AuthNotEnabled,
             KvErrorCode.RootUserNotExist => RootUserNotExist,
@@ -226,15 +223,14 @@ internal static class EtcdErrors
             _ => new RpcException(new Status(StatusCode.Unknown, $"etcdserver: {code}")),
         };
 
-    /// <summary>Whether a method belongs to the services of locks and elections.</summary>
+    /// <summary>Returns whether a method belongs to the lock or election service.</summary>
     internal static bool IsRecipe(string method) =>
         method.StartsWith("/v3lockpb.", StringComparison.Ordinal)
         || method.StartsWith("/v3electionpb.", StringComparison.Ordinal);
 
     /// <summary>
-    /// Returns the error in the form of the lock and election services. etcd's services are clients of the server and
-    /// lose all codes. Here errors keep the codes that tell a client to try again, to sign in or to get a permission,
-    /// or that it has cancelled the call.
+    /// Converts an error for the lock and election services, where etcd reports every error with the code Unknown.
+    /// Unlike etcd, this method keeps the codes for retryable, cancelled and unauthorized calls.
     /// </summary>
     internal static RpcException OfRecipe(RpcException error) =>
         error.StatusCode

@@ -4,10 +4,10 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd;
 
-/// <summary>etcd's plain HTTP pages for clients and probes.</summary>
+/// <summary>Serves etcd's version and health endpoints.</summary>
 internal static class EtcdHttp
 {
-    /// <summary><c>GET /version</c>.</summary>
+    /// <summary>Handles <c>GET /version</c>.</summary>
     internal static async Task VersionAsync(HttpContext http, EtcdApiOptions options)
     {
         if (await RefusedAsync(http))
@@ -25,8 +25,8 @@ internal static class EtcdHttp
     }
 
     /// <summary>
-    /// <c>GET /health</c>: healthy when no alarm is up (except those in <c>?exclude=</c>), a leader is known and a
-    /// linearizable read works. With <c>?serializable=true</c> a serializable read is enough.
+    /// Handles <c>GET /health</c>. The member is healthy if no alarm is active (except those in <c>?exclude=</c>), it
+    /// has a leader, and a linearizable read succeeds. With <c>?serializable=true</c>, a serializable read is enough.
     /// </summary>
     internal static async Task HealthAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
     {
@@ -47,7 +47,7 @@ internal static class EtcdHttp
         );
     }
 
-    /// <summary>Answers a request with another method than GET, and returns true if it did.</summary>
+    /// <summary>Responds with 405 and returns true if the request method is not GET.</summary>
     internal static async Task<bool> RefusedAsync(HttpContext http)
     {
         if (HttpMethods.IsGet(http.Request.Method))

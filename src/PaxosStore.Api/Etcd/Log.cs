@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.Api.Etcd;
 
-/// <summary>Log messages of the etcd API. Errors that clients cause go to the clients only.</summary>
+/// <summary>Log messages of the etcd API. Client errors are not logged.</summary>
 internal static partial class Log
 {
     [LoggerMessage(

@@ -6,9 +6,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// <c>/livez</c> tells whether to restart this process, <c>/readyz</c> whether to send it requests. Each runs a list of
-/// checks. A subpath selects one check, <c>?exclude=</c> leaves one out. The reply names the checks when one fails, or
-/// with <c>?verbose</c>.
+/// Serves the liveness (<c>/livez</c>) and readiness (<c>/readyz</c>) probes. Each runs a list of checks. A subpath
+/// selects one check, and <c>?exclude=</c> skips one. The response lists the checks if one fails or if <c>?verbose</c>
+/// is set.
 /// </summary>
 internal static class Probes
 {
@@ -31,8 +31,8 @@ internal static class Probes
     internal static Task ReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
         AnswerAsync(http, Ready, store, options);
 
-    /// <summary>Tries a read within the time that a probe may take.</summary>
-    /// <returns>The error in etcd's words; null when the read worked.</returns>
+    /// <summary>Performs a read with the probe timeout.</summary>
+    /// <returns>The etcd error message, or null if the read succeeded.</returns>
     internal static async Task<string?> ReadAsync(
         IKvStore store,
         ReadConsistency consistency,
@@ -90,7 +90,7 @@ internal static class Probes
         await PlainText.WriteAsync(http, status, (verbose ? told.ToString() : "") + (sick ? "" : "ok"));
     }
 
-    /// <summary>Passes while the member waits for its state, because a restart would not help it.</summary>
+    /// <summary>Also passes while the member is catching up, because a restart would not help.</summary>
     private static Task<string?> SerializableReadAsync(
         IKvStore store,
         EtcdApiOptions options,

@@ -3,9 +3,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd;
 
-/// <summary>
-/// Makes the header of replies: the ids of cluster and member, with the revision and term of the answer.
-/// </summary>
+/// <summary>Creates response headers, which contain the cluster ID, member ID, revision and term.</summary>
 internal sealed class ReplyHeaders(IKvStore store)
 {
     private StoreStatus? _identity;
@@ -14,7 +12,7 @@ internal sealed class ReplyHeaders(IKvStore store)
 
     internal ulong MemberId => Identity.MemberId;
 
-    // Ids never change, and a status may be costly.
+    // Cached, because the IDs never change and computing the status can be expensive.
     private StoreStatus Identity
     {
         get

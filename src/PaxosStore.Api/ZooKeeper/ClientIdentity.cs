@@ -7,12 +7,12 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>
-/// What a connection has proved: identities for the ACLs of znodes, and credentials for the store's users.
-/// </summary>
+/// <summary>The authenticated identities of a connection for znode ACLs, and its credentials for the store.</summary>
 internal sealed class ClientIdentity
 {
-    /// <summary>Every write carries the identities into the log.</summary>
+    /// <summary>
+    /// The maximum total size of the identities. They are limited because every logged write includes them.
+    /// </summary>
     private const int MaxBytes = 8 << 10;
 
     private readonly string? _superDigest;
@@ -32,16 +32,17 @@ internal sealed class ClientIdentity
 
     public ImmutableArray<AclId> Ids { get; private set; } = [];
 
-    /// <summary>Rough size of <see cref="Ids"/> in bytes.</summary>
+    /// <summary>Gets the approximate size of <see cref="Ids"/> in bytes.</summary>
     public int Bytes { get; private set; }
 
     public Credentials Credentials { get; private set; } = new();
 
-    /// <summary>The user of a digest identity, without the hash of its password.</summary>
+    /// <summary>Returns the name of an identity. For a digest identity, omits the password hash.</summary>
     public static string NameOf(AclId id) => id.Scheme == "digest" ? id.Id.Split(':')[0] : id.Id;
 
     /// <summary>
-    /// Adds the identity that a request proves; false when it proves none. A wrong password is just another identity.
+    /// Adds the identity from an auth request. Returns false if authentication fails. As in ZooKeeper, a wrong password
+    /// does not fail; it yields a different digest identity.
     /// </summary>
     public bool Authenticate(Request.Auth auth)
     {

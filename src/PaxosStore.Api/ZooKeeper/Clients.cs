@@ -3,7 +3,7 @@ using System.Net;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>A connection that holds a session.</summary>
-/// <param name="Since">When it connected.</param>
+/// <param name="Since">The time when the client connected.</param>
 /// <param name="Abort">Ends the connection.</param>
 internal sealed record Client(
     IPEndPoint Address,
@@ -21,7 +21,7 @@ internal sealed class Clients(TimeProvider time)
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Client> _bySession = [];
 
-    /// <summary>The traffic of all connections, past ones too.</summary>
+    /// <summary>Gets the total traffic of all connections, including closed ones.</summary>
     public Traffic Total { get; } = new(time);
 
     public Client[] All()
@@ -32,7 +32,9 @@ internal sealed class Clients(TimeProvider time)
         }
     }
 
-    /// <summary>Adds a connection. Of two with the same session, it ends the one that took the session first.</summary>
+    /// <summary>
+    /// Adds a connection. If two connections have the same session, closes the one with the older epoch.
+    /// </summary>
     public void Add(Client client)
     {
         var (id, epoch) = client.Lease.Session;
@@ -64,7 +66,7 @@ internal sealed class Clients(TimeProvider time)
     }
 }
 
-/// <summary>Frames since the last reset, and the milliseconds that requests took.</summary>
+/// <summary>The frame counts and request latencies since the last reset.</summary>
 internal record struct TrafficFigures(long Received, long Sent, long Answered, long MinMs, long MaxMs, double SumMs)
 {
     public readonly double AverageMs => Answered == 0 ? 0 : Math.Round(SumMs / Answered, 4);
@@ -87,7 +89,7 @@ internal sealed class Traffic(TimeProvider time, Traffic? total = null)
         }
     }
 
-    /// <summary>Requests of the connection that have no reply yet.</summary>
+    /// <summary>Gets the number of requests that await a reply.</summary>
     public int Outstanding { get; private set; }
 
     /// <summary>Counts a batch of requests, and returns the timestamp for <see cref="Answer"/>.</summary>

@@ -5,9 +5,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Serves the requests of one session in their order. One command is under way at a time, with all writes that have
-/// piled up, and a command that the store can't decide ends the connection. So no write overtakes another, and none is
-/// applied behind one that was lost.
+/// Serves the requests of one session in order. Pending writes are batched into one command, and only one command is in
+/// flight at a time. If the outcome of a command is unknown, the connection closes. As a result, writes are never
+/// reordered, and no write is applied after a lost write.
 /// </summary>
 internal sealed class Connection(
     IDuplexPipe transport,
@@ -29,10 +29,8 @@ internal sealed class Connection(
     private bool _isAdmitted;
     private bool _isOver;
 
-    /// <summary>Runs until the client leaves.</summary>
-    /// <exception cref="KvException">
-    /// The store could not decide a request, or the session has ended or moved.
-    /// </exception>
+    /// <summary>Serves requests until the connection closes.</summary>
+    /// <exception cref="KvException">A request failed in the store, or the session has expired or moved.</exception>
     public async Task RunAsync()
     {
         await FlushAsync();
@@ -78,7 +76,10 @@ internal sealed class Connection(
         }
     }
 
-    /// <summary>Events prove nothing about the client, so sending them does not renew its session.</summary>
+    /// <summary>
+    /// Sends events until the read completes. Events do not show that the client is alive, so they do not renew the
+    /// session.
+    /// </summary>
     private async ValueTask<ReadResult> SendEventsUntilAsync(Task<ReadResult> reading, Watcher watcher)
     {
         while (await Task.WhenAny(reading, watcher.ReadyAsync()) != reading)
@@ -91,7 +92,7 @@ internal sealed class Connection(
         return await reading;
     }
 
-    /// <summary>Takes the next batch of requests. Returns true when none can follow it.</summary>
+    /// <summary>Parses the next batch of requests. Returns true if the input has ended or is malformed.</summary>
     private bool TakeCalls(ReadResult read)
     {
         var bytes = read.Buffer;
@@ -115,8 +116,8 @@ internal sealed class Connection(
     }
 
     /// <summary>
-    /// While the store checks callers, only its users reach the tree. A connection that loses its user ends, and its
-    /// watches with it.
+    /// Requires a valid user while authentication is enabled. If the user later becomes invalid, the connection closes
+    /// and its watches are removed.
     /// </summary>
     private async ValueTask AdmitAsync()
     {
@@ -134,7 +135,7 @@ internal sealed class Connection(
         }
     }
 
-    /// <summary>Answers one request that is no write, and returns 1.</summary>
+    /// <summary>Handles one request without writing to the tree.</summary>
     private async ValueTask<int> AnswerAsync(Call call)
     {
         var request = call.Request;
@@ -149,7 +150,7 @@ internal sealed class Connection(
         switch (request)
         {
             case Request.Auth auth:
-                // Earlier changes are judged by the identities that the connection had before.
+                // Send pending events first: they were authorized with the previous identities.
                 responder.Watcher?.Send(output, responder.View.Revision);
                 await FlushAsync();
                 _isOver = !client.Identity.Authenticate(auth);
@@ -171,8 +172,8 @@ internal sealed class Connection(
     }
 
     /// <summary>
-    /// Executes a run of writes as one command, and returns how many requests it has answered. Reads between the writes
-    /// do not split the run: each sees the tree at the revision of the write before it.
+    /// Executes consecutive writes as one command, and returns the number of requests handled. The batch may include
+    /// reads. Each read sees the tree at the revision of the preceding write.
     /// </summary>
     private async ValueTask<int> WriteAsync(int first)
     {
@@ -196,14 +197,14 @@ internal sealed class Connection(
             );
             last = i;
 
-            // These requests of a few bytes copy the znode's data, and the store checks its quota only between
-            // commands.
+            // These small requests copy the znode's data, and the quota is checked only between commands. End the batch
+            // when a path repeats.
             if (write.Ops is [(ZnodeSetAcl or ZnodeRestore) and var op] && !(copied ??= []).Add(op.Path))
             {
                 break;
             }
 
-            // Other clients get their turn between two long reads of the state machine.
+            // End the batch after an expensive subtree count, so that other clients are not starved.
             if (write.Ops.Any(static op => op is ZnodeCreate create && create.CountsSubtree()))
             {
                 break;
@@ -252,8 +253,8 @@ internal sealed class Connection(
         }
         catch (KvException e) when (e.Code == KvErrorCode.NoSpace)
         {
-            // The connection lives on in a full store, so that its client can read and delete. A sequence is never
-            // refused as a whole.
+            // Keep the connection open when the store is full, so that the client can read and delete. Only a single
+            // command fails this way; a sequence reports errors per command.
             return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
         }
     }
@@ -274,15 +275,16 @@ internal sealed class Connection(
     }
 
     /// <summary>
-    /// Waits while the client does not read. The lease is not renewed in that time, and so ends the connection.
+    /// Sends the buffered frames. If the client stops reading, the lease is not renewed, and its expiry closes the
+    /// connection.
     /// </summary>
     private async ValueTask SendAsync()
     {
         client.Traffic.Send(output.Frames);
         for (var rest = output.Written; !rest.IsEmpty; )
         {
-            // Each frame ends a TLS record. kazoo waits on the socket before every frame, and so misses one that its
-            // TLS library has decrypted already.
+            // Send each frame in its own TLS record. kazoo polls the socket before every frame, so it would miss a
+            // frame that its TLS library has already buffered.
             var length = client.IsTls ? 4 + BinaryPrimitives.ReadInt32BigEndian(rest.Span) : rest.Length;
             await transport.Output.WriteAsync(rest[..length], end);
             rest = rest[length..];

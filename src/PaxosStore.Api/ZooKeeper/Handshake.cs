@@ -12,7 +12,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Takes a new connection: answers its four-letter word, or gives it a session and runs a <see cref="Connection"/>.
+/// Handles a new connection: responds to a four-letter word, or establishes a session and runs a
+/// <see cref="Connection"/>.
 /// </summary>
 internal sealed class Handshake(
     IKvStore store,
@@ -53,8 +54,7 @@ internal sealed class Handshake(
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
-            // Clients take a closed connection for an outage and try another server. An error code would make them give
-            // up their locks.
+            // Close without an error code, so that the client tries another server and keeps its locks.
             logger.ConnectionEnded(connection.RemoteEndPoint, e.Message);
             if (end.IsCancellationRequested)
             {
@@ -108,9 +108,9 @@ internal sealed class Handshake(
     }
 
     /// <summary>
-    /// Catches up with what the client has seen. A zxid that the whole cluster has not reached comes from another
-    /// cluster. That client learns that its session has expired, for it would try a closed connection again for ever
-    /// (kazoo #42).
+    /// Waits until this member has reached the client's last zxid. Returns false if the zxid is ahead of the cluster,
+    /// which means that it comes from another cluster. The session is then reported as expired, because the client
+    /// would retry forever if the connection were only closed (kazoo #42).
     /// </summary>
     private async ValueTask<bool> HasReachedAsync(long zxid, ConnectionContext connection, CancellationToken end)
     {

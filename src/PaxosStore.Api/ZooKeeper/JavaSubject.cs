@@ -4,7 +4,7 @@ using System.Text;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>Prints the subject of a certificate as Java does (RFC 2253), because ACLs name it that way.</summary>
+/// <summary>Formats a certificate subject as Java does (RFC 2253), because x509 ACLs use that format.</summary>
 internal static class JavaSubject
 {
     public static string Of(X500DistinguishedName subject) =>
@@ -40,9 +40,7 @@ internal static class JavaSubject
 
     private static string Hex(AsnReader value) => "#" + Convert.ToHexStringLower(value.PeekEncodedValue().Span);
 
-    /// <summary>
-    /// Reads the bytes without a check of the string type's alphabet, which real certificates often break.
-    /// </summary>
+    /// <summary>Decodes a string without validating its character set, which real certificates often violate.</summary>
     private static string Text(AsnReader value) =>
         (UniversalTagNumber)value.PeekTag().TagValue switch
         {

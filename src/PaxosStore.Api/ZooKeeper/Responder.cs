@@ -3,9 +3,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Writes the replies and events of one connection as one stream in the order of revisions. The events up to a reply's
-/// revision go before it, later ones after it: a client arms a watch only when the reply arrives, and after a reconnect
-/// it asks only for changes above the last reply.
+/// Writes the replies and events of one connection in revision order. Events up to a reply's revision precede the
+/// reply, and later events follow it. Clients rely on this order: they register a watch only when the reply arrives,
+/// and after reconnecting they request only changes newer than the last reply.
 /// </summary>
 internal sealed class Responder(
     IKvStore store,
@@ -15,24 +15,24 @@ internal sealed class Responder(
     JuteWriter output
 ) : IDisposable
 {
-    /// <summary>A short multiRead can ask for the same large znode thousands of times.</summary>
+    /// <summary>
+    /// The maximum size of a multiRead reply. A small request can name a large znode thousands of times.
+    /// </summary>
     private const int LargestMultiRead = 16 << 20;
 
-    /// <summary>Null until the connection sets a watch.</summary>
+    /// <summary>Gets the connection's watcher, or null if it has never set a watch.</summary>
     public Watcher? Watcher { get; private set; }
 
-    /// <summary>This member's newest view. The connection's events up to it are ready to be sent.</summary>
+    /// <summary>Gets this member's latest view, after queuing the connection's events up to its revision.</summary>
     public KvView View => Watcher is null ? store.View : watches.CatchUp();
 
-    /// <summary>
-    /// Whether the reply depends on nothing but the tree, so that the tree of an earlier revision can give it.
-    /// </summary>
+    /// <summary>Returns whether the request has no side effects and can be served from an earlier revision.</summary>
     public static bool OnlyReads(Request request) =>
         request is Request.Read { Watches: false } or Request.MultiRead or Request.Ping or Request.Refused;
 
     /// <summary>Answers a request that does not go through the log.</summary>
     /// <param name="tree">
-    /// The tree of <see cref="View"/>; an earlier one if the request <see cref="OnlyReads"/>.
+    /// The tree of <see cref="View"/>, or an earlier tree if <see cref="OnlyReads"/> is true for the request.
     /// </param>
     public void Answer(int xid, Request request, ZnodeTree tree) =>
         (
@@ -58,7 +58,7 @@ internal sealed class Responder(
             }
         ).End();
 
-    /// <summary>Answers a write. Get <see cref="View"/> first, so that the write's own events are ready.</summary>
+    /// <summary>Replies to a write. Read <see cref="View"/> first, so that the write's events are queued.</summary>
     public void Answer(int xid, Request.Write write, ZnodeWriteResult result)
     {
         Watcher?.Send(output, result.Revision);
@@ -155,7 +155,9 @@ internal sealed class Responder(
         return Reply(xid, view.Revision).Vector(paths.ToArray(), static (w, path) => w.Text(path));
     }
 
-    /// <summary>A read that fails arms nothing, except <c>exists</c> on a missing znode.</summary>
+    /// <summary>
+    /// Registers the watch of a read. A failed read sets no watch, except <c>exists</c> on a missing znode.
+    /// </summary>
     private ZnodeTree Arm(Request.Read read) =>
         watches.Arm(Watching(), tree => (read.Type, Refusal(read, tree.Find(read.Path))) switch
             {
@@ -172,7 +174,9 @@ internal sealed class Responder(
         return Reply(xid, revision, isHeld ? ZnodeError.None : ZnodeError.NoWatcher);
     }
 
-    /// <summary>Fires the watches whose znodes have changed while the client was away, and arms the others.</summary>
+    /// <summary>
+    /// Fires the watches whose znodes changed while the client was disconnected, and registers the rest.
+    /// </summary>
     private JuteWriter Restore(int xid, Request.SetWatches set)
     {
         var watcher = Watching();

@@ -4,12 +4,12 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Keeps the session of one connection alive. A client takes every reply as proof that its session, and so its locks,
-/// will last for the time-out. So the lease runs for the time-out plus a tick, and the connection renews it before a
-/// reply whenever the last renewal is older than a tick. A member that is cut off or was paused can't renew, and so
-/// does not answer.
+/// Keeps the session of one connection alive. After each reply, a client assumes that its session and locks will last
+/// for the session timeout. The lease therefore lasts for the timeout plus one tick, and is renewed before a reply if
+/// the last renewal is older than one tick. A member that cannot renew the lease after a partition or a pause does not
+/// reply.
 /// </summary>
-/// <param name="end">Ends the connection. The lease fires it no later than the session can expire.</param>
+/// <param name="end">Closes the connection. It is cancelled no later than the session can expire.</param>
 internal sealed class SessionLease(
     IKvStore store,
     ZooKeeperOptions options,
@@ -21,15 +21,15 @@ internal sealed class SessionLease(
 
     public ZnodeSession Session { get; private set; }
 
-    /// <summary>The negotiated time-out.</summary>
+    /// <summary>Gets the negotiated session timeout.</summary>
     public int TimeoutMs { get; private set; }
 
     private int LifetimeMs => TimeoutMs + options.TickMs;
 
     private double AgeMs => time.GetElapsedTime(_renewed).TotalMilliseconds;
 
-    /// <summary>Opens or resumes the session; false when it has ended or the password is wrong.</summary>
-    /// <exception cref="KvException">The store could not decide.</exception>
+    /// <summary>Opens or resumes the session. Returns false if it has expired or the password is wrong.</summary>
+    /// <exception cref="KvException">The store is unavailable.</exception>
     public async Task<bool> ConnectAsync(ConnectRequest request, ReadOnlyMemory<byte> password)
     {
         TimeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
@@ -49,11 +49,11 @@ internal sealed class SessionLease(
         }
     }
 
-    /// <summary>Completes once a reply may leave.</summary>
-    /// <exception cref="KvException">The session has ended or moved, or the store could not decide.</exception>
+    /// <summary>Renews the lease if necessary, so that it is safe to send a reply.</summary>
+    /// <exception cref="KvException">The session has expired or moved, or the store is unavailable.</exception>
     public async ValueTask SecureAsync()
     {
-        // A slow renewal may use up a third of the time-out, because clients give up after two thirds.
+        // A slow renewal may take a third of the timeout, because clients disconnect after two thirds.
         for (var allowedMs = options.TickMs; AgeMs >= allowedMs; allowedMs = options.TickMs + (TimeoutMs / 3))
         {
             await ExtendAsync(new ZnodeRenewCommand(Session, LifetimeMs));
@@ -72,7 +72,9 @@ internal sealed class SessionLease(
         return result;
     }
 
-    /// <summary>A client has its session before it can authenticate, so the node acts for it.</summary>
+    /// <summary>
+    /// Executes a command with the node's identity, because a session exists before its client authenticates.
+    /// </summary>
     private ValueTask<KvResult> ExecuteAsync(KvCommand command) =>
         store.ExecuteAsync(command with { Caller = Caller.Node }, end.Token);
 }

@@ -4,9 +4,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// The watches of all connections of this member, by path. The table follows the store's history and hands each event
-/// to its watchers. Invariant: the watchers have all events up to the table's view, and none above it. So a watch armed
-/// together with a read of that view misses nothing and fires for nothing old.
+/// Holds this member's watches by path, and dispatches events from the store's history to them. Invariant: watchers
+/// have received exactly the events up to the table's view. A watch that is registered together with a read of that
+/// view therefore sees every later event and no earlier event.
 /// </summary>
 internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifetime)
 {
@@ -19,7 +19,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     private int _recursive;
     private bool _isFollowing;
 
-    /// <summary>Returns this member's newest view, once the watchers have its events.</summary>
+    /// <summary>Dispatches all pending events and returns this member's latest view.</summary>
     public KvView CatchUp()
     {
         lock (_gate)
@@ -29,7 +29,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     }
 
     /// <summary>
-    /// Arms the watches that <paramref name="choose"/> picks from the newest tree, and returns that tree.
+    /// Registers the watches that <paramref name="choose"/> returns for the latest tree, and returns that tree.
     /// </summary>
     public ZnodeTree Arm(Watcher watcher, Func<ZnodeTree, IEnumerable<(string Path, WatchKinds Kind)>> choose)
     {
@@ -53,7 +53,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     }
 
     /// <summary>
-    /// Returns whether the watcher holds such a watch at the newest revision, and removes it on request.
+    /// Returns whether the watcher has a matching watch at the latest revision, and optionally removes it.
     /// </summary>
     public (bool IsHeld, long Revision) Check(Watcher watcher, Request.CheckWatches request)
     {
@@ -81,7 +81,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
     }
 
-    /// <summary>Each path that a session watches.</summary>
+    /// <summary>Returns all pairs of watched path and session.</summary>
     public List<(string Path, long SessionId)> List()
     {
         lock (_gate)
@@ -96,10 +96,10 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
     }
 
-    /// <summary>The length of <see cref="List"/>.</summary>
+    /// <summary>Gets the number of entries that <see cref="List"/> returns.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Runs only while there are watches, so that writes wake no thread without need.</summary>
+    /// <summary>Dispatches new events. Runs only while watches exist, to avoid needless wake-ups on writes.</summary>
     private async Task FollowAsync()
     {
         for (var view = store.View; !lifetime.ApplicationStopping.IsCancellationRequested; )
@@ -120,7 +120,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             }
             catch (Exception e) when (e is OperationCanceledException or KvException { Code: KvErrorCode.Timeout })
             {
-                // The store is idle, or the server stops.
+                // The store is idle, or the server is stopping.
             }
         }
     }
@@ -147,12 +147,12 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             }
         }
 
-        // A table without watches stands still, and must not keep an old state in memory.
+        // An empty table is not updated, so it must not keep an old view in memory.
         _view = Count > 0 || view.Revision > store.View.Revision ? view : null;
         return view;
     }
 
-    /// <summary>A connection gets an event once, however many of its watches match.</summary>
+    /// <summary>Dispatches an event once per connection, even if several of its watches match.</summary>
     private void Fire(ZnodeEvent happened)
     {
         Collect(

@@ -2,13 +2,10 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>
-/// One connection as the <see cref="WatchTable"/> sees it: the paths that it watches, and the events that wait to be
-/// sent.
-/// </summary>
+/// <summary>The watched paths and pending events of one connection in the <see cref="WatchTable"/>.</summary>
 internal sealed class Watcher(long sessionId, ClientIdentity identity)
 {
-    /// <summary>Bounds the memory of a connection's watches and waiting events together.</summary>
+    /// <summary>The maximum total memory of a connection's watches and pending events.</summary>
     private const long MaxBytes = 128 << 20;
 
     private readonly Lock _gate = new();
@@ -20,7 +17,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
 
     public long SessionId => sessionId;
 
-    /// <summary>Changes only under the table's lock.</summary>
+    /// <summary>Gets the watched paths, which change only under the watch table's lock.</summary>
     public IReadOnlyCollection<string> Paths => _paths;
 
     public void AddPath(string path)
@@ -45,7 +42,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
         }
     }
 
-    /// <summary>Queues an event, unless the connection may not read its znode.</summary>
+    /// <summary>Queues an event if the connection may read its znode.</summary>
     public void Tell(in ZnodeEvent happened)
     {
         if (!happened.Acl.Allows(identity.Ids, ZnodeRights.Read))
@@ -67,7 +64,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
     }
 
     /// <summary>
-    /// Ends the connection, because it would miss events. Its client connects again and finds out what has changed.
+    /// Closes the connection because it would miss events. The client then reconnects and resynchronizes.
     /// </summary>
     public void Fail(KvErrorCode reason)
     {
@@ -78,7 +75,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
         }
     }
 
-    /// <summary>Completes when <see cref="Send"/> has something to do.</summary>
+    /// <summary>Completes when <see cref="Send"/> has an event or a failure to report.</summary>
     public Task ReadyAsync()
     {
         lock (_gate)
@@ -97,7 +94,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
         }
     }
 
-    /// <summary>Writes the waiting events up to a revision.</summary>
+    /// <summary>Writes the pending events up to a revision.</summary>
     /// <exception cref="KvException">The connection has missed events.</exception>
     public void Send(JuteWriter output, long through)
     {

@@ -11,17 +11,18 @@ namespace PaxosStore.Api.ZooKeeper;
 public sealed class ZooKeeperOptions
 {
     /// <summary>
-    /// The time-out of a session is 2 to 20 ticks. A silent session ends at most one tick after its time-out.
+    /// The tick duration. Session timeouts range from 2 to 20 ticks. An inactive session expires at most one tick after
+    /// its timeout.
     /// </summary>
     public TimeSpan TickTime { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Whether the hard limits of quotas refuse writes. Old clients do not survive that error.</summary>
+    /// <summary>Whether to reject writes that exceed a hard quota. Old clients crash on that error.</summary>
     public bool EnforceQuota { get; set; }
 
-    /// <summary>The digest identity that passes every ACL, as <c>user:base64(sha1(user:password))</c>.</summary>
+    /// <summary>The digest identity that bypasses all ACLs, as <c>user:base64(sha1(user:password))</c>.</summary>
     public string? SuperDigest { get; set; }
 
-    /// <summary>Largest request in bytes. Java clients can't read larger replies by default.</summary>
+    /// <summary>The maximum request size in bytes. The default matches the reply limit of Java clients.</summary>
     public int MaxRequestBytes { get; set; } = 1_048_575;
 
     /// <summary>The port that the command <c>conf</c> shows.</summary>
@@ -34,7 +35,7 @@ public sealed class ZooKeeperOptions
     internal int MaxTimeoutMs => 20 * TickMs;
 }
 
-/// <summary>ZooKeeper's protocol in front of the <see cref="IKvStore"/> found in the service container.</summary>
+/// <summary>Serves the ZooKeeper protocol from the <see cref="IKvStore"/> in the service container.</summary>
 public static class ZooKeeperApi
 {
     /// <summary>Registers the API's services.</summary>
@@ -55,7 +56,7 @@ public static class ZooKeeperApi
         return services.AddSingleton<ZooKeeperMetrics>().AddSingleton<Handshake>();
     }
 
-    /// <summary>Serves the protocol and the four-letter words on a port, and nothing else there.</summary>
+    /// <summary>Dedicates a port to the ZooKeeper protocol and the four-letter words.</summary>
     /// <param name="port">The port.</param>
     /// <param name="tls">TLS for the port; null for cleartext.</param>
     public static void UseZooKeeper(this ListenOptions port, ClientTls? tls = null)
@@ -68,7 +69,7 @@ public static class ZooKeeperApi
         port.Run(connection => port.ApplicationServices.GetRequiredService<Handshake>().OnConnectedAsync(connection));
     }
 
-    /// <summary>Maps the pages of ZooKeeper's AdminServer.</summary>
+    /// <summary>Maps the endpoints of ZooKeeper's AdminServer.</summary>
     public static void MapZooKeeperCommands(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);

@@ -16,7 +16,7 @@ internal static class AuthOffCommand
             throw new CtlException($"{directory} is not there: name the data directory of a member");
         }
 
-        // Hold the lock to the end, so that no node starts in between.
+        // Hold the directory lock, so that no node can start during this command.
         using var held = RecoverCommand.Hold(directory);
         var marker = Path.Combine(directory, "auth-off.json");
         Durable.WriteFile(marker, """{"version":1}""");

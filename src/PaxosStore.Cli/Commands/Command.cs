@@ -1,9 +1,9 @@
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>A command of <c>paxosctl</c>.</summary>
-/// <param name="Words">Its name, such as <c>snapshot save</c>.</param>
+/// <param name="Words">The command name, such as <c>snapshot save</c>.</param>
 /// <param name="Operands">The mandatory operands, in order.</param>
-/// <param name="Summary">Its effect, in one line.</param>
+/// <param name="Summary">A one-line description.</param>
 /// <param name="Run">Runs the command and returns the exit code.</param>
 internal sealed record Command(
     string Words,
@@ -12,10 +12,10 @@ internal sealed record Command(
     Func<Session, Task<int>> Run
 )
 {
-    /// <summary>Further help.</summary>
+    /// <summary>Additional text for the command's help.</summary>
     public string Details { get; init; } = "";
 
-    /// <summary>Its options, besides those of all commands that connect to a cluster.</summary>
+    /// <summary>The command's options, in addition to the common connection options.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
     /// <summary>Whether the command connects to a cluster.</summary>
@@ -30,6 +30,6 @@ internal sealed record Command(
 /// <summary>An option of <c>paxosctl</c>.</summary>
 /// <param name="Name">Name without dashes.</param>
 /// <param name="Placeholder">Placeholder for the value in the help; null for a switch.</param>
-/// <param name="Help">Meaning of the option.</param>
+/// <param name="Help">The description in the help.</param>
 /// <param name="Short">One-letter name, or null.</param>
 internal sealed record CtlOption(string Name, string? Placeholder, string Help, string? Short = null);

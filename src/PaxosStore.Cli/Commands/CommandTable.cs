@@ -176,11 +176,11 @@ internal static class CommandTable
         },
     ];
 
-    /// <summary>The command whose name begins these words, or null.</summary>
+    /// <summary>Returns the command that the arguments start with, or null.</summary>
     internal static Command? Find(IReadOnlyList<string> words) =>
         All.FirstOrDefault(command => command.Words.Split(' ') is var own && own.SequenceEqual(words.Take(own.Length)));
 
-    /// <summary>The option with that name or letter, or null.</summary>
+    /// <summary>Returns the option with the given long or short name, or null.</summary>
     internal static CtlOption? Option(string name) =>
         Options.FirstOrDefault(option => option.Name == name || option.Short == name);
 }

@@ -62,7 +62,7 @@ internal static class LogCommands
                 Durable.Flush(target);
             }
 
-            // Opening checks the hash of what was written.
+            // Opening the file verifies its hash.
             SnapshotFile.Open(part).Dispose();
             Durable.Rename(part, file);
         }

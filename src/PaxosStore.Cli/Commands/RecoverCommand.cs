@@ -27,7 +27,7 @@ internal static class RecoverCommand
             );
         }
 
-        // Hold the lock to the end, so that no node starts in between.
+        // Hold the directory lock, so that no node can start during this command.
         using var held = Hold(directory);
         await session.WarnAsync(Warning(directory));
         if (!session.Has("i-accept-data-loss"))

@@ -101,8 +101,8 @@ internal static class SnapshotCommands
             snapshot.CheckLog();
         }
 
-        // Clients of an etcd stop writing before its data moves. A backup is restored after a loss, when clients may
-        // have seen later revisions.
+        // A migration from etcd needs no revision bump, because its clients stop writing first. A backup is restored
+        // after data loss, when clients may have seen later revisions.
         var etcdMembers = snapshot.Use(reader => reader.EtcdMembers);
         var bump =
             given >= 0 ? given
@@ -161,7 +161,8 @@ internal static class SnapshotCommands
     }
 
     /// <summary>
-    /// The commands to run next. A new token keeps remaining members of the old cluster apart from the new one.
+    /// Returns the instructions for starting the cluster. A new cluster token prevents members of the old cluster from
+    /// joining.
     /// </summary>
     private static string StartingText(
         Session session,

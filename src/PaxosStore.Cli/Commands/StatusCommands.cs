@@ -83,7 +83,7 @@ internal static class StatusCommands
         return Ctl.Success;
     }
 
-    /// <summary>Connects to the leader at its client URL; null if this member leads.</summary>
+    /// <summary>Connects to the leader's client URL. Returns null if the given member is the leader.</summary>
     private static async Task<Member?> LeaderAsync(Member any, StatusResponse status, Session session)
     {
         if (status.Leader == status.Header.MemberId)

@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace PaxosStore.Cli.Commands;
 
-/// <summary>Commands for the members' data and its size.</summary>
+/// <summary>Commands that compact, defragment and compare the members' data.</summary>
 internal static class StorageCommands
 {
     internal static async Task<int> CompactAsync(Session session)
@@ -20,7 +20,7 @@ internal static class StorageCommands
         var code = Ctl.Success;
         foreach (var url in session.Endpoints)
         {
-            // One after the other, so that only one member at a time is busy with its disk.
+            // Defragment sequentially, so that only one member's disk is busy at a time.
             using var member = new Member(url, session);
             try
             {
@@ -105,7 +105,7 @@ internal static class StorageCommands
         return failed ? Ctl.Failure : Ctl.Success;
     }
 
-    /// <summary>The newest revision that all answering members have.</summary>
+    /// <summary>Returns the latest revision that all reachable members have applied.</summary>
     private static async Task<long> LowestRevisionAsync(Member[] members)
     {
         long? lowest = null;

@@ -5,8 +5,8 @@ using PaxosStore.Storage;
 namespace PaxosStore.Cli.Snapshots;
 
 /// <summary>
-/// A data directory from which a node starts with the state of a backup. It holds the backup and a marker for the node.
-/// The marker is written last, so an incomplete directory has none.
+/// Creates a data directory that contains a backup and a marker file, which makes the node restore the backup at
+/// startup. The marker is written last, so an incomplete directory is never restored.
 /// </summary>
 internal static class RestoredDirectory
 {
@@ -45,7 +45,7 @@ internal static class RestoredDirectory
         }
         catch
         {
-            // Clean up, so that the same command works again once the disk has room.
+            // Clean up, so that the command can be retried.
             foreach (var file in Directory.GetFiles(directory, "restore.*"))
             {
                 File.Delete(file);

@@ -59,7 +59,7 @@ internal sealed class SnapshotFile : IDisposable
         {
             file.Use(_ => true);
 
-            // A database file consists of whole pages. A longer file ends with a hash, or is cut off within it.
+            // A database consists of whole pages, so any extra bytes are a complete or truncated hash.
             if (file.HasHash || file.Bytes % 512 != 0)
             {
                 file.Guard(() => KvBackupReader.CheckHash(file.ReadAt, file.Bytes));
@@ -83,22 +83,22 @@ internal sealed class SnapshotFile : IDisposable
         return result!;
     }
 
-    /// <summary>The state that a node gets when it restores the file.</summary>
+    /// <summary>Loads the state that a node would restore from the file.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
     internal KvView Load() =>
         Use(reader =>
         {
             var view = reader.Restore(new RestoreOptions(RevisionJump: 0)).View;
 
-            // The node stores this state as a snapshot, and must be able to load that.
+            // The node will save this state as a snapshot, so verify that the snapshot can be loaded.
             KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
             return view;
         });
 
     /// <summary>
-    /// Checks that the log beside an etcd's database holds no writes that the database lacks. Snapshots need no log.
+    /// Checks that etcd's WAL contains no writes that are missing from its database. Does nothing for snapshots.
     /// </summary>
-    /// <exception cref="CtlException">The log holds such writes, is missing, or can't be read.</exception>
+    /// <exception cref="CtlException">The WAL contains unapplied writes, is missing, or cannot be read.</exception>
     internal void CheckLog()
     {
         var folder = System.IO.Path.Combine(

@@ -6,8 +6,8 @@ using PaxosStore.Node.Options;
 namespace PaxosStore.Cli.ZooKeeper;
 
 /// <summary>
-/// Copies a tree of znodes. It reads and checks the whole tree before it writes, so a tree that it can't read leaves
-/// the store untouched.
+/// Copies a tree of znodes. It reads and validates the whole tree first, so a read failure leaves the destination
+/// unchanged.
 /// </summary>
 internal sealed class TreeCopy(Session session, Progress progress, string? digest)
 {
@@ -16,7 +16,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     private readonly Place _from = Place.Parse(session, 0, "FROM");
     private readonly Place _to = Place.Parse(session, 1, "TO");
 
-    // Parents stand before their children.
+    // Parents precede their children.
     private readonly List<Original> _nodes = [];
     private readonly List<string> _warnings = [];
     private int _ephemerals;
@@ -96,7 +96,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         }
     }
 
-    /// <summary>Takes the data, the ACL and the children of a znode, and returns the children to read.</summary>
+    /// <summary>Validates and records a source znode, and returns the children to read next.</summary>
     private IEnumerable<string> Keep(string below, ZnodeReply[] replies)
     {
         const string needsRights =
@@ -146,8 +146,8 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         await client.ConnectAsync(digest);
         await RequireRoomAsync(client);
 
-        // An ACL may forbid creating children, so each znode gets its own last. Until then it is open only if it could
-        // be read without credentials.
+        // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
+        // source was read without credentials.
         ImmutableArray<AclEntry> meanwhile =
             digest is null && !session.Has("cert") ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
         try
@@ -233,7 +233,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             _ => error.ToString(),
         };
 
-    /// <param name="Below">The path below the top of the tree; empty for the top.</param>
+    /// <param name="Below">The path relative to the root of the copied tree; empty for the root.</param>
     private sealed record Original(
         string Below,
         ReadOnlyMemory<byte>? Data,
@@ -241,7 +241,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         ImmutableArray<AclEntry> Acl
     );
 
-    /// <param name="Root">The top of the tree; empty for <c>/</c>.</param>
+    /// <param name="Root">The root of the copied tree; empty for <c>/</c>.</param>
     private sealed record Place(Uri Server, string Root)
     {
         public static Place Parse(Session session, int operand, string name)

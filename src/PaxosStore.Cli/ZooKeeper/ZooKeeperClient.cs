@@ -6,15 +6,15 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Cli.ZooKeeper;
 
-/// <summary>A request for one znode. <paramref name="Rest"/> writes what follows the path.</summary>
+/// <summary>A request for one znode. <paramref name="Rest"/> writes the fields after the path.</summary>
 internal readonly record struct ZnodeRequest(OpCode Type, string Path, Action<JuteWriter>? Rest = null);
 
 /// <summary>The reply to a request. The body is empty after an error.</summary>
 internal readonly record struct ZnodeReply(long Zxid, ZnodeError Error, JuteReader Body);
 
 /// <summary>
-/// A session of ZooKeeper's protocol with one server. Its methods throw a <see cref="CtlException"/> when the server
-/// does not answer.
+/// A minimal ZooKeeper client for one server. Methods throw a <see cref="CtlException"/> if the server does not
+/// respond.
 /// </summary>
 internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 {
@@ -47,7 +47,7 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
             return await ExchangeAsync(limit);
         });
 
-    /// <summary>Sends all requests at once, and returns their replies in the same order.</summary>
+    /// <summary>Pipelines the requests, and returns their replies in the same order.</summary>
     internal Task<ZnodeReply[]> AskAsync(params IEnumerable<ZnodeRequest> requests) =>
         InTimeAsync(async limit =>
         {
@@ -71,7 +71,9 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         _socket.Dispose();
     }
 
-    /// <summary>Reads while it sends, because a server stops reading when its replies pile up.</summary>
+    /// <summary>
+    /// Sends and receives concurrently, because a server stops reading when its replies are not consumed.
+    /// </summary>
     private async Task<JuteReader[]> ExchangeAsync(CancellationTokenSource limit)
     {
         var sending = _stream.WriteAsync(_output.Written, limit.Token).AsTask();

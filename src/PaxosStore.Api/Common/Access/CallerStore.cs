@@ -2,35 +2,35 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>Who may send a request while callers are checked.</summary>
+/// <summary>Specifies which callers may send a request while authentication is enabled.</summary>
 internal enum AccessRule
 {
-    /// <summary>Only the role <c>root</c>. Requests without a rule of their own get this one.</summary>
+    /// <summary>Requires the role <c>root</c>. This is the default rule.</summary>
     Root,
 
     /// <summary>
-    /// Only the role <c>root</c>. The request concerns this member alone, so it passes without a quorum while this
-    /// member's state says that callers are not checked.
+    /// Requires the role <c>root</c> for a request that affects only this member. The check needs no quorum if the
+    /// local state shows that authentication is disabled.
     /// </summary>
     RootHere,
 
-    /// <summary>Every user.</summary>
+    /// <summary>Requires an authenticated user.</summary>
     User,
 
-    /// <summary>Everybody, with or without credentials.</summary>
+    /// <summary>Requires no credentials.</summary>
     Everybody,
 
     /// <summary>
-    /// The content decides: the state machine judges a command when it applies it, the API judges a read on the view
-    /// that it reads from.
+    /// The required permissions depend on the request's content. The state machine authorizes commands when it applies
+    /// them. The API authorizes reads against the view that serves them.
     /// </summary>
     ByContent,
 }
 
 /// <summary>
-/// The store for one client. Each step is judged by what the client's user may do at that moment. A short call shows
-/// its credentials at every step. A long call (a stream, a connection, a wait for a lock) may outlast its token, so it
-/// signs in once.
+/// Accesses the store on behalf of one client, and authorizes each operation with the user's current permissions. A
+/// short call is authenticated for every operation. A long-lived call (a stream, a connection or a lock request) can
+/// outlive its token, so it is authenticated only once.
 /// </summary>
 internal sealed class CallerStore(
     IKvStore store,
@@ -41,24 +41,26 @@ internal sealed class CallerStore(
     CancellationToken gone
 )
 {
-    // The user of a long call, as of its sign-in; null until then.
+    // The user of a long-lived call, or null before it signs in.
     private Caller? _user;
 
-    // The state's id of the token that the call signed in with; null when the state holds none.
+    // The ID of the token that the call signed in with, or null if it used no simple token.
     private string? _tokenId;
 
-    // The call has renewed leases while callers were not checked, and may go on after the operator switches checking
-    // on: otherwise its client would lose its locks. New calls need a user.
+    // Set if the call renewed leases while authentication was disabled. It may keep renewing them after authentication
+    // is enabled, so that the client does not lose its locks. New calls must authenticate.
     private bool _renewsUnchecked;
 
-    /// <summary>This member's newest state.</summary>
+    /// <summary>Gets this member's latest state.</summary>
     internal KvView View => store.View;
 
-    /// <summary>Signs a long call in, and checks <paramref name="rule"/> unless the content decides.</summary>
+    /// <summary>
+    /// Signs in a long-lived call and enforces <paramref name="rule"/>. Content-based checks happen later.
+    /// </summary>
     /// <exception cref="KvException">The caller may not send the request.</exception>
     internal async ValueTask AdmitAsync(AccessRule rule)
     {
-        // A member that has just started holds the request until it has its state.
+        // After a start, the request waits here until the member has loaded its state.
         await store.ReadAsync(ReadConsistency.Serializable, gone);
         if (isLong)
         {
@@ -82,7 +84,7 @@ internal sealed class CallerStore(
 
     /// <summary>Executes a command on behalf of the caller.</summary>
     /// <exception cref="KvException">
-    /// As for <see cref="IKvStore.ExecuteAsync"/>, or the credentials are invalid.
+    /// <see cref="IKvStore.ExecuteAsync"/> failed, or the credentials are invalid.
     /// </exception>
     internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation)
     {
@@ -101,7 +103,7 @@ internal sealed class CallerStore(
                     cancellation
                 );
 
-                // A renewal without a caller succeeds only while callers are not checked.
+                // A renewal without a caller succeeds only while authentication is disabled.
                 if (renews && caller is null && _user is null)
                 {
                     _renewsUnchecked = true;
@@ -111,22 +113,21 @@ internal sealed class CallerStore(
             }
             catch (KvException e) when (attempt < GuardedStore.MaxAttempts && IsOutdated(e.Code, caller))
             {
-                // The command did not happen: users or roles have changed since the credentials were checked.
+                // The command was rejected because users or roles changed after the credentials were checked.
                 view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             }
         }
     }
 
     /// <summary>
-    /// Undoes what this call has done. The command runs as the node's own, because the caller may have lost its
-    /// permissions.
+    /// Executes a cleanup command with the node's identity, because the caller may have lost its permissions.
     /// </summary>
     internal ValueTask<KvResult> UndoAsync(KvCommand command) =>
         store.ExecuteAsync(command with { Caller = Caller.Node }, CancellationToken.None);
 
-    /// <summary>Returns a view to read from, with the caller as that view knows it.</summary>
+    /// <summary>Returns a view and the caller, authenticated against that view.</summary>
     /// <exception cref="KvException">
-    /// As for <see cref="IKvStore.ReadAsync"/>, or the credentials are invalid.
+    /// <see cref="IKvStore.ReadAsync"/> failed, or the credentials are invalid.
     /// </exception>
     internal async ValueTask<CallerView> ReadAsync(ReadConsistency consistency, CancellationToken cancellation)
     {
@@ -134,8 +135,8 @@ internal sealed class CallerStore(
         return await IdentifyAsync(view, isFresh: consistency == ReadConsistency.Linearizable, cancellation);
     }
 
-    /// <summary>Returns a linearizable view in which the caller may do <paramref name="op"/>.</summary>
-    /// <exception cref="KvException">As above, or the caller may not do it.</exception>
+    /// <summary>Returns a linearizable view after authorizing <paramref name="op"/> against it.</summary>
+    /// <exception cref="KvException">The read, the authentication or the authorization failed.</exception>
     internal async ValueTask<KvView> ReadAsync(KvOp op, CancellationToken cancellation)
     {
         var seen = await ReadAsync(ReadConsistency.Linearizable, cancellation);
@@ -147,7 +148,7 @@ internal sealed class CallerStore(
     internal IKvWatcher Watch(WatchSpec spec) => store.Watch(spec);
 
     /// <summary>
-    /// Checks whether a long call may read <paramref name="range"/>, by the users and roles that came with the events.
+    /// Checks whether a long-lived call may read <paramref name="range"/>, using the auth state of an event batch.
     /// </summary>
     internal async ValueTask<KvErrorCode> CheckReadAsync(AuthState auth, KeyRange range)
     {
@@ -156,7 +157,7 @@ internal sealed class CallerStore(
             return KvErrorCode.None;
         }
 
-        // The call began while callers were not checked. Its credentials may still name a user.
+        // The call began while authentication was disabled, but it may carry valid credentials.
         if (_user is null)
         {
             await TrySignInAsync();
@@ -178,7 +179,7 @@ internal sealed class CallerStore(
         }
         catch (KvException)
         {
-            // The first step that needs a user signs in again and reports the error.
+            // The first operation that needs a user retries the sign-in and reports the error.
         }
     }
 
@@ -222,8 +223,8 @@ internal sealed class CallerStore(
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>
         code switch
         {
-            // A signed token is valid at one revision of users and roles. Only a long call that has signed in may go on
-            // after a change.
+            // A signed token is valid for one auth revision. After the revision changes, only a long-lived call that
+            // has already signed in may continue.
             KvErrorCode.AuthOldRevision => caller is not null
                 && (!guarded.SignsTokens || show().Token is null || _user is not null),
             KvErrorCode.UserEmpty => caller is null && (!show().IsNone || _renewsUnchecked || _user is not null),

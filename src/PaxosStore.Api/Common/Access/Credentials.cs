@@ -3,25 +3,26 @@ using System.Security.Cryptography.X509Certificates;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// What a client shows to prove its user. The first one present counts; a client that shows none has no user.
+/// The credentials of a client. The first non-null value is used. A client without credentials is unauthenticated.
 /// </summary>
-/// <param name="Token">The token that it got when it signed in.</param>
-/// <param name="Login">Its user name and password.</param>
-/// <param name="CertifiedUser">The user named by its certificate, which the web server has verified.</param>
+/// <param name="Token">The token issued at sign-in.</param>
+/// <param name="Login">The user name and password.</param>
+/// <param name="CertifiedUser">The user name from a client certificate that the web server has verified.</param>
 internal sealed record Credentials(string? Token = null, Login? Login = null, string? CertifiedUser = null)
 {
     private const string CommonNameOid = "2.5.4.3";
 
     /// <summary>
-    /// The secret of a long-lived <see cref="Kv.AclToken"/>; empty for the anonymous one. It counts before all others.
+    /// Gets the secret of a long-lived <see cref="Kv.AclToken"/>, or an empty string for the anonymous token. It takes
+    /// precedence over all other credentials.
     /// </summary>
     internal string? Secret { get; init; }
 
     internal bool IsNone => Token is null && Secret is null && Login is null && CertifiedUser is null;
 
     /// <summary>
-    /// Returns the user that a certificate names: the common name of its subject. Null when the subject has none or
-    /// several; alternative names don't count.
+    /// Returns the common name of the certificate's subject, or null unless there is exactly one. Subject alternative
+    /// names are ignored.
     /// </summary>
     internal static string? UserOf(X509Certificate2 certificate)
     {

@@ -7,10 +7,10 @@ namespace PaxosStore.Api.Common;
 /// <summary>A view and its caller. Permissions and data come from the same revision.</summary>
 internal readonly record struct CallerView(KvView View, Caller? Caller)
 {
-    /// <summary>The state's id of the caller's token; null when the state holds none.</summary>
+    /// <summary>Gets the ID of the caller's simple token, or null if the caller used other credentials.</summary>
     internal string? TokenId { get; init; }
 
-    /// <summary>A view for the anonymous token. It has no caller until that token has been made.</summary>
+    /// <summary>Creates a view for the anonymous token. The caller is null if that token does not exist.</summary>
     internal static CallerView Anonymous(KvView view) =>
         new(
             view,
@@ -19,11 +19,11 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
                 : null
         );
 
-    /// <summary>Whether the caller may read <paramref name="range"/>, or why not.</summary>
+    /// <summary>Checks whether the caller may read <paramref name="range"/>, and returns the error code.</summary>
     internal KvErrorCode Check(in KeyRange range) => View.Auth.Check(Caller, Access.Read, range);
 
-    /// <summary>Goes on only if the caller may do all that <paramref name="op"/> does.</summary>
-    /// <exception cref="KvException">Why not.</exception>
+    /// <summary>Throws unless the caller has all permissions that <paramref name="op"/> requires.</summary>
+    /// <exception cref="KvException">The caller is not authorized.</exception>
     internal void Demand(KvOp op) => GuardedStore.Demand(View.Check(Caller, op));
 }
 
@@ -31,9 +31,9 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
 internal readonly record struct GivenToken(string Token, long Revision, ulong Term);
 
 /// <summary>
-/// Checks credentials and makes a <see cref="Caller"/> of them. The state machine decides what that caller may do.
-/// Simple tokens are part of the replicated state, so every member accepts them. A token that this member does not know
-/// yet is looked up again in a fresh view.
+/// Authenticates credentials and returns a <see cref="Caller"/>, which the state machine then authorizes. Simple tokens
+/// are part of the replicated state, so every member accepts them. An unknown token is looked up again after a
+/// linearizable read.
 /// </summary>
 internal sealed class GuardedStore(
     IKvStore store,
@@ -43,23 +43,22 @@ internal sealed class GuardedStore(
     TimeProvider time
 )
 {
-    /// <summary>How often a request is tried while users or roles keep changing.</summary>
+    /// <summary>The maximum number of attempts for a request that races with changes to users or roles.</summary>
     internal const int MaxAttempts = 4;
 
-    // Null when the state holds the tokens.
+    // Null if simple tokens are used.
     private readonly JwtTokens? _jwt = JwtTokens.Parse(options.Value.AuthToken, time);
 
     /// <summary>
-    /// Whether tokens are signed instead of held in the state. A signed token is valid at one revision of users and
-    /// roles.
+    /// Gets whether tokens are signed instead of stored. A signed token is valid for one auth revision.
     /// </summary>
     internal bool SignsTokens => _jwt is not null;
 
     /// <summary>Returns the store for one client.</summary>
-    /// <param name="show">Returns what the client shows. Called only while callers are checked.</param>
-    /// <param name="isLong">Whether the call may outlast its token; see <see cref="CallerStore"/>.</param>
+    /// <param name="show">Returns the client's credentials. Called only while authentication is enabled.</param>
+    /// <param name="isLong">Whether the call can outlive its token; see <see cref="CallerStore"/>.</param>
     /// <param name="connection">The features of the client's connection or request.</param>
-    /// <param name="gone">Fires when the client is gone.</param>
+    /// <param name="gone">Cancelled when the client disconnects.</param>
     internal CallerStore For(
         Func<Credentials> show,
         bool isLong,
@@ -72,7 +71,7 @@ internal sealed class GuardedStore(
     /// since the password was checked. Otherwise the password is checked again.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.AuthNotEnabled"/>, <see cref="KvErrorCode.AuthFailed"/>, or as for
+    /// <see cref="KvErrorCode.AuthNotEnabled"/>, <see cref="KvErrorCode.AuthFailed"/>, or any error of
     /// <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
     internal async ValueTask<GivenToken> SignInAsync(Login login, CancellationToken cancellation)
@@ -103,14 +102,14 @@ internal sealed class GuardedStore(
             }
             catch (KvException e) when (e.Code == KvErrorCode.AuthOldRevision && attempt < MaxAttempts)
             {
-                // Users or roles have changed in the meantime.
+                // Users or roles changed concurrently. Retry.
             }
         }
     }
 
     /// <summary>
-    /// Finds the caller by the users and tokens of <paramref name="view"/>. A token that is unknown there is looked up
-    /// in a newer view, unless this one is fresh.
+    /// Authenticates the caller against <paramref name="view"/>. If the token is unknown and the view may be stale,
+    /// retries after a linearizable read.
     /// </summary>
     /// <exception cref="KvException"><see cref="KvErrorCode.AuthFailed"/>: the credentials are invalid.</exception>
     internal async ValueTask<CallerView> IdentifyAsync(
@@ -163,9 +162,7 @@ internal sealed class GuardedStore(
         };
     }
 
-    /// <summary>
-    /// Returns the caller of a token, null when the state does not know it, and keeps the token alive.
-    /// </summary>
+    /// <summary>Returns the caller for a token and keeps the token alive. Returns null for an unknown token.</summary>
     internal Caller? ByToken(KvView view, string id)
     {
         var now = store.LogTimeEstimate;
@@ -178,7 +175,7 @@ internal sealed class GuardedStore(
         return new Caller(token.User, view.Auth.Revision);
     }
 
-    /// <exception cref="KvException">The verdict is not <see cref="KvErrorCode.None"/>.</exception>
+    /// <exception cref="KvException">The error code is not <see cref="KvErrorCode.None"/>.</exception>
     internal static void Demand(KvErrorCode verdict)
     {
         if (verdict != KvErrorCode.None)

@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Signed tokens. Members make and verify them with keys, and the state holds none. A token carries its user and the
-/// revision of users and roles. The next change of users or roles ends it; nothing else ends it before its time.
+/// Creates and validates JSON Web Tokens, which are not stored in the replicated state. A token contains the user name
+/// and the auth revision. It is valid until it expires or until any user or role changes.
 /// </summary>
 internal sealed class JwtTokens
 {
@@ -43,7 +43,7 @@ internal sealed class JwtTokens
         _signing = privateKey is null ? null : new SigningCredentials(privateKey, method);
         _expected = new TokenValidationParameters
         {
-            // Accept one algorithm only, so that a public key never passes for a shared secret.
+            // Accept only one algorithm, so that an attacker cannot use the public key as an HMAC secret.
             ValidAlgorithms = [method],
             IssuerSigningKey = publicKey,
             ValidateIssuer = false,
@@ -53,8 +53,8 @@ internal sealed class JwtTokens
         };
     }
 
-    /// <summary>Reads <see cref="CommonOptions.AuthToken"/>. Returns null for simple tokens.</summary>
-    /// <exception cref="FormatException">The option is not usable; the message says what is expected.</exception>
+    /// <summary>Parses <see cref="CommonOptions.AuthToken"/>. Returns null for simple tokens.</summary>
+    /// <exception cref="FormatException">The option is invalid.</exception>
     internal static JwtTokens? Parse(string option, TimeProvider time)
     {
         var parts = option.Split(',', StringSplitOptions.TrimEntries);
@@ -111,7 +111,7 @@ internal sealed class JwtTokens
         return new JwtTokens(method, priv, pub, given.TryGetValue("ttl", out var text) ? Ttl(text) : DefaultTtl, time);
     }
 
-    /// <summary>Makes a token.</summary>
+    /// <summary>Creates a signed token.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.AuthFailed"/>: this member has only the public key.
     /// </exception>
@@ -144,7 +144,7 @@ internal sealed class JwtTokens
         return read.TryGetPayloadValue<long>(RevisionClaim, out var revision) ? new Caller(user, revision) : null;
     }
 
-    /// <summary>Whether the public key verifies what the private key signs.</summary>
+    /// <summary>Returns whether the two keys form a pair.</summary>
     /// <exception cref="FormatException">A key is too short for the method.</exception>
     private static bool Belong(string method, SecurityKey privateKey, SecurityKey publicKey)
     {

@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Hashes passwords and checks them. bcrypt is slow on purpose, so only a few hashes run at a time and a bounded number
-/// waits. A keyed digest of each password that was right recently makes the next sign-in cheap.
+/// Hashes and verifies passwords. bcrypt is deliberately slow, so the concurrency and the queue length are limited. An
+/// HMAC of each recently verified password is cached to speed up repeated sign-ins.
 /// </summary>
 internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 {
@@ -15,7 +15,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     private const int MaxKnown = 1024;
     private const int MaxWaiting = 256;
 
-    // Random for each process, so that the remembered digests are useless elsewhere.
+    // The key is random per process, so the cached digests are useless outside it.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
     private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount - 1));
     private readonly Lock _gate = new();
@@ -23,7 +23,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
     private readonly Queue<string> _order = new();
     private int _waiting;
 
-    /// <summary>Hashes a password for the log.</summary>
+    /// <summary>Hashes a password for storage.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.RequestTooLarge"/>: the password has more than 72 bytes, and bcrypt ignores the rest.
     /// <see cref="KvErrorCode.Overloaded"/>.
@@ -38,7 +38,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
         return RunAsync(() => BCrypt.Net.BCrypt.HashPassword(password, options.Value.BcryptCost), cancellation);
     }
 
-    /// <summary>Whether the password matches the hash.</summary>
+    /// <summary>Returns whether the password matches the hash.</summary>
     /// <exception cref="KvException"><see cref="KvErrorCode.Overloaded"/>.</exception>
     internal async ValueTask<bool> VerifyAsync(string password, string hash, CancellationToken cancellation)
     {

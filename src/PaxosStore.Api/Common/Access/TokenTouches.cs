@@ -4,8 +4,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Keeps used tokens alive. A use costs nothing while more than two thirds of the token's time are left. After that,
-/// one command renews all tokens that were used within a moment.
+/// Renews tokens that are in use. A token is renewed only after a third of its TTL has elapsed. Renewals are batched
+/// into one command.
 /// </summary>
 internal sealed class TokenTouches : IDisposable
 {
@@ -36,7 +36,7 @@ internal sealed class TokenTouches : IDisposable
 
         lock (_gate)
         {
-            // A token that finds no room is renewed at its next use. Up to two thirds of its time are left for that.
+            // If the batch is full, the token is renewed on its next use. Up to two thirds of its TTL remain.
             if (_waiting.Count >= MaxAtOnce || !_waiting.Add(id) || _waiting.Count > 1 || _sending)
             {
                 return;

@@ -5,18 +5,18 @@ using System.Text;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Simple tokens: sixteen letters, a dot, a number. The log and the state hold only their digests, so nobody can sign
-/// in with what a journal or a backup contains.
+/// Creates simple tokens, which consist of sixteen letters, a dot and a number. Only their hashes are stored, so
+/// journals and backups contain no usable tokens.
 /// </summary>
 internal static class Tokens
 {
     private const string Letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     private const int LetterCount = 16;
 
-    // 128 bits, more than the randomness of the letters.
+    // 128 bits, which exceeds the entropy of the letters.
     private const int IdDigits = 32;
 
-    /// <summary>Makes a random token.</summary>
+    /// <summary>Generates a random token.</summary>
     /// <param name="number">The number after the dot. It has no meaning.</param>
     internal static string Draw(long number) =>
         string.Create(
@@ -24,7 +24,7 @@ internal static class Tokens
             $"{RandomNumberGenerator.GetString(Letters, LetterCount)}.{number}"
         );
 
-    /// <summary>The state's id of a token.</summary>
+    /// <summary>Returns the hash under which a token is stored.</summary>
     internal static string Id(string token) =>
         Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(token)))[..IdDigits];
 }

@@ -13,7 +13,9 @@ internal static class ApiDiagnostics
 
     public static Meter CreateApiMeter(this IMeterFactory meters) => meters.Create(Name);
 
-    /// <summary>Starts the span of a request; null without a listener. Spans hold no keys and no values.</summary>
+    /// <summary>
+    /// Starts a request span, or returns null if there is no listener. Spans contain no keys or values.
+    /// </summary>
     /// <param name="api">The name of the API.</param>
     /// <param name="operation">The method or route.</param>
     /// <param name="http">The HTTP request, whose <c>traceparent</c> header names the parent span.</param>
@@ -40,7 +42,7 @@ internal static class ApiDiagnostics
             description: description
         );
 
-    /// <summary>Creates a counter whose series exists from the start, so that a rate sees its first increase.</summary>
+    /// <summary>Creates a counter that starts at zero, so that rate queries include its first increment.</summary>
     public static Counter<long> Counter(this Meter meter, string name, string description)
     {
         var counter = meter.CreateCounter<long>(name, description: description);

@@ -78,7 +78,7 @@ internal static class PrometheusExport
         return instrument.Meter.Scope == meters ? null : MetricStreamConfiguration.Drop;
     }
 
-    /// <summary>Adds the three figures that OpenTelemetry does not have in the form that dashboards use.</summary>
+    /// <summary>Adds three process metrics that dashboards expect and OpenTelemetry does not provide.</summary>
     private static void AddMissingProcessMetrics(Meter meter)
     {
         meter.CreateObservableCounter(

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>TLS for any port of the web server, with HTTP or another protocol behind it.</summary>
+/// <summary>Adds TLS to a Kestrel port, for HTTP or any other protocol.</summary>
 public abstract class ClientTls
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
@@ -31,9 +31,9 @@ public abstract class ClientTls
         {
             https.HandshakeTimeout = HandshakeTimeout;
 
-            // The web server requires a selector, but Answer puts the whole chain in its place. A callback for the
-            // whole handshake would not do: .NET does not call it when the first bytes are no ClientHello, and the web
-            // server logs the missing certificate as its own error.
+            // Kestrel requires a selector, but OnAuthenticate replaces it with the full chain. A handshake callback is
+            // not an option: .NET skips it if the first bytes are not a ClientHello, and Kestrel then logs the missing
+            // certificate as a server error.
             https.ServerCertificateSelector = (_, _) => Certificate;
             https.OnAuthenticate = (_, answer) =>
             {
@@ -57,8 +57,8 @@ public abstract class ClientTls
     protected abstract void GreetingBroken(EndPoint? from, Exception reason);
 
     /// <summary>
-    /// Some malformed ClientHellos make .NET's TLS throw (dotnet/runtime#126352, #130756). That is the client's fault,
-    /// so the web server must not log it as an error of this node. The connection ends either way.
+    /// Catches the exceptions that .NET throws for some malformed ClientHello messages (dotnet/runtime#126352,
+    /// #130756), so that Kestrel does not log them as server errors. The connection is still closed.
     /// </summary>
     private async Task GuardHandshakeAsync(ConnectionDelegate next, ConnectionContext connection)
     {

@@ -6,16 +6,16 @@ using Microsoft.AspNetCore.Connections;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Accepts the connections of one socket and hands each, untouched, to one of two listeners: HTTP/2 if it begins with
-/// that protocol's preface, else HTTP/1.1, whose parser also answers bytes that are no HTTP. The sorter reads what the
-/// parser would have read, and copies nothing. It cuts a connection that does not show its protocol in time.
+/// Accepts connections on one socket and routes each to the HTTP/2 listener if it starts with the HTTP/2 preface. All
+/// other connections, including non-HTTP ones, go to the HTTP/1.1 listener. No bytes are consumed. A connection is
+/// closed if its protocol cannot be detected in time.
 /// </summary>
 internal sealed class ConnectionSorter : IAsyncDisposable
 {
-    /// <summary>How long a connection may take to show its protocol.</summary>
+    /// <summary>The timeout for protocol detection.</summary>
     internal static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
-    // Most connections that wait for the web server, which accepts them in a loop.
+    // The maximum number of connections that wait for Kestrel to accept them.
     private const int MaxWaiting = 512;
 
     private readonly IConnectionListener _socket;
@@ -95,9 +95,7 @@ internal sealed class ConnectionSorter : IAsyncDisposable
         await connection.DisposeAsync();
     }
 
-    /// <summary>
-    /// Returns the listener that the connection belongs to; null when the connection ended or took too long.
-    /// </summary>
+    /// <summary>Returns the listener for the connection, or null if the connection closed or timed out.</summary>
     private async Task<Half?> FindAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;
@@ -118,8 +116,8 @@ internal sealed class ConnectionSorter : IAsyncDisposable
                     continue;
                 }
 
-                // Consume nothing, and mark no more as examined than before: the next reader then gets all bytes at
-                // once.
+                // Do not advance the consumed or examined position, so that the next read returns all bytes
+                // immediately.
                 input.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
                 return empty ? null
                     : verdict == true ? Http2
@@ -172,7 +170,7 @@ internal sealed class ConnectionSorter : IAsyncDisposable
 
         internal void Complete(Exception? failure) => _connections.Writer.TryComplete(failure);
 
-        /// <summary>Hands a connection to the web server. False when it accepts no more.</summary>
+        /// <summary>Queues a connection for Kestrel. Returns false if the listener is closed.</summary>
         internal async ValueTask<bool> HandAsync(ConnectionContext connection, CancellationToken closed)
         {
             try
@@ -193,7 +191,7 @@ internal static class HttpPreface
 {
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
-    /// <summary>True for HTTP/2, false for anything else, null while the bytes are too few to tell.</summary>
+    /// <summary>Returns true for HTTP/2, false for other protocols, or null if more bytes are needed.</summary>
     internal static bool? Judge(in ReadOnlySequence<byte> begun)
     {
         Span<byte> copy = stackalloc byte[Preface.Length];

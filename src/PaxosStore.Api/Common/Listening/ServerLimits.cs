@@ -3,18 +3,16 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace PaxosStore.Api.Common;
 
-/// <summary>The web server's limits. They hold for all its ports, and so for the clients of every API.</summary>
+/// <summary>Configures Kestrel's limits, which apply to all ports and all APIs.</summary>
 public static class ServerLimits
 {
-    /// <summary>
-    /// Sets limits under which a response may last for days, and a slow reader is held back instead of cut off.
-    /// </summary>
+    /// <summary>Allows responses to last for days. Slow readers cause backpressure and are not disconnected.</summary>
     public static void SetServerLimits(this KestrelServerOptions kestrel)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
         kestrel.AddServerHeader = false;
 
-        // Replies have few, short headers. Looking them up in the connection's table costs more than writing them out.
+        // Response headers are few and short, so HPACK compression costs more than it saves.
         kestrel.AllowResponseHeaderCompression = false;
         kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(10);
         kestrel.Limits.MinResponseDataRate = null;

@@ -11,13 +11,12 @@ using Microsoft.Extensions.Options;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// One cleartext port for HTTP/2 and HTTP/1.1. Without TLS the web server can't tell them apart. So each protocol gets
-/// an endpoint of its own, and a <see cref="ConnectionSorter"/> sorts connections by their first bytes. TLS ports don't
-/// need this: ALPN names the protocol.
+/// Serves HTTP/2 and HTTP/1.1 on one cleartext port. Kestrel cannot distinguish them without TLS and ALPN, so each
+/// protocol gets its own endpoint, and a <see cref="ConnectionSorter"/> routes connections by their first bytes.
 /// </summary>
 public static class SharedPort
 {
-    /// <summary>Registers the transport that sorts connections.</summary>
+    /// <summary>Registers the transport that routes connections by protocol.</summary>
     internal static void AddSharedPorts(this IServiceCollection services)
     {
         // The web server adds its socket transport only when none is registered.
@@ -38,7 +37,7 @@ public static class SharedPort
     }
 }
 
-/// <summary>One protocol's half of a port.</summary>
+/// <summary>The endpoint of one protocol on a shared port.</summary>
 internal sealed class SharedEndPoint(IPAddress address, int port, HttpProtocols protocol) : EndPoint
 {
     internal IPEndPoint Port { get; } = new(address, port);
@@ -48,7 +47,7 @@ internal sealed class SharedEndPoint(IPAddress address, int port, HttpProtocols 
     public override string ToString() => Port.ToString();
 }
 
-/// <summary>The transport of <see cref="SharedEndPoint"/>s. One socket feeds both halves of a port.</summary>
+/// <summary>Binds both <see cref="SharedEndPoint"/>s of a port to one socket.</summary>
 internal sealed class SharedPortTransport(
     IOptions<SocketTransportOptions> options,
     ILoggerFactory loggers,
@@ -70,7 +69,7 @@ internal sealed class SharedPortTransport(
         var half = (SharedEndPoint)endpoint;
         if (!_sorters.TryGetValue(half.Port, out var sorter))
         {
-            // No race: the web server binds one endpoint after the other.
+            // Kestrel binds endpoints sequentially, so there is no race.
             sorter = new ConnectionSorter(await _sockets.BindAsync(half.Port, cancellationToken), time);
             _sorters[half.Port] = sorter;
         }

@@ -27,7 +27,9 @@ internal sealed class UnauthenticatedBudget(
     private long _totalBytes;
     private long? _loggedAt;
 
-    /// <summary>Whether connections are charged. A member without its state assumes that they are.</summary>
+    /// <summary>
+    /// Gets whether the budget is enforced. It is always enforced until the member has loaded its state.
+    /// </summary>
     public bool Applies => !store.HasState || store.View.Auth.Enabled;
 
     /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
@@ -49,7 +51,7 @@ internal sealed class UnauthenticatedBudget(
         }
     }
 
-    /// <summary>Takes the current size of an account, and closes connections if the budget is exceeded.</summary>
+    /// <summary>Records the current size of an account, and closes connections if the budget is exceeded.</summary>
     public void Update(ConnectionAccount account)
     {
         List<ConnectionAccount>? evicted = null;
@@ -75,10 +77,12 @@ internal sealed class UnauthenticatedBudget(
         }
     }
 
-    /// <summary>Frees an eighth of the budget at once, so that a flood does not cause a sort per connection.</summary>
+    /// <summary>
+    /// Frees an eighth of the budget, so that a connection flood does not cause one sort per connection.
+    /// </summary>
     private List<ConnectionAccount> Evict()
     {
-        // Among connections of about the same size the oldest go first: a new one may be about to sign in.
+        // Among connections of similar size, close the oldest first: a new one may be about to sign in.
         var candidates = _charges
             .OrderByDescending(charge => charge.Value / (4 * ConnectionAccount.ConnectionBytes))
             .ThenBy(charge => charge.Key.OpenedAt)
@@ -100,7 +104,7 @@ internal sealed class UnauthenticatedBudget(
         return evicted;
     }
 
-    /// <summary>Tells the account of an HTTP connection when its requests begin and end.</summary>
+    /// <summary>Reports the start and end of each HTTP request to the connection's account.</summary>
     internal sealed class RequestFilter : IStartupFilter
     {
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>

@@ -33,7 +33,7 @@ internal static class AccessRules
                 "LeaseTimeToLive",
                 "LeaseLeases"
             ),
-            // Clients, Patroni among them, look for the members before they sign in to one.
+            // Clients such as Patroni list the members before they authenticate.
             .. Service("etcdserverpb.Cluster", AccessRule.Everybody, "MemberList"),
             .. Service(
                 "etcdserverpb.Cluster",

@@ -5,7 +5,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Callers;
 
-/// <summary>What a call tells about its client: credentials, and whether it requires a leader.</summary>
+/// <summary>Extension methods that get the client's credentials, options and store from a call context.</summary>
 internal static class CallClient
 {
     private const string Bearer = "Bearer ";
@@ -29,12 +29,12 @@ internal static class CallClient
     internal static CallerStore Store(this ServerCallContext context) =>
         (CallerStore)context.UserState[typeof(CallerStore)];
 
-    /// <summary>Whether the client wants an error instead of silence when there is no leader.</summary>
+    /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => Header(context, "hasleader") == "true";
 
     /// <summary>
-    /// Returns the end of the call's stream. The client gets its reason when the call ends with an
-    /// <see cref="OperationCanceledException"/>.
+    /// Creates the cancellation scope for the call. If the call throws an <see cref="OperationCanceledException"/>, the
+    /// client receives the reason for the cancellation.
     /// </summary>
     internal static StreamEnd Begin(this StreamEnds ends, ServerCallContext context)
     {
@@ -43,13 +43,12 @@ internal static class CallClient
         return end;
     }
 
-    /// <summary>Returns why the server ended the call's stream; null when it did not.</summary>
+    /// <summary>Returns the reason if the server cancelled the stream; otherwise, null.</summary>
     internal static KvException? EndReason(this ServerCallContext context) =>
         context.UserState.TryGetValue(typeof(StreamEnd), out var end) ? ((StreamEnd)end).Reason() : null;
 
     /// <summary>
-    /// Returns null when the caller may watch <paramref name="range"/>, else the reason in the text that clients look
-    /// for.
+    /// Returns null if the caller may watch <paramref name="range"/>; otherwise, the cancel reason in etcd's format.
     /// </summary>
     internal static async ValueTask<string?> WatchRefusalAsync(
         this CallerStore store,
@@ -90,8 +89,8 @@ internal static class CallClient
     }
 
     /// <summary>
-    /// Returns the user that the client's certificate names. Calls of the JSON gateway have none, because the gateway's
-    /// client is not always the holder of the certificate.
+    /// Returns the user name from the client certificate. Returns null for JSON gateway calls, because the certificate
+    /// may belong to a proxy.
     /// </summary>
     private static string? CertifiedUser(ServerCallContext context) =>
         context.AuthContext.IsPeerAuthenticated
@@ -100,8 +99,8 @@ internal static class CallClient
             : null;
 
     /// <summary>
-    /// Returns the first value, as etcd does. Some clients, such as python-etcd3, send the token twice, and headers of
-    /// one name arrive joined.
+    /// Returns the first of comma-separated header values, as etcd does. Some clients, such as python-etcd3, send the
+    /// token twice.
     /// </summary>
     private static string? First(string? values) => values?.IndexOf(',') is { } end and >= 0 ? values[..end] : values;
 

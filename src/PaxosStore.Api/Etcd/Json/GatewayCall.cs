@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// The context of a call that came in as JSON. The token travels as in etcd's gateway, all other metadata in headers
-/// <c>Grpc-Metadata-(name)</c>. The call has no certificate, because the gateway never vouches for one.
+/// The context of a JSON gateway call. As in etcd, the token comes from the <c>Authorization</c> header and other
+/// metadata from <c>Grpc-Metadata-*</c> headers. Gateway calls never use client certificates for authentication.
 /// </summary>
 internal sealed class GatewayCall : ServerCallContext
 {
@@ -17,10 +17,10 @@ internal sealed class GatewayCall : ServerCallContext
 
     internal HttpContext Http { get; }
 
-    /// <param name="method">Full name with its leading slash.</param>
+    /// <param name="method">The full method name, with a leading slash.</param>
     /// <param name="http">The request.</param>
-    /// <param name="authorization">The token, with or without <c>Bearer</c> before it; empty for none.</param>
-    /// <param name="cancellation">Fires when the client is gone.</param>
+    /// <param name="authorization">The token, with an optional <c>Bearer</c> prefix, or an empty string.</param>
+    /// <param name="cancellation">Cancelled when the client disconnects.</param>
     internal GatewayCall(string method, HttpContext http, string authorization, CancellationToken cancellation)
     {
         _method = method;
@@ -84,6 +84,6 @@ internal sealed class GatewayCall : ServerCallContext
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
         throw new NotSupportedException();
 
-    // JSON replies have no place for gRPC's headers.
+    // The gateway does not forward gRPC response headers.
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
 }

@@ -7,10 +7,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace PaxosStore.Api.Etcd.Json;
 
-/// <summary>
-/// The two bodies of a call: reads requests from one pipe and writes replies to another. The pipes belong to an HTTP
-/// request or to a WebSocket.
-/// </summary>
+/// <summary>Reads the requests and writes the replies of one gateway call, over HTTP or a WebSocket.</summary>
 internal sealed class GatewayExchange(
     HttpContext http,
     PipeReader input,
@@ -19,7 +16,7 @@ internal sealed class GatewayExchange(
     int maxMessageBytes
 )
 {
-    // JSON is longer than protobuf, but near the limit less than twice as long.
+    // A message near the size limit is less than twice as large in JSON as in protobuf.
     private readonly JsonValues _values = new(input, 2L * maxMessageBytes);
 
     private bool _broken;
@@ -29,7 +26,7 @@ internal sealed class GatewayExchange(
     /// <summary>Reads the next request; null at the end of the body.</summary>
     /// <exception cref="JsonShapeException">The request can't be parsed.</exception>
     /// <exception cref="RpcException">The request is too large.</exception>
-    /// <exception cref="OperationCanceledException">The client is gone, or the read was cancelled.</exception>
+    /// <exception cref="OperationCanceledException">The client disconnected, or the read was cancelled.</exception>
     internal async ValueTask<TRequest?> ReadAsync<TRequest>(CancellationToken cancellation)
         where TRequest : class
     {
@@ -55,7 +52,7 @@ internal sealed class GatewayExchange(
         }
         catch (IOException e)
         {
-            // The body broke off or violates HTTP. The connection can't be used again, because the start of the next
+            // The body is truncated or is invalid HTTP. The connection cannot be reused, because the start of the next
             // request is unknown.
             _broken = true;
             LastRequest();
@@ -67,7 +64,7 @@ internal sealed class GatewayExchange(
         return size <= maxMessageBytes ? message : throw GatewayErrors.TooLarge(size, maxMessageBytes);
     }
 
-    /// <summary>Answers a call that has one reply.</summary>
+    /// <summary>Sends the reply to a unary call.</summary>
     internal async Task ReplyAsync(IMessage reply)
     {
         var body = new ArrayBufferWriter<byte>();
@@ -75,7 +72,7 @@ internal sealed class GatewayExchange(
         await SendAsync(StatusCodes.Status200OK, body);
     }
 
-    /// <summary>Answers a call that failed.</summary>
+    /// <summary>Sends an error response.</summary>
     internal async Task RefuseAsync(Status status)
     {
         var body = new ArrayBufferWriter<byte>();
@@ -83,7 +80,7 @@ internal sealed class GatewayExchange(
         await SendAsync(GatewayErrors.HttpCode(status.StatusCode), body);
     }
 
-    /// <summary>Begins a stream of replies, unless it has begun.</summary>
+    /// <summary>Starts the response stream if it has not started yet.</summary>
     internal void Begin(int httpCode = StatusCodes.Status200OK)
     {
         if (Begun)
@@ -101,7 +98,7 @@ internal sealed class GatewayExchange(
         http.Response.ContentType = "application/json";
     }
 
-    /// <summary>Whether the stream of replies has begun.</summary>
+    /// <summary>Gets whether the response stream has started.</summary>
     internal bool Begun { get; private set; }
 
     /// <summary>Writes one reply of a stream.</summary>
@@ -122,8 +119,8 @@ internal sealed class GatewayExchange(
     }
 
     /// <summary>
-    /// Skips the received bytes of the body that the call has not read. The web server does so itself, but fails when
-    /// the client goes away in the meantime.
+    /// Drains the unread bytes of the request body. Kestrel would also drain them, but it fails if the client
+    /// disconnects during that step.
     /// </summary>
     internal void End()
     {
@@ -140,7 +137,7 @@ internal sealed class GatewayExchange(
     /// <summary>Makes the web server close the connection after this request.</summary>
     internal void LastRequest() => http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
 
-    /// <summary>Sends what was written. The wait is the back-pressure of a slow client.</summary>
+    /// <summary>Flushes the output. Waits if the client reads slowly, which applies backpressure.</summary>
     internal async ValueTask FlushAsync(CancellationToken cancellation)
     {
         var flushed = await output.FlushAsync(cancellation);

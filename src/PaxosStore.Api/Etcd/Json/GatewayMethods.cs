@@ -9,15 +9,15 @@ using PaxosStore.Api.Etcd.Services;
 
 namespace PaxosStore.Api.Etcd.Json;
 
-/// <summary>Runs one call of a gRPC method with JSON.</summary>
+/// <summary>Handles one JSON call to a gRPC method.</summary>
 internal delegate Task GatewayMethod(GatewayExchange exchange);
 
-/// <summary>Sends what a stream has written.</summary>
+/// <summary>Flushes a response stream.</summary>
 internal delegate ValueTask StreamFlush(CancellationToken cancellation);
 
 /// <summary>
-/// The methods of all bound services, callable within this process. Each call passes the same interceptors as over
-/// gRPC, so both ways have the same checks.
+/// Exposes the methods of all bound services to the JSON gateway. Gateway calls pass through the same interceptors as
+/// gRPC calls.
 /// </summary>
 internal sealed class GatewayMethods : ServiceBinderBase
 {
@@ -44,7 +44,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
         }
     }
 
-    /// <summary>Full names, without a leading slash.</summary>
+    /// <summary>Gets the full method names, without a leading slash.</summary>
     internal IEnumerable<string> Names => _byName.Keys;
 
     /// <exception cref="InvalidOperationException">No service has the method.</exception>
@@ -113,7 +113,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
     }
 
     /// <summary>
-    /// Adds a method with two streams. Its handler may flush by itself, and its replies need not be generated messages.
+    /// Adds a duplex streaming method whose handler controls flushing and whose replies have a custom serializer.
     /// </summary>
     internal void AddDuplex<TRequest, TResponse>(
         IMethod method,
@@ -150,7 +150,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
     private static void WriteMessage<TResponse>(IBufferWriter<byte> to, TResponse reply) =>
         JsonWriter.Write(to, (IMessage)reply!);
 
-    // A call begins with its first request. If that can't be parsed, the service never sees the call.
+    // Reads the first request. If it cannot be parsed, the call fails before it reaches the service.
     private static async ValueTask<TRequest?> FirstAsync<TRequest>(GatewayExchange exchange)
         where TRequest : class
     {
@@ -219,7 +219,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
         }
     }
 
-    /// <summary>The replies of a stream. Each is sent at once, unless the options say that more follow.</summary>
+    /// <summary>Writes the replies of a stream. Each reply is flushed unless <c>BufferHint</c> is set.</summary>
     private sealed class Writer<TResponse>(GatewayExchange exchange, Action<IBufferWriter<byte>, TResponse> write)
         : IServerStreamWriter<TResponse>
     {

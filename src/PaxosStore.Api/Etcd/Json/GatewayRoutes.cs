@@ -1,9 +1,9 @@
 namespace PaxosStore.Api.Etcd.Json;
 
-/// <summary>Maps the paths of the JSON gateway to gRPC methods. A new service needs its rows here.</summary>
+/// <summary>Maps JSON gateway paths to gRPC methods. Add the routes of any new service here.</summary>
 internal static class GatewayRoutes
 {
-    /// <summary>Full names of the methods by path below <c>/v3/</c> or <c>/v3beta/</c>.</summary>
+    /// <summary>Gets the full method names, keyed by the path after <c>/v3/</c> or <c>/v3beta/</c>.</summary>
     internal static IReadOnlyDictionary<string, string> All { get; } =
         new Dictionary<string, string>(StringComparer.Ordinal)
         {

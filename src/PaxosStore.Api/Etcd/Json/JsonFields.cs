@@ -4,7 +4,7 @@ using Google.Protobuf.Reflection;
 
 namespace PaxosStore.Api.Etcd.Json;
 
-/// <summary>The fields of a message by their names in JSON.</summary>
+/// <summary>Looks up the fields of a protobuf message by their JSON names.</summary>
 internal sealed class JsonFields
 {
     private static readonly ConcurrentDictionary<MessageDescriptor, JsonFields> Known = new();
@@ -32,15 +32,15 @@ internal sealed class JsonFields
     internal JsonField? Find(string name) => _byName.GetValueOrDefault(name);
 }
 
-/// <summary>One field.</summary>
+/// <summary>The JSON metadata of a protobuf field.</summary>
 internal sealed class JsonField(FieldDescriptor descriptor)
 {
     internal FieldDescriptor Descriptor { get; } = descriptor;
 
-    /// <summary><c>"name":</c></summary>
+    /// <summary>Gets the UTF-8 bytes of <c>"name":</c>.</summary>
     internal byte[] Label { get; } = Encoding.UTF8.GetBytes($"\"{descriptor.Name}\":");
 
-    /// <summary>Go's name for the type of a value, for errors that contain it.</summary>
+    /// <summary>Gets the Go type name that error messages use for this field.</summary>
     internal string GoType { get; } =
         descriptor.FieldType switch
         {

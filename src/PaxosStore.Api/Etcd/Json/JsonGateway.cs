@@ -23,7 +23,7 @@ internal sealed class JsonGateway
         );
     }
 
-    /// <summary>Serves a request whose path, below the version, is <paramref name="path"/>.</summary>
+    /// <summary>Serves a request. <paramref name="path"/> excludes the version prefix.</summary>
     internal Task ServeAsync(HttpContext http, string path)
     {
         if (!_routes.TryGetValue(path, out var route))
@@ -31,8 +31,7 @@ internal sealed class JsonGateway
             return PlainText.WriteAsync(http, StatusCodes.Status404NotFound, "Not Found");
         }
 
-        // Each value of the body has its own limit. The body as a whole has none, so a stream of requests may go on for
-        // ever.
+        // The size limit applies to each JSON value, not to the body, so a request stream can run indefinitely.
         if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
         {
             size.MaxRequestBodySize = null;
@@ -97,7 +96,7 @@ internal sealed class JsonGateway
         }
         catch (Exception e) when (e is OperationCanceledException or IOException)
         {
-            // The client is gone, so it gets no response.
+            // The client has disconnected, so no response is sent.
             exchange.LastRequest();
         }
     }

@@ -9,22 +9,24 @@ using Google.Protobuf.Reflection;
 
 namespace PaxosStore.Api.Etcd.Json;
 
-/// <summary>A request is no JSON or does not fit its message. The text goes to the client.</summary>
+/// <summary>
+/// Thrown when a request is invalid JSON or does not match its message type. The client sees the message.
+/// </summary>
 internal sealed class JsonShapeException(string message) : Exception(message);
 
 /// <summary>
-/// Reads messages as etcd's gateway does: names as in the proto file or in camel case, numbers bare or as strings,
-/// enums by name or number, bytes in standard base64. <c>null</c> leaves a field as it is. The last of several equal
-/// names counts. Unknown names are ignored.
+/// Parses messages as etcd's gateway does. It accepts proto or camelCase field names, quoted or unquoted numbers, enum
+/// names or numbers, and standard base64 for bytes. It ignores unknown fields and <c>null</c> values. If a field is
+/// repeated, the last value wins.
 /// </summary>
 internal static class JsonReader
 {
-    // Deeper than any transaction that passes the checks. protobuf's parser stops at 100 nested messages, each of which
-    // takes two levels of JSON.
+    // This depth allows every valid transaction: the protobuf parser accepts 100 nested messages, and each takes two
+    // JSON levels.
     private static readonly JsonReaderOptions Options = new() { MaxDepth = 256 };
 
     /// <summary>Fills <paramref name="message"/> from one JSON value.</summary>
-    /// <exception cref="JsonShapeException">The value is no JSON or does not fit the message.</exception>
+    /// <exception cref="JsonShapeException">The value is invalid JSON or does not match the message type.</exception>
     internal static void Read(ReadOnlySequence<byte> json, IMessage message)
     {
         var reader = new Utf8JsonReader(json, Options);

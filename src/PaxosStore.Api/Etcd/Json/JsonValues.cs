@@ -10,8 +10,8 @@ internal sealed class JsonTooLargeException(long bytes) : Exception
 }
 
 /// <summary>
-/// Splits a body into its JSON values and looks at every byte once. It only finds the end of each value; the parser
-/// checks the rest. It holds one value at a time, and no more of it than the limit.
+/// Splits a body into JSON values in a single pass, without validating them. It buffers one value at a time, up to the
+/// size limit.
 /// </summary>
 internal sealed class JsonValues(PipeReader input, long maxBytes)
 {
@@ -23,14 +23,13 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
     private bool _bare;
     private int _depth;
 
-    /// <summary>Hands the next value to <paramref name="take"/>; false at the end of the body.</summary>
+    /// <summary>Passes the next value to <paramref name="take"/>. Returns false at the end of the body.</summary>
     /// <exception cref="JsonShapeException">The body ends within a value.</exception>
     /// <exception cref="JsonTooLargeException">The value is longer than the limit.</exception>
-    /// <exception cref="OperationCanceledException"><paramref name="cancellation"/> fired.</exception>
+    /// <exception cref="OperationCanceledException">The read was cancelled.</exception>
     internal async ValueTask<bool> ReadAsync(Action<ReadOnlySequence<byte>> take, CancellationToken cancellation)
     {
-        // The web server must be able to use its reader afterwards. A read cancelled by a token would prevent that, so
-        // this one is woken instead.
+        // Use CancelPendingRead, because cancelling the read with a token would leave the reader unusable for Kestrel.
         await using var stop = cancellation.UnsafeRegister(static reader => Wake((PipeReader)reader!), input);
         var scanned = 0L;
         while (true)
@@ -92,7 +91,7 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
         }
         catch (IOException)
         {
-            // The client has aborted its stream, so the read fails by itself.
+            // The client has aborted the stream, so the pending read fails anyway.
             return;
         }
     }
@@ -104,7 +103,7 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
         return buffer.Slice(reader.Position);
     }
 
-    /// <summary>Returns the number of bytes up to the end of the value, or −1 when it goes on.</summary>
+    /// <summary>Returns the number of bytes up to the end of the value, or -1 if the value is incomplete.</summary>
     private long Scan(ReadOnlySequence<byte> buffer)
     {
         var position = 0L;
@@ -130,8 +129,8 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
         return -1;
     }
 
-    // Whether the value ends with this byte. A value without brackets or quotation marks is bare: it ends before the
-    // next blank or value.
+    // Returns whether this byte ends the value. A bare value (one without brackets or quotes) ends before the next
+    // whitespace or value.
     private bool Ends(byte next)
     {
         if (_inString)

@@ -9,8 +9,8 @@ using Google.Protobuf.Reflection;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// Writes messages byte for byte as etcd's gateway does: names as in the proto file, 64-bit numbers as strings, enums
-/// by name, bytes in base64. It leaves out unset fields and blanks.
+/// Serializes messages exactly as etcd's gateway does, with proto field names, quoted 64-bit numbers, enum names and
+/// base64 bytes. It omits unset fields and whitespace.
 /// </summary>
 internal static class JsonWriter
 {
@@ -51,7 +51,7 @@ internal static class JsonWriter
         to.Write("}"u8);
     }
 
-    /// <summary>Writes a string as Go does. It also escapes characters that could end a script in a web page.</summary>
+    /// <summary>Writes a string with the HTML-safe escaping that Go uses.</summary>
     internal static void WriteText(IBufferWriter<byte> to, string text)
     {
         to.Write("\""u8);

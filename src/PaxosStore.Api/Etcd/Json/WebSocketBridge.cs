@@ -6,9 +6,9 @@ using Microsoft.AspNetCore.Http;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// Runs a call of the gateway over a WebSocket. Each message of the client becomes a line of the request's body, each
-/// line of the response a message to the client. Browsers can't set headers, so they send the token as subprotocols
-/// (<c>Bearer, token</c>) or as the cookie <c>token</c>.
+/// Runs a gateway call over a WebSocket. Each client message becomes a line of the request body, and each response line
+/// becomes a message. Browsers cannot set headers, so they send the token as subprotocols (<c>Bearer, token</c>) or in
+/// the <c>token</c> cookie.
 /// </summary>
 internal static class WebSocketBridge
 {
@@ -45,8 +45,8 @@ internal static class WebSocketBridge
             await sending;
             await input.Reader.CompleteAsync();
 
-            // Wait for the client's close frame: if the connection ended before, the client could lose messages that it
-            // has not read yet.
+            // Wait for the client's close frame. Closing the connection earlier could discard messages that the client
+            // has not read.
             await Task.WhenAny(receiving, Task.Delay(CloseTimeout, gone.Token));
             await gone.CancelAsync();
             await receiving;
@@ -98,7 +98,7 @@ internal static class WebSocketBridge
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException or IOException)
         {
-            // The client is gone without a close frame.
+            // The client disconnected without a close frame.
         }
 
         await body.CompleteAsync();
@@ -160,7 +160,7 @@ internal static class WebSocketBridge
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException or IOException)
         {
-            // The client is gone. The call ends with its next write.
+            // The client has disconnected. The call ends on its next write.
         }
 
         await lines.CompleteAsync();

@@ -3,12 +3,12 @@ using Microsoft.AspNetCore.Http;
 
 namespace PaxosStore.Api.Etcd.Metrics;
 
-/// <summary>The page <c>/debug/vars</c>.</summary>
+/// <summary>Serves <c>/debug/vars</c>.</summary>
 internal static class DebugVars
 {
     /// <summary>
-    /// Writes the variables of Go programs that exist here. The command line may hold a password, so only its program
-    /// is shown.
+    /// Writes the Go expvar variables that have a .NET equivalent. Command-line arguments are omitted, because they may
+    /// contain a password.
     /// </summary>
     internal static async Task WriteAsync(HttpContext http)
     {

@@ -2,7 +2,7 @@ using System.Diagnostics.Metrics;
 
 namespace PaxosStore.Api.Etcd.Metrics;
 
-/// <summary>The instruments for calls of the etcd API, with the names and buckets of etcd's.</summary>
+/// <summary>The gRPC call metrics, with the same names and buckets as in etcd.</summary>
 internal sealed class GrpcMetrics
 {
     public GrpcMetrics(IMeterFactory meters)

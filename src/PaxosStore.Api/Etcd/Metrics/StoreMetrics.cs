@@ -39,7 +39,7 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         State("etcd_server_quota_backend_bytes", "The cluster's quota; +Inf for none.", Quota);
         State("paxosstore_feature_level", "The cluster's feature level.", view => view.Cluster.Settings.FeatureLevel);
 
-        // Alerts compare the two sizes to find space that only a defragmentation frees. This store has none.
+        // Alerts compare these sizes to detect fragmentation. This store does not fragment, so they are equal.
         State("etcd_mvcc_db_total_size_in_bytes", "Size of the data.", _ => store.Status.StorageBytesInUse);
         State("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the data.", _ => store.Status.StorageBytesInUse);
     }
@@ -57,7 +57,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
     private void Flag(string name, string description, Func<StoreStatus, bool> isSet) =>
         meter.Gauge(name, description, () => isSet(store.Status) ? 1 : 0);
 
-    /// <summary>A member without its state reports no sample, because a zero would look like a counter reset.</summary>
+    /// <summary>
+    /// Adds a gauge that has no sample until the state is loaded, because zero would look like a counter reset.
+    /// </summary>
     private void State(string name, string description, Func<KvView, double> observe) =>
         meter.Gauge(name, description, () => store.HasState ? observe(store.View) : null);
 

@@ -42,7 +42,7 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
         {
             metrics.Handled.Add(1, new TagList(tags) { { "grpc_code", GoName(code) } });
 
-            // These two wait for other clients, so their duration says nothing about the server.
+            // These methods wait for other clients, so their duration does not measure server latency.
             if (context.Method is not ("/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign"))
             {
                 metrics.Duration.Record(Stopwatch.GetElapsedTime(start).TotalSeconds, tags);

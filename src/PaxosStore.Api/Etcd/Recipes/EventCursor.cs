@@ -3,7 +3,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Recipes;
 
-/// <summary>Reads the events that a call waits for, and checks each time that the caller may read them.</summary>
+/// <summary>Reads watch events and checks the caller's read permission for each batch.</summary>
 internal sealed class EventCursor(CallerStore store, WatchSpec spec) : IDisposable
 {
     private const int BatchBytes = 64 * 1024;
@@ -12,7 +12,7 @@ internal sealed class EventCursor(CallerStore store, WatchSpec spec) : IDisposab
 
     /// <summary>Waits for the next events. Returns whole revisions in order, at least one event.</summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/>: the events are gone. Or the caller has lost its permission.
+    /// The events were compacted (<see cref="KvErrorCode.Compacted"/>), or the caller has lost its permission.
     /// </exception>
     internal async ValueTask<IReadOnlyList<KvEvent>> NextAsync(CancellationToken cancellation)
     {

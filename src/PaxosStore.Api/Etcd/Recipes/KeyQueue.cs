@@ -5,15 +5,13 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Recipes;
 
 /// <summary>
-/// A queue of the keys below a prefix. The oldest key has its turn; each other one waits for those created before it.
-/// The keys are named as in etcd's client libraries, so that callers of this service and clients with their own recipes
+/// A wait queue that consists of the keys under a prefix, ordered by create revision. Each entry waits until all older
+/// entries are deleted. Key names match those of etcd's client libraries, so client-side and server-side locks can
 /// share a queue.
 /// </summary>
 internal sealed class KeyQueue(CallerStore store)
 {
-    /// <summary>
-    /// Returns the key that stands for <paramref name="lease"/> in the queue <paramref name="name"/>.
-    /// </summary>
+    /// <summary>Returns the key for <paramref name="lease"/> in the queue <paramref name="name"/>.</summary>
     internal static ReadOnlyMemory<byte> Key(ReadOnlyMemory<byte> name, long lease)
     {
         var text =
@@ -23,18 +21,18 @@ internal sealed class KeyQueue(CallerStore store)
         return (byte[])[.. name.Span, .. Encoding.ASCII.GetBytes(text)];
     }
 
-    /// <summary>All keys of the queue <paramref name="name"/>.</summary>
+    /// <summary>Returns the key range of the queue <paramref name="name"/>.</summary>
     internal static KeyRange Keys(ReadOnlyMemory<byte> name) =>
         new((byte[])[.. name.Span, (byte)'/'], (ReadOnlyMemory<byte>)(byte[])[.. name.Span, (byte)'/' + 1]);
 
     /// <summary>
-    /// True while <paramref name="key"/> is the one created at <paramref name="revision"/>. With revision 0, true while
-    /// the key does not exist.
+    /// Returns a comparison that succeeds if <paramref name="key"/> was created at <paramref name="revision"/>.
+    /// Revision 0 means that the key does not exist.
     /// </summary>
     internal static Comparison CreatedAt(ReadOnlyMemory<byte> key, long revision) =>
         new(KeyRange.SingleKey(key), CompareTarget.Create, CompareResult.Equal, revision, default);
 
-    /// <summary>The oldest key of the queue <paramref name="name"/>.</summary>
+    /// <summary>Returns an operation that reads the oldest key of the queue <paramref name="name"/>.</summary>
     internal static RangeOp Oldest(ReadOnlyMemory<byte> name) =>
         new(Keys(name))
         {
@@ -44,10 +42,10 @@ internal sealed class KeyQueue(CallerStore store)
         };
 
     /// <summary>
-    /// Puts <paramref name="lease"/> at the end of the queue <paramref name="name"/>. A lease that has a place already
-    /// keeps it.
+    /// Appends an entry for <paramref name="lease"/> to the queue <paramref name="name"/>, or returns its existing
+    /// entry.
     /// </summary>
-    /// <exception cref="KvException">The lease does not exist, or as for any write.</exception>
+    /// <exception cref="KvException">The lease does not exist, or the write failed.</exception>
     internal async ValueTask<QueuePlace> JoinAsync(
         ReadOnlyMemory<byte> name,
         long lease,
@@ -79,17 +77,14 @@ internal sealed class KeyQueue(CallerStore store)
         );
     }
 
-    /// <summary>
-    /// Waits until all keys created before the place's are gone, and checks in the same state that the place's own key
-    /// still exists.
-    /// </summary>
-    /// <returns>That state, or null when the place's key is gone.</returns>
+    /// <summary>Waits until the entry is the first in its queue.</summary>
+    /// <returns>A view in which the entry exists and is first, or null if the entry was deleted.</returns>
     internal async ValueTask<KvView?> WaitTurnAsync(QueuePlace place, CancellationToken cancellation)
     {
         while (true)
         {
-            // The place's lease, and with it the key, may have ended during the wait. Its client must not believe that
-            // it holds the lock (etcd #11408).
+            // The entry's lease may have expired during the wait. In that case the client must not acquire the lock
+            // (etcd #11408).
             var view = await store.ReadAsync(Oldest(place.Name), cancellation);
             var own = view.Range(new RangeOp(KeyRange.SingleKey(place.Key))).Kvs;
             if (own is not [var mine] || mine.CreateRevision != place.Created)
@@ -113,7 +108,7 @@ internal sealed class KeyQueue(CallerStore store)
         }
     }
 
-    /// <summary>Removes the place from its queue.</summary>
+    /// <summary>Removes the entry from its queue.</summary>
     internal async ValueTask LeaveAsync(QueuePlace place)
     {
         var delete = new DeleteRangeOp(KeyRange.SingleKey(place.Key));
@@ -123,7 +118,7 @@ internal sealed class KeyQueue(CallerStore store)
         }
         catch (KvException)
         {
-            // The key ends with its lease.
+            // The key is deleted when its lease expires.
         }
     }
 
@@ -158,14 +153,14 @@ internal sealed class KeyQueue(CallerStore store)
     }
 }
 
-/// <summary>A place in a <see cref="KeyQueue"/>.</summary>
-/// <param name="Name">Name of the queue.</param>
-/// <param name="Key">Key of the place.</param>
+/// <summary>An entry in a <see cref="KeyQueue"/>.</summary>
+/// <param name="Name">The name of the queue.</param>
+/// <param name="Key">The key of the entry.</param>
 /// <param name="Lease">The key's lease.</param>
 /// <param name="Created">The key's create revision.</param>
 /// <param name="IsNew">Whether this call created the key.</param>
 /// <param name="Value">The key's value.</param>
-/// <param name="IsFirst">Whether the place had its turn at once.</param>
+/// <param name="IsFirst">Whether the entry was first in the queue when the call joined.</param>
 /// <param name="Result">The store's reply.</param>
 internal sealed record QueuePlace(
     ReadOnlyMemory<byte> Name,

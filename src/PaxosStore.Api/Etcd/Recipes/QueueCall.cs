@@ -1,15 +1,13 @@
 namespace PaxosStore.Api.Etcd.Recipes;
 
-/// <summary>
-/// A call that waits in a queue. When it fails, it removes what it has created: its place, and a lease granted for it.
-/// </summary>
+/// <summary>A call that waits in a queue. On failure, it removes any entry and lease that it created.</summary>
 internal sealed class QueueCall(CallerStore caller, TimeProvider time, CancellationToken cancellation)
 {
     /// <summary>Joins the queue and runs the call.</summary>
     /// <param name="name">The queue.</param>
-    /// <param name="lease">The client's lease, or 0 when it named none.</param>
-    /// <param name="value">Value of the place's key.</param>
-    /// <param name="serve">Waits for the turn if necessary, and returns the reply.</param>
+    /// <param name="lease">The client's lease, or 0 to grant a new lease.</param>
+    /// <param name="value">The value of the entry's key.</param>
+    /// <param name="serve">Waits until the entry is first, and returns the reply.</param>
     internal async Task<T> RunAsync<T>(
         ReadOnlyMemory<byte> name,
         long lease,
@@ -22,13 +20,13 @@ internal sealed class QueueCall(CallerStore caller, TimeProvider time, Cancellat
         QueuePlace? place = null;
         try
         {
-            // Don't cancel this write: the key could stay without a call that waits for it.
+            // Do not cancel this write, because that could leave an orphaned key.
             place = await queue.JoinAsync(name, session.Id, value, CancellationToken.None);
             return await serve(queue, place);
         }
         catch
         {
-            // A place that existed before belongs to another call with the same lease.
+            // An existing entry belongs to another call with the same lease.
             if (place is { IsNew: true })
             {
                 await queue.LeaveAsync(place);

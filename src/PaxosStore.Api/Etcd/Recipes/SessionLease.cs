@@ -3,9 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Recipes;
 
 /// <summary>
-/// The lease of a place in a queue: the client's own, or one granted for this call because the client named none. A
-/// granted lease is kept alive while the call waits, and revoked when the call fails. After a success the client must
-/// renew it for as long as it needs its place.
+/// The lease of a queue entry. If the client supplies no lease, this class grants one, keeps it alive while the call
+/// waits, and revokes it if the call fails. After the call succeeds, the client must renew the lease.
 /// </summary>
 internal sealed class SessionLease : IAsyncDisposable
 {
@@ -28,14 +27,14 @@ internal sealed class SessionLease : IAsyncDisposable
         _keeping = KeepAliveAsync(time, _done.Token);
     }
 
-    /// <summary>Id of the lease.</summary>
+    /// <summary>Gets the lease ID.</summary>
     internal long Id { get; }
 
     /// <summary>Uses the client's lease, or grants one.</summary>
     /// <param name="store">The store.</param>
-    /// <param name="lease">The client's lease, or 0 when it named none.</param>
-    /// <param name="time">Clock.</param>
-    /// <param name="cancellation">The call's end.</param>
+    /// <param name="lease">The client's lease, or 0 to grant a new lease.</param>
+    /// <param name="time">The clock for renewals.</param>
+    /// <param name="cancellation">Cancelled when the call ends.</param>
     internal static async ValueTask<SessionLease> OpenAsync(
         CallerStore store,
         long lease,
@@ -52,7 +51,7 @@ internal sealed class SessionLease : IAsyncDisposable
         return new SessionLease(store, granted.Id, time);
     }
 
-    /// <summary>Revokes a lease that was granted for this call. The client's own lease stays.</summary>
+    /// <summary>Revokes the lease if it was granted for this call.</summary>
     internal async ValueTask GiveUpAsync()
     {
         if (_done is null)
@@ -66,7 +65,7 @@ internal sealed class SessionLease : IAsyncDisposable
         }
         catch (KvException)
         {
-            // The lease runs out by itself.
+            // The lease will expire anyway.
         }
     }
 
@@ -96,7 +95,7 @@ internal sealed class SessionLease : IAsyncDisposable
                 }
                 catch (KvException)
                 {
-                    // The next tick tries again. If the lease ends, the waiting call finds its key gone.
+                    // Retry on the next tick. If the lease expires, the waiting call detects that its key was deleted.
                 }
             }
         }

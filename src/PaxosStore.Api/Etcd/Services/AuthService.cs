@@ -10,7 +10,7 @@ using WirePermission = Authpb.Permission;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>Users, roles and tokens.</summary>
+/// <summary>Implements etcd's Auth service: users, roles and tokens.</summary>
 internal sealed class AuthService(GuardedStore guarded, Passwords passwords, ReplyHeaders headers, IKvStore store)
     : Auth.AuthBase
 {
@@ -139,7 +139,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
 
         var reply = new AuthRoleGetResponse { Header = headers.At(view) };
 
-        // The role root may do everything, whatever it was granted.
+        // The root role has all permissions, regardless of its grants.
         if (role.Name == AuthState.Root)
         {
             reply.Perm.Add(
@@ -217,8 +217,8 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         headers.At(await context.Store().ExecuteAsync(command, context.CancellationToken));
 
     /// <summary>
-    /// Checks for the role <c>root</c>, for reads and before costly work. The state machine checks commands again when
-    /// it applies them.
+    /// Requires the role <c>root</c>. Used for reads and before expensive work. The state machine authorizes commands
+    /// again when it applies them.
     /// </summary>
     private static async Task<KvView> DemandAdminAsync(ServerCallContext context)
     {

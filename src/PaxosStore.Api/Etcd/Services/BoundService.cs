@@ -14,8 +14,8 @@ internal interface IBoundService
 }
 
 /// <summary>
-/// Registers a generated service with the gRPC server, so that a malformed message is the client's error. Unary
-/// requests are parsed before any interceptor runs, so an interceptor can't do this.
+/// Registers a generated service with marshallers that report a malformed message as a client error. An interceptor
+/// cannot do this, because unary requests are parsed before interceptors run.
 /// </summary>
 internal sealed class BoundService<TService>(
     TService service,
@@ -92,7 +92,7 @@ internal sealed class BoundService<TService>(
             }
         }
 
-        // The same as generated code, plus the count of bytes.
+        // Serializes the reply as the generated code does, and counts the bytes.
         private void Write<TResponse>(TResponse reply, SerializationContext context)
         {
             var message = (IMessage)reply!;

@@ -5,7 +5,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>The members of the cluster. As in etcd, headers of this service have no revision.</summary>
+/// <summary>Implements etcd's Cluster service. As in etcd, its response headers have no revision.</summary>
 internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHeaders headers) : Cluster.ClusterBase
 {
     /// <inheritdoc/>
@@ -30,8 +30,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         var status = store.Status;
         var reply = new MemberAddResponse { Header = Header(status), Member = Wire(added) };
 
-        // The leader has confirmed the change, but this node may not have applied it yet. The client must see its own
-        // change all the same.
+        // This node may not have applied the change yet, but the reply must include it.
         reply.Members.AddRange(status.Members.Where(m => m.Id != added.Id).Append(added).Select(Wire));
         return reply;
     }

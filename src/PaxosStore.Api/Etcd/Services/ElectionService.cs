@@ -8,8 +8,8 @@ using V3Electionpb;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// Elections. Candidates queue up below the election's name. The oldest one leads, and may change the value that it
-/// proclaims.
+/// Implements etcd's Election service. Candidates queue under the election name. The oldest candidate is the leader and
+/// can proclaim new values.
 /// </summary>
 internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, StreamEnds ends, TimeProvider time)
     : Election.ElectionBase
@@ -111,9 +111,7 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         return ((TxnResult)result.Op).Succeeded ? result : throw EtcdErrors.ElectionNotLeader;
     }
 
-    /// <summary>
-    /// Sends the current or next leader and each value that it proclaims. Returns when that leader is gone.
-    /// </summary>
+    /// <summary>Streams the values of the current or next leader until that leader's key is deleted.</summary>
     private async Task ObserveOneAsync(
         CallerStore caller,
         LeaderRequest request,
@@ -153,7 +151,7 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
-            // The events that a slow observer has missed are gone. It continues with the current leader.
+            // The observer fell behind a compaction. It continues with the current leader.
             return;
         }
     }

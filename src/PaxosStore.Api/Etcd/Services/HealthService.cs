@@ -5,7 +5,8 @@ using PaxosStore.Api.Etcd.Callers;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// gRPC's standard health check. As in etcd, a process that answers is serving; <c>/health</c> checks more.
+/// Implements the standard gRPC health service. As in etcd, a running process always reports SERVING. Use
+/// <c>/health</c> for a stricter check.
 /// </summary>
 internal sealed class HealthService(StreamEnds ends) : Health.HealthBase
 {

@@ -8,7 +8,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>Reads, writes, transactions and compaction.</summary>
+/// <summary>Implements etcd's KV service: reads, writes, transactions and compaction.</summary>
 internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> options) : KV.KVBase
 {
     private readonly EtcdApiOptions _limits = options.Value;
@@ -25,8 +25,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     }
 
     /// <summary>
-    /// Sends a range of one state in pieces. The last one has the header and the totals. Memory holds one piece at a
-    /// time, however large the range is.
+    /// Streams a range from one view in chunks, and keeps only one chunk in memory. The last chunk contains the header
+    /// and the totals.
     /// </summary>
     public override async Task RangeStream(
         RangeRequest request,
@@ -102,8 +102,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     /// <inheritdoc/>
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
-        // The field "physical" asks to wait until the space is free. The node frees it in the background soon, and
-        // Defragment waits for that.
+        // The "physical" field, which asks to wait until the space is freed, is ignored. The node frees the space in
+        // the background. Defragment waits for that work.
         var result = await context
             .Store()
             .ExecuteAsync(new CompactCommand(request.Revision), context.CancellationToken);
@@ -120,8 +120,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         return (WriteResult)await context.Store().ExecuteAsync(new WriteCommand(op), context.CancellationToken);
     }
 
-    // While the alarm CORRUPT is up, members have different states and nobody knows which is right. So linearizable
-    // reads fail.
+    // Linearizable reads fail while the CORRUPT alarm is active, because the members' states differ and the correct one
+    // is unknown.
     private static async ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context)
     {
         var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
@@ -133,7 +133,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             : view;
     }
 
-    // False for a transaction of comparisons alone: nobody asked for a stale answer.
+    // Returns false if the transaction has only comparisons, because the client did not opt in to stale reads.
     private static bool AllSerializable(TxnRequest request)
     {
         var any = false;

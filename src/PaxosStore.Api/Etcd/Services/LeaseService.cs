@@ -9,7 +9,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Etcd.Services;
 
-/// <summary>Key leases.</summary>
+/// <summary>Implements etcd's Lease service.</summary>
 internal sealed class LeaseService(
     IKvStore store,
     ReplyHeaders headers,
@@ -17,7 +17,7 @@ internal sealed class LeaseService(
     StreamEnds ends
 ) : Lease.LeaseBase
 {
-    // Most renewals in one command.
+    // The maximum number of renewals per command.
     private const int KeepAliveBatch = 1024;
 
     private readonly EtcdApiOptions _limits = options.Value;
@@ -81,7 +81,7 @@ internal sealed class LeaseService(
         GuardedStore.Demand(view.Auth.CheckUser(caller));
         if (view.Auth.Enabled && view.Auth.CheckAdmin(caller) != KvErrorCode.None)
         {
-            // The existence of a lease tells something about its keys.
+            // Listing a lease reveals information about its keys, so it requires read permission for them.
             foreach (var id in view.LeaseIds())
             {
                 GuardedStore.Demand(view.CheckLease(caller, id, Access.Read));
@@ -94,8 +94,8 @@ internal sealed class LeaseService(
     }
 
     /// <summary>
-    /// Renews each lease that the client names, in order. Requests that arrive while a command is under way share the
-    /// next one. The stream ends when the client closes its side.
+    /// Renews the requested leases in order. Requests that arrive while a command is in flight are batched into the
+    /// next command. The stream ends when the client closes its side.
     /// </summary>
     public override async Task LeaseKeepAlive(
         IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,

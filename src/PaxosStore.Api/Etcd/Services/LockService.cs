@@ -8,9 +8,9 @@ using V3Lockpb;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// Locks. The client with the oldest key below the lock's name holds the lock, as long as its lease lives. A lock alone
-/// protects nothing outside the store: a holder that writes elsewhere must send the key's create revision along as a
-/// fencing token.
+/// Implements etcd's Lock service. The client with the oldest key under the lock name holds the lock until it unlocks
+/// or its lease expires. To protect an external resource, the holder must use the key's create revision as a fencing
+/// token.
 /// </summary>
 internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimeProvider time) : V3Lockpb.Lock.LockBase
 {

@@ -9,8 +9,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// Requests of operators to one member. The member answers from its own state, without a quorum, unless stated
-/// otherwise.
+/// Implements etcd's Maintenance service. Unless stated otherwise, methods use local state and need no quorum.
 /// </summary>
 internal sealed class MaintenanceService(
     IKvStore store,
@@ -23,7 +22,7 @@ internal sealed class MaintenanceService(
     /// <summary>The version of etcd's data format. etcd reports it since 3.6.</summary>
     private string StorageVersion => options.Value.IsAtLeast36 ? options.Value.ClusterVersion : "";
 
-    // JSON leaves out zeros, and scripts expect the field. So an empty store counts as one page.
+    // An empty store reports one page, because JSON omits zero values and scripts expect the field.
     private const long MinSize = 4096;
 
     /// <inheritdoc/>
@@ -64,8 +63,8 @@ internal sealed class MaintenanceService(
     }
 
     /// <summary>
-    /// Lists alarms by a linearizable read, or raises or disarms one by consensus. A list can be limited to one kind of
-    /// alarm but, as in etcd, not to one member.
+    /// Lists alarms with a linearizable read, or raises or disarms an alarm through the log. As in etcd, the list can
+    /// be filtered by alarm type but not by member.
     /// </summary>
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
@@ -151,7 +150,7 @@ internal sealed class MaintenanceService(
     }
 
     /// <summary>
-    /// Makes another member lead. Only the leader serves this request. As in etcd, the reply has no header.
+    /// Transfers leadership. Only the leader serves this request. As in etcd, the reply has no header.
     /// </summary>
     public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
     {
@@ -159,7 +158,7 @@ internal sealed class MaintenanceService(
         return new MoveLeaderResponse();
     }
 
-    /// <summary>Refuses every target, because no older version can read this store's data.</summary>
+    /// <summary>Rejects every target version, because no older version can read this store's data.</summary>
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context)
     {
         if (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel)
@@ -172,9 +171,7 @@ internal sealed class MaintenanceService(
             : EtcdErrors.DowngradeVersionFormat;
     }
 
-    /// <summary>
-    /// Walks the newest view, and starts again with a newer one when a compaction overtakes the walk.
-    /// </summary>
+    /// <summary>Scans the latest view, and retries with a newer view if a compaction interrupts the scan.</summary>
     private (KvView View, T Result) Newest<T>(Func<KvView, T> walk)
     {
         while (true)
@@ -187,7 +184,7 @@ internal sealed class MaintenanceService(
             catch (KvException e)
                 when (e.Code == KvErrorCode.Compacted && store.View.CompactRevision > view.CompactRevision)
             {
-                // Try again. If the next view lacks the revision, too, the request fails.
+                // Retry. The request fails if the newer view also lacks the revision.
             }
         }
     }
@@ -199,7 +196,7 @@ internal sealed class MaintenanceService(
         return reply;
     }
 
-    // Go's text form of the message, with the blank at its end.
+    // Formats the alarm as Go does, including the trailing space.
     private static string Text(AlarmInfo alarm)
     {
         var member =

@@ -16,7 +16,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// Watch streams. The method is bound by hand because replies are <see cref="WatchFrame"/>s, not generated messages.
+/// Implements etcd's Watch service. The method is bound manually because its replies are <see cref="WatchFrame"/>s, not
+/// generated messages.
 /// </summary>
 internal sealed class WatchService(
     IKvStore store,

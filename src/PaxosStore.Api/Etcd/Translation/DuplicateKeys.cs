@@ -4,20 +4,17 @@ using Google.Protobuf;
 namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
-/// etcd's rule that one branch of a transaction writes no key twice: it may neither put a key twice, nor put a key that
-/// it deletes. The rule applies to both branches, taken or not. The two branches of a nested transaction exclude each
-/// other, so they may overlap.
-/// <para>
-/// Two gaps are etcd's own. A nested put is compared with the deletes of its parents and of <em>earlier</em> siblings
-/// only, so a later sibling may delete the same key. And a range end of a single zero byte counts as an ordinary key,
-/// so a delete with an open end never conflicts.
-/// </para>
+/// Enforces etcd's rule that a transaction branch must not put a key twice, or put a key that it deletes. Both branches
+/// are checked. The two branches of a nested transaction are mutually exclusive, so they may overlap.
+/// <para>The check reproduces two gaps in etcd. First, a nested put is compared only with the deletes of its parents
+/// and earlier siblings, so a later sibling may delete the same key. Second, a range end of one zero byte is treated as
+/// an ordinary key, so an open-ended delete never conflicts.</para>
 /// </summary>
 internal static class DuplicateKeys
 {
     internal static void Check(IReadOnlyList<RequestOp> ops)
     {
-        // The usual case: a single operation that is no transaction can't conflict.
+        // Fast path: a single operation cannot conflict unless it is a nested transaction.
         if (ops.Count == 0 || (ops.Count == 1 && ops[0].RequestCase != RequestOp.RequestOneofCase.RequestTxn))
         {
             return;

@@ -35,8 +35,8 @@ internal static class FromKv
     }
 
     /// <summary>
-    /// Returns the reply to a whole transaction. Each inner reply carries the revision after its operation: the old one
-    /// until the first change, then the new one. Nested transactions carry none.
+    /// Builds the reply to a transaction. Inner replies carry the old revision before the first change, and the new
+    /// revision from then on. Nested transactions carry no revision.
     /// </summary>
     /// <param name="result">The transaction's result.</param>
     /// <param name="revision">The store's revision after the transaction.</param>

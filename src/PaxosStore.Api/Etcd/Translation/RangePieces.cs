@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
-/// Cuts a range of one state into pieces of about <paramref name="pieceBytes"/> bytes. The first piece is small, so
-/// that the first keys arrive soon. The number of keys in later pieces follows the size of the keys.
+/// Splits a range into chunks of about <paramref name="pieceBytes"/> bytes. The first chunk is small to reduce latency.
+/// Later chunks adapt their key count to the size of the data.
 /// </summary>
 internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
 {
@@ -20,12 +20,11 @@ internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
         : long.MaxValue;
     private long _keys = FirstKeys;
 
-    /// <summary>Whether the last piece has been returned.</summary>
+    /// <summary>Gets whether the last chunk has been returned.</summary>
     internal bool AtEnd { get; private set; }
 
     /// <summary>
-    /// Returns the next piece, or null after the last. Only the last one has the total number of keys, and tells
-    /// whether the limit left some out.
+    /// Returns the next chunk, or null at the end. Only the last chunk sets <c>Count</c> and <c>More</c>.
     /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>.

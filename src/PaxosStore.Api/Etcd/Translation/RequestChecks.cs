@@ -2,7 +2,7 @@ using Etcdserverpb;
 
 namespace PaxosStore.Api.Etcd.Translation;
 
-/// <summary>The checks that etcd makes before it reads any state, in etcd's order.</summary>
+/// <summary>Validates requests with the same stateless checks as etcd, in the same order.</summary>
 internal static class RequestChecks
 {
     internal static void Check(RangeRequest request)
@@ -21,7 +21,7 @@ internal static class RequestChecks
         }
     }
 
-    /// <summary>Checks that a range in pieces is in key order and has no filters.</summary>
+    /// <summary>Checks that a streamed range is sorted by key and has no revision filters.</summary>
     internal static void CheckStream(RangeRequest request)
     {
         if (
@@ -69,7 +69,7 @@ internal static class RequestChecks
         }
     }
 
-    /// <summary>Checks the form of a transaction, then that it writes no key twice.</summary>
+    /// <summary>Validates the structure of a transaction, then checks for duplicate keys.</summary>
     internal static void Check(TxnRequest request, int maxOps)
     {
         CheckShape(request, maxOps);
@@ -77,7 +77,7 @@ internal static class RequestChecks
         DuplicateKeys.Check(request.Failure);
     }
 
-    // A nested transaction may have as many operations as the outer ones leave of the limit.
+    // The operations of outer transactions count against the limit of a nested transaction.
     private static void CheckShape(TxnRequest request, int maxOps)
     {
         var ops = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Etcd.Translation;
 internal static class ToKv
 {
     /// <summary>
-    /// Reads a range by etcd's convention: no end is the key alone, a single zero byte is everything from the key on.
+    /// Converts an etcd key range. An empty end selects a single key. An end of one zero byte means no upper bound.
     /// </summary>
     internal static KeyRange Range(ByteString key, ByteString end)
     {
@@ -64,7 +64,7 @@ internal static class ToKv
             _ => throw EtcdErrors.KeyNotFound,
         };
 
-    // An operand that does not belong to the named target counts as absent: zero or empty.
+    // An operand that does not match the target is treated as zero or empty.
     private static Comparison Condition(Compare compare)
     {
         var number = compare.Target switch

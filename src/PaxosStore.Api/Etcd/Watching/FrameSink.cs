@@ -4,8 +4,8 @@ using PaxosStore.Api.Etcd.Json;
 namespace PaxosStore.Api.Etcd.Watching;
 
 /// <summary>
-/// The only writer of a watch stream. It gathers frames and flushes them together, so that many ready watchers cost one
-/// flush. The wait for the flush is the back-pressure of a slow client.
+/// Buffers the frames of a watch stream, so that many watchers share one flush. It is the stream's only writer. A slow
+/// client delays the flush, which applies backpressure.
 /// </summary>
 internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFlush flush, int flushBytes)
 {

@@ -40,19 +40,19 @@ internal sealed class StreamWatcher : IDisposable
 
     internal bool ProgressNotify { get; }
 
-    /// <summary>First revision that the client wants to see.</summary>
+    /// <summary>Gets the first revision that the client requested.</summary>
     internal long StartRevision { get; }
 
     /// <summary>The store's revision when the watcher was opened.</summary>
     internal long CreatedRevision => _cursor.CreatedRevision;
 
-    /// <summary>The watcher has read every event up to this revision.</summary>
+    /// <summary>Gets the revision up to which the watcher has read all events.</summary>
     internal long DeliveredThrough => _cursor.DeliveredThrough;
 
-    /// <summary>False once the watcher is canceled. It may still be in the ready queue then.</summary>
+    /// <summary>Gets whether the watcher is open. A cancelled watcher may still be in the ready queue.</summary>
     internal bool Active { get; private set; } = true;
 
-    /// <summary>Whether events were sent since the last periodic progress.</summary>
+    /// <summary>Gets or sets whether events were sent since the last periodic progress notification.</summary>
     internal bool SentEvents { get; set; }
 
     /// <summary>Puts the watcher into the ready queue unless it is there already. Any thread may call this.</summary>
@@ -68,8 +68,8 @@ internal sealed class StreamWatcher : IDisposable
     internal void LeftQueue() => Interlocked.Exchange(ref _queued, 0);
 
     /// <summary>
-    /// Checks whether <paramref name="caller"/> may still read the watcher's keys, by the users and roles that came
-    /// with a batch of events. Repeats the check only when those have changed.
+    /// Checks whether <paramref name="caller"/> may still read the watched keys. Skips the check if the auth state is
+    /// unchanged since the previous batch.
     /// </summary>
     internal async ValueTask<KvErrorCode> CheckAsync(AuthState auth, CallerStore caller)
     {

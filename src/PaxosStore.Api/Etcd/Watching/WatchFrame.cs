@@ -3,8 +3,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd.Watching;
 
 /// <summary>
-/// One response of a watch stream: etcd's WatchResponse with the store's own events. <see cref="WatchFrameWriter"/>
-/// encodes the events themselves, so an event costs no object for each watcher that sees it.
+/// The equivalent of etcd's WatchResponse. <see cref="WatchFrameWriter"/> encodes the store's events directly, which
+/// avoids one allocation per event and watcher.
 /// </summary>
 internal sealed record WatchFrame(ulong ClusterId, ulong MemberId, long Revision, ulong Term, long WatchId)
 {
@@ -14,10 +14,10 @@ internal sealed record WatchFrame(ulong ClusterId, ulong MemberId, long Revision
     /// <summary>Whether the watcher has ended.</summary>
     internal bool Canceled { get; init; }
 
-    /// <summary>When a compaction has ended the watcher: the oldest revision that can be watched.</summary>
+    /// <summary>The oldest available revision, if a compaction cancelled the watcher.</summary>
     internal long CompactRevision { get; init; }
 
-    /// <summary>Reason why the watcher was refused.</summary>
+    /// <summary>The reason why the watcher was rejected.</summary>
     internal string CancelReason { get; init; } = "";
 
     /// <summary>Whether more events of the same batch follow.</summary>

@@ -32,7 +32,7 @@ internal static class WatchFrameWriter
         KvValue = (5 << 3) | 2,
         KvLease = 6 << 3;
 
-    /// <summary>Encoded size of the whole frame.</summary>
+    /// <summary>Returns the encoded size of the frame.</summary>
     internal static int Size(WatchFrame frame)
     {
         var size = HeadSize(frame);
@@ -44,7 +44,7 @@ internal static class WatchFrameWriter
         return size;
     }
 
-    /// <summary>Encoded size of all but the events.</summary>
+    /// <summary>Returns the encoded size of the frame without its events.</summary>
     internal static int HeadSize(WatchFrame frame)
     {
         var size =
@@ -59,7 +59,7 @@ internal static class WatchFrameWriter
             : size + BytesField(Encoding.UTF8.GetByteCount(frame.CancelReason));
     }
 
-    /// <summary>Encoded size that one event adds to a frame.</summary>
+    /// <summary>Returns the number of bytes that an event adds to a frame.</summary>
     internal static int EventFieldSize(KvEvent item, bool previous) => BytesField(EventSize(item, previous));
 
     /// <summary>Writes the frame.</summary>

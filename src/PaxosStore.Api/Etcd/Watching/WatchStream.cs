@@ -10,10 +10,11 @@ using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 namespace PaxosStore.Api.Etcd.Watching;
 
 /// <summary>
-/// One watch stream with any number of watchers. A single pump owns the watchers and is the only writer, so replies,
-/// events and progress can't overtake each other. Watchers with new events put themselves into the ready queue, so idle
-/// ones cost nothing. Each ready watcher gets one read per turn, so one that catches up can't starve the others.
-/// Watchers have no queues of events: a slow client costs only its cursors.
+/// Serves one watch stream with any number of watchers. A single loop owns the watchers and writes all frames, so
+/// replies, events and progress notifications stay in order.
+/// <para>A watcher enters the ready queue when it has events, so idle watchers need no work. Each ready watcher gets
+/// one read per iteration, so a lagging watcher cannot starve the others. Watchers are cursors and do not buffer
+/// events, so a slow client does not increase memory use.</para>
 /// </summary>
 internal sealed class WatchStream(
     IKvStore store,
@@ -28,15 +29,15 @@ internal sealed class WatchStream(
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
-    // Ids of watchers that a compaction has ended. As in etcd they stay taken until the client cancels them, which many
-    // clients do in reply.
+    // The IDs of watchers cancelled by a compaction. As in etcd, an ID stays reserved until the client also cancels it,
+    // which many clients do.
     private readonly HashSet<long> _lost = [];
     private readonly ConcurrentQueue<StreamWatcher> _ready = new();
     private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(
         new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true, SingleWriter = true }
     );
 
-    // One pending wake-up is enough: the pump looks for all work itself.
+    // One pending signal is enough, because the loop checks all sources of work.
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { SingleReader = true, FullMode = BoundedChannelFullMode.DropWrite }
     );
@@ -92,7 +93,7 @@ internal sealed class WatchStream(
         }
         catch (Exception e)
         {
-            // The pump ends the stream with this exception.
+            // The main loop ends the stream with this exception.
             _requests.Writer.TryComplete(e);
             Wake();
             throw;
@@ -230,8 +231,8 @@ internal sealed class WatchStream(
         await sink.WriteAsync(Frame(id, store.View.Revision) with { Canceled = true }, cancellation);
     }
 
-    // Sends the watcher's next events. Returns the revision up to which its client has seen everything, or −1 when more
-    // may follow.
+    // Sends the watcher's next events. Returns the revision up to which all events were sent, or -1 if the watcher has
+    // not caught up.
     private async ValueTask<long> DeliverAsync(StreamWatcher watcher, CancellationToken cancellation)
     {
         WatchBatch batch;
@@ -246,7 +247,7 @@ internal sealed class WatchStream(
             _lost.Add(watcher.Id);
             watcher.Dispose();
 
-            // As in etcd, the frame has no revision, only the oldest one that can be watched.
+            // As in etcd, the frame carries the compact revision but no header revision.
             var gone = Frame(watcher.Id, revision: 0) with { Canceled = true, CompactRevision = e.CompactRevision };
             await sink.WriteAsync(gone, cancellation);
             return -1;
@@ -278,8 +279,7 @@ internal sealed class WatchStream(
             return batch.Revision;
         }
 
-        // A watcher of a future revision has not caught up either, but another read would not help: it waits for the
-        // store.
+        // Requeue only after progress. Otherwise a watcher that starts at a future revision would spin.
         if (batch.Events.Count > 0 || watcher.DeliveredThrough > before)
         {
             watcher.MarkReady();
@@ -288,8 +288,7 @@ internal sealed class WatchStream(
         return -1;
     }
 
-    // Users or roles have changed, and the client may not read these keys any more. It gets the reason and none of the
-    // events.
+    // Cancels a watcher whose client has lost its read permission. Pending events are not sent.
     private ValueTask RefuseAsync(StreamWatcher watcher, KvErrorCode refusal, CancellationToken cancellation)
     {
         _watchers.Remove(watcher.Id);
@@ -343,8 +342,7 @@ internal sealed class WatchStream(
         return events.Length;
     }
 
-    // The reply to a progress request holds for all watchers. So it is sent only when each of them has sent everything
-    // up to the reply's revision.
+    // A progress reply applies to all watchers, so it is sent only if all of them have caught up to its revision.
     private async ValueTask SendProgressAsync(CancellationToken cancellation)
     {
         var revision = store.View.Revision;

@@ -5,7 +5,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// The commands for operators. Each is a four-letter word on the client port, and a JSON page below <c>/commands</c>.
+/// Serves the admin commands, both as four-letter words on the client port and as JSON under <c>/commands</c>.
 /// </summary>
 internal sealed class AdminCommands(IKvStore store, Reports reports)
 {
@@ -32,12 +32,12 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         new("wchs", "watch_summary", reports.WatchSummary),
     ];
 
-    /// <summary>The answer to a four-letter word; null when there is no such word.</summary>
+    /// <summary>Returns the response to a four-letter word, or null if the word is unknown.</summary>
     public string? Word(string word) =>
         Array.Find(_commands, command => command.Word == word) is { } found ? Run(found).Text : null;
 
     /// <summary>
-    /// Answers <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, the status is 200 for an error too.
+    /// Handles <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, errors also have status 200.
     /// </summary>
     public Task PageAsync(HttpContext http)
     {
@@ -76,16 +76,16 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         }
     }
 
-    /// <param name="IsPrivate">The command shows paths or changes something.</param>
+    /// <param name="IsPrivate">Whether the command reveals paths or resets statistics.</param>
     private sealed record Command(string Word, string Name, Func<Report> Run, bool IsPrivate = false);
 }
 
-/// <summary>The answer to a command, as text and as the fields of a JSON object.</summary>
+/// <summary>The output of an admin command, as text and as JSON fields.</summary>
 internal sealed record Report(string Text, OrderedDictionary<string, object?> Fields)
 {
     public static Report Failure(string reason) => new(reason + "\n", new() { ["error"] = reason });
 
-    /// <summary>A report whose text has one line for each field.</summary>
+    /// <summary>Creates a report with one line of text per field.</summary>
     public static Report Of(
         OrderedDictionary<string, object?> fields,
         Func<string, object?, string> line,

@@ -5,9 +5,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>
-/// What the commands for operators show, with the names and in the forms that ZooKeeper's tools parse.
-/// </summary>
+/// <summary>Builds the output of the admin commands in the formats that ZooKeeper's tools parse.</summary>
 internal sealed class Reports(
     IKvStore store,
     Clients clients,
@@ -16,7 +14,9 @@ internal sealed class Reports(
     ZooKeeperMetrics metrics
 )
 {
-    /// <summary>Clients choose features by the number; some tools insist on the date.</summary>
+    /// <summary>
+    /// The reported version. Clients use it to detect features, and some tools require the build date.
+    /// </summary>
     private const string Version = "3.8.4-PaxosStore, built on 2026-01-01 00:00 UTC";
 
     private const string Looking = "looking";
@@ -72,7 +72,7 @@ internal sealed class Reports(
         return new Report(isReadOnly ? "ro" : "rw", new() { ["read_only"] = isReadOnly });
     }
 
-    /// <summary>Journal and snapshots share one directory, for which ZooKeeper shows the same size twice.</summary>
+    /// <summary>Reports the same size twice, as ZooKeeper does when the log and snapshots share a directory.</summary>
     public Report Directories() =>
         Report.Of(
             new() { ["datadir_size"] = store.Status.StorageBytes, ["logdir_size"] = store.Status.StorageBytes },
@@ -113,8 +113,8 @@ internal sealed class Reports(
     }
 
     /// <summary>
-    /// Probes take the line with the mode as a sign of health, so a member without a leader answers in ZooKeeper's
-    /// words instead.
+    /// Reports server statistics. A member without a leader returns ZooKeeper's "not serving" message instead, because
+    /// probes treat any <c>Mode</c> line as healthy.
     /// </summary>
     public Report Server(bool listsClients)
     {

@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// The numbers of the command <c>mntr</c>. Each is also a gauge, named as ZooKeeper's exporters name it.
+/// The metrics of the <c>mntr</c> command. Each is also a gauge with the name that ZooKeeper's exporters use.
 /// </summary>
 internal sealed class ZooKeeperMetrics
 {
@@ -43,7 +43,7 @@ internal sealed class ZooKeeperMetrics
         }
     }
 
-    /// <summary>Counts the znodes as ZooKeeper does, with the root twice.</summary>
+    /// <summary>Counts the znodes. As in ZooKeeper, the root is counted twice.</summary>
     public static long CountZnodes(KvView view) => new ZnodeTree(view).CountDescendants("/") + 2;
 
     public IEnumerable<(string Name, double Value)> Observe() =>

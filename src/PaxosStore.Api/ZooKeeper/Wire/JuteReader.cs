@@ -6,14 +6,14 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Reads a frame in Jute, ZooKeeper's encoding: big-endian numbers, and lengths with −1 for null. Each method throws a
-/// <see cref="FormatException"/> when the frame does not hold what it reads.
+/// Reads a frame in Jute, ZooKeeper's encoding. Numbers are big-endian, and a length of -1 means null. Methods throw a
+/// <see cref="FormatException"/> if the frame is truncated or malformed.
 /// </summary>
 internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
 {
     /// <summary>
-    /// An invalid byte becomes one byte that no path may hold. The usual U+FFFD has three, and would triple the size of
-    /// a command.
+    /// Replaces invalid UTF-8 with U+007F, which is illegal in paths. The default replacement, U+FFFD, takes three
+    /// bytes and could triple the size of a command.
     /// </summary>
     private static readonly Encoding Utf8 = Encoding.GetEncoding(
         "utf-8",
@@ -37,7 +37,7 @@ internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
 
     public string Text() => OptionalText() ?? throw new FormatException("a text is null");
 
-    /// <summary>A null vector counts as empty.</summary>
+    /// <summary>Reads a vector. A null vector is returned as empty.</summary>
     public ImmutableArray<T> Vector<T>(Func<JuteReader, T> read)
     {
         var items = ImmutableArray.CreateBuilder<T>(1);
@@ -51,7 +51,9 @@ internal sealed class JuteReader(ReadOnlyMemory<byte> frame)
 
     public ImmutableArray<string> Texts() => Vector(static reader => reader.Text());
 
-    /// <summary>kazoo sends null for an empty text, and the id of an <c>auth</c> entry is usually empty.</summary>
+    /// <summary>
+    /// Reads an ACL. The ID of an <c>auth</c> entry may be null, because kazoo sends null for empty strings.
+    /// </summary>
     public ImmutableArray<AclEntry> Acl() =>
         Vector(static reader =>
         {

@@ -16,12 +16,12 @@ internal sealed class JuteWriter
     /// <summary>Bytes written since <see cref="Clear"/>.</summary>
     public int Length { get; private set; }
 
-    /// <summary>Frames ended since <see cref="Clear"/>.</summary>
+    /// <summary>The number of frames completed since <see cref="Clear"/>.</summary>
     public int Frames { get; private set; }
 
     public ReadOnlyMemory<byte> Written => _buffer.AsMemory(0, Length);
 
-    /// <summary>Begins a frame. Drops one that was begun and not ended.</summary>
+    /// <summary>Begins a frame, and discards any unfinished frame.</summary>
     public JuteWriter Begin()
     {
         Length = _frame;

@@ -1,6 +1,6 @@
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>The types of requests, by the protocol's numbers.</summary>
+/// <summary>The request types of the ZooKeeper protocol.</summary>
 internal enum OpCode
 {
     CloseSession = -11,
@@ -33,6 +33,8 @@ internal enum OpCode
     AddWatch = 106,
     WhoAmI = 107,
 
-    /// <summary>This store's own, for <c>paxosctl zookeeper copy</c>: a path and a Stat.</summary>
+    /// <summary>
+    /// A PaxosStore extension for <c>paxosctl zookeeper copy</c>. The request contains a path and a Stat.
+    /// </summary>
     Restore = 0x5058,
 }

@@ -2,14 +2,12 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>The frames that the server sends, and their parts.</summary>
+/// <summary>Encodes the frames that the server sends.</summary>
 internal static class Replies
 {
     private const int SyncConnected = 3;
 
-    /// <summary>
-    /// Writes the reply to the first frame. A time-out of 0 tells the client that its session has expired.
-    /// </summary>
+    /// <summary>Writes the connect response. A timeout of 0 means that the session has expired.</summary>
     public static void Connected(
         this JuteWriter writer,
         ConnectRequest request,
@@ -31,7 +29,9 @@ internal static class Replies
     public static JuteWriter Reply(this JuteWriter writer, int xid, long zxid, ZnodeError error = ZnodeError.None) =>
         writer.Begin().Int(xid).Long(zxid).Int((int)error);
 
-    /// <summary>Writes an event with the zxid of its change, as ZooKeeper 3.9 does; −1 when that is unknown.</summary>
+    /// <summary>
+    /// Writes an event with the zxid of its change, as ZooKeeper 3.9 does, or with -1 if it is unknown.
+    /// </summary>
     public static void Event(this JuteWriter writer, ZnodeChange change, string path, long zxid = -1) =>
         writer.Reply(-1, zxid).Int((int)change).Int(SyncConnected).Text(path).End();
 
@@ -43,9 +43,7 @@ internal static class Replies
 
     public static JuteWriter EndOfItems(this JuteWriter writer) => writer.Int(-1).Bool(true).Int(-1);
 
-    /// <summary>
-    /// Writes the reply to a write. A failed multi has no error in its header, but one for each operation.
-    /// </summary>
+    /// <summary>Writes the reply to a write. A failed multi reports errors per operation, not in its header.</summary>
     public static void Result(this JuteWriter writer, int xid, Request.Write write, ZnodeWriteResult result)
     {
         var outcomes = result.Outcomes;

@@ -3,9 +3,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>
-/// Cuts the bytes of one connection into requests. It skips a request above the size limit without buffering it.
-/// </summary>
+/// <summary>Splits the input of a connection into requests. Oversized requests are skipped without buffering.</summary>
 internal sealed class RequestFrames(int maxRequestBytes)
 {
     private const int HeaderBytes = 8;
@@ -13,7 +11,7 @@ internal sealed class RequestFrames(int maxRequestBytes)
 
     private long _toSkip;
 
-    /// <summary>Whether the bytes after the last request are no frame. The connection must end then.</summary>
+    /// <summary>Gets whether the input is malformed, in which case the connection must close.</summary>
     public bool IsBroken { get; private set; }
 
     /// <summary>
@@ -37,7 +35,7 @@ internal sealed class RequestFrames(int maxRequestBytes)
             return null;
         }
 
-        // Clients ignore an error of setWatches, and would wait for ever on watches that the server does not hold.
+        // Never reject setWatches with an error code: clients ignore it and would wait forever for their watches.
         var setsWatches = (OpCode)type is OpCode.SetWatches or OpCode.SetWatches2;
         IsBroken = setsWatches && length > LargestSetWatches;
         if (IsBroken)

@@ -5,7 +5,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>The first frame of a connection.</summary>
-/// <param name="HasReadOnly">Whether the frame ends with the read-only flag. Only then does the reply.</param>
+/// <param name="HasReadOnly">
+/// Whether the request includes the read-only flag. If so, the reply must include it too.
+/// </param>
 internal sealed record ConnectRequest(
     long LastZxid,
     int TimeoutMs,
@@ -29,7 +31,7 @@ internal sealed record ConnectRequest(
     }
 }
 
-/// <summary>A request, the number that its reply must carry, and the bytes of its frame.</summary>
+/// <summary>A request with its xid, which the reply must echo, and its frame size.</summary>
 internal readonly record struct Call(int Xid, Request Request, int Bytes);
 
 /// <summary>The kinds of watches that a connection holds on one path.</summary>
@@ -47,7 +49,9 @@ internal enum WatchKinds
 /// <summary>The body of a request.</summary>
 internal abstract record Request
 {
-    /// <summary>Never throws: a body that can't be parsed, or an unknown type, makes a <see cref="Refused"/>.</summary>
+    /// <summary>
+    /// Decodes a request. Returns a <see cref="Refused"/> if the body is malformed or the type is unknown.
+    /// </summary>
     public static Request Decode(OpCode type, JuteReader body)
     {
         try
@@ -112,7 +116,7 @@ internal abstract record Request
             OpCode.WhoAmI => new WhoAmI(),
             OpCode.CloseSession => new CloseSession(),
 
-            // This includes reconfig. Old clients do not know its own error, ReconfigDisabled, and do not survive it.
+            // This includes reconfig, because old clients crash on its specific error code, ReconfigDisabled.
             _ => new Refused(ZnodeError.Unimplemented),
         };
 
@@ -192,7 +196,7 @@ internal abstract record Request
             _ => throw new FormatException("the mode of the watch is unknown"),
         };
 
-    /// <param name="Types">For each operation, the type that decides the form of its result.</param>
+    /// <param name="Types">The opcode of each operation's result.</param>
     internal sealed record Write(ImmutableArray<ZnodeOp> Ops, ImmutableArray<OpCode> Types, bool IsMulti) : Request;
 
     internal sealed record Read(OpCode Type, string Path, bool Watches) : Request;
@@ -208,7 +212,7 @@ internal abstract record Request
     internal sealed record AddWatch(string Path, WatchKinds Kind) : Request;
 
     /// <summary>
-    /// The watches that a client held on its last connection, which had seen <paramref name="Zxid"/>.
+    /// Restores a client's watches after a reconnect. <paramref name="Zxid"/> is the last zxid that the client saw.
     /// </summary>
     internal sealed record SetWatches(
         long Zxid,
@@ -229,6 +233,6 @@ internal abstract record Request
 
     internal sealed record CloseSession : Request;
 
-    /// <summary>A request that gets nothing but an error.</summary>
+    /// <summary>A rejected request, whose reply contains only an error code.</summary>
     internal sealed record Refused(ZnodeError Error) : Request;
 }
