@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Runs a range of seeds on several threads, each run on one. Stops at the first failure, unless it is a survey.
+/// Runs a range of seeds in parallel, one thread per run. Stops at the first failure, except in survey mode.
 /// </summary>
 internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = false, bool whole = false)
 {

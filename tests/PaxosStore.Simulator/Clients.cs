@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// The clients of the core's world. Each has one request at a time and sends it through the client side of some node to
-/// the leader. A client repeats an unanswered request under the same number, perhaps through another node.
+/// The workload for protocol-only runs. Each client has one outstanding request, which it sends to the leader through a
+/// node. It retries an unanswered request with the same number, possibly through another node.
 /// </summary>
 internal sealed class Clients : IWorkload
 {
@@ -38,7 +38,7 @@ internal sealed class Clients : IWorkload
 
     private Client Probe => _clients[^1];
 
-    /// <summary>A random node. Where members change, clients pick only running ones.</summary>
+    /// <summary>Picks a random node. In runs with membership changes, picks a running node if there is one.</summary>
     private int PickHome()
     {
         if (_plan.Extras.Churn == Churn.None)
@@ -74,7 +74,7 @@ internal sealed class Clients : IWorkload
             && c.Word == Command.WordOf(c.Client, c.Request);
     }
 
-    /// <summary>Begins a client's next request, or repeats the one under way.</summary>
+    /// <summary>Starts a client's next request, or retries its outstanding request.</summary>
     public void Turn(int index, long turn)
     {
         var client = _clients[index];
@@ -271,7 +271,7 @@ internal sealed class Clients : IWorkload
         }
     }
 
-    /// <summary>Completes reads that waited for the installed state. Clients repeat their writes.</summary>
+    /// <summary>Completes reads that waited for the installed state. Clients retry their writes.</summary>
     public void OnInstalled(SimNode node)
     {
         foreach (var client in _clients)
@@ -290,7 +290,7 @@ internal sealed class Clients : IWorkload
 
     public void OnStarted(SimNode node)
     {
-        // Clients repeat the requests that the previous process served.
+        // Nothing to do: clients retry the requests that they sent to the previous process.
     }
 
     public void OnStopped(SimNode node)

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// A client's write in the core's world. The word follows from client and request, so that the judge recognises
-/// invented commands.
+/// A client write in a protocol-only run. The payload is derived from the client and request numbers, so the judge can
+/// detect fabricated commands.
 /// </summary>
 internal readonly record struct Command(int Client, int Request, ulong Word)
 {

@@ -2,16 +2,14 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Deliberate mistakes of a run. <see cref="None"/> is the product as it is.</summary>
+/// <summary>The bugs injected into a run. <see cref="None"/> runs the unmodified product.</summary>
 internal sealed record Defects
 {
     public static readonly Defects None = new();
 
     public SafetyRules Rules { get; init; } = SafetyRules.Paxos;
 
-    /// <summary>
-    /// Whether to skip the demand for progress, so that only a broken safety invariant can catch the mistake.
-    /// </summary>
+    /// <summary>Gets whether to skip the liveness check, so that only a safety violation can reveal the bug.</summary>
     public bool SafetyOnly { get; init; }
 
     /// <summary>The state machine does not check whether it has already applied a request.</summary>
@@ -23,7 +21,7 @@ internal sealed record Defects
     /// <summary>A node treats a failed write as a success.</summary>
     public bool WriteErrorIgnored { get; init; }
 
-    /// <summary>A mistake of the journal.</summary>
+    /// <summary>Gets the bug injected into the journal.</summary>
     public JournalDefect Journal { get; init; }
 
     /// <summary>
@@ -37,7 +35,7 @@ internal sealed record Defects
     /// <summary>A node acknowledges a write when it sends the proposal to the leader.</summary>
     public bool AckAtVote { get; init; }
 
-    /// <summary>A mistake in the world of the whole store.</summary>
+    /// <summary>Gets the bug injected into a whole-store run.</summary>
     public Whole.WholeDefect Whole { get; init; }
 
     // Snapshots.
@@ -65,6 +63,6 @@ internal sealed record Defects
 
     // Identity.
 
-    /// <summary>A node that has lost records of its journal does not say so.</summary>
+    /// <summary>A node does not report that it has lost journal records.</summary>
     public bool HidesLoss { get; init; }
 }

@@ -1,15 +1,15 @@
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Events in the order of their time, and at the same time in the order in which they were added. The queue sorts only
-/// small numbers; the events themselves do not move.
+/// A queue of events ordered by time, then by insertion order. It sorts only keys and indexes; the events stay in
+/// place.
 /// </summary>
 internal sealed class EventQueue
 {
     private const int PlannedBits = 24;
 
-    // Latest first, so that the queue takes the next event from the end, near which it also inserts most. With so few
-    // events a heap would be slower.
+    // Sorted latest first, so that removals and most insertions happen near the end of the array. For so few events,
+    // this is faster than a heap.
     private (ulong Due, int Place)[] _order = new (ulong, int)[256];
     private int _count;
 

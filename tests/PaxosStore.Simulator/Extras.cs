@@ -5,16 +5,16 @@ namespace PaxosStore.Simulator;
 /// <summary>How the operators of a run change the members.</summary>
 internal enum Churn
 {
-    /// <summary>Not at all.</summary>
+    /// <summary>The membership never changes.</summary>
     None,
 
     /// <summary>Random changes: add, promote, demote, remove, several at once, hand over leadership.</summary>
     Random,
 
-    /// <summary>Up to five voters.</summary>
+    /// <summary>Grow to five voters.</summary>
     Grow,
 
-    /// <summary>Down to one voter.</summary>
+    /// <summary>Shrink to one voter.</summary>
     Shrink,
 
     /// <summary>Replace one node after the other.</summary>
@@ -22,9 +22,8 @@ internal enum Churn
 }
 
 /// <summary>
-/// The part of a plan that goes beyond fixed members on sound disks: snapshots, changes of members, bad storage, and
-/// nodes of different speeds. A random stream of its own draws it, so that the rest of a seed's plan does not depend on
-/// it.
+/// The plan settings for snapshots, membership changes, storage faults and node speeds. They use a separate random
+/// stream, so the rest of the plan does not depend on them.
 /// </summary>
 internal sealed record Extras
 {
@@ -32,58 +31,62 @@ internal sealed record Extras
 
     public required Churn Churn { get; init; }
 
-    /// <summary>Number of slots from a configuration's entry to the first slot that it governs.</summary>
+    /// <summary>Gets the number of slots from a configuration's entry to the first slot that it governs.</summary>
     public required int Alpha { get; init; }
 
-    /// <summary>Nodes that may join.</summary>
+    /// <summary>Gets the number of spare nodes that may join.</summary>
     public required int Spares { get; init; }
 
-    /// <summary>How much longer the faults last because of <see cref="Churn"/>, us.</summary>
+    /// <summary>Gets the extra duration of the fault phase for <see cref="Churn"/>, in microseconds.</summary>
     public required long Longer { get; init; }
 
-    /// <summary>Mean time between two changes by an operator, us.</summary>
+    /// <summary>Gets the mean time between two changes by an operator, in microseconds.</summary>
     public required long Pace { get; init; }
 
     /// <summary>
-    /// Operators do not know of each other: while a muted leader makes one change, another operator requests a second
-    /// one from its successor, which may die over it.
+    /// Gets whether operators request conflicting changes: one from a muted leader, and one from its successor, which
+    /// may crash while proposing it.
     /// </summary>
     public required bool Rivals { get; init; }
 
-    /// <summary>Number of slots between snapshots; 0 = no snapshots.</summary>
+    /// <summary>Gets the number of slots between snapshots; 0 = no snapshots.</summary>
     public required int SnapshotEvery { get; init; }
 
     public required int PieceBytes { get; init; }
 
     public required TimeSpan SnapshotPause { get; init; }
 
-    /// <summary>Whether storage faults happen.</summary>
+    /// <summary>Gets whether storage faults happen.</summary>
     public required bool Storage { get; init; }
 
     /// <summary>
-    /// One journal is damaged again and again, while messages arrive so late that answers reach a node that has
-    /// forgotten its question.
+    /// Gets whether one journal is damaged repeatedly, while long delays deliver responses to requests from before the
+    /// damage.
     /// </summary>
     public required bool Relapses { get; init; }
 
     /// <summary>
-    /// Five voters, one with a fast clock. Leaders are cut off with a neighbour while votes arrive late.
+    /// Gets whether the run has five voters, one with a fast clock, and isolates each leader together with one
+    /// neighbour while votes are delayed.
     /// </summary>
     public required bool Corners { get; init; }
 
-    /// <summary>The founders begin with empty journals and must be admitted first.</summary>
+    /// <summary>Gets whether the founding members start with empty journals and must be admitted first.</summary>
     public required bool Fresh { get; init; }
 
-    /// <summary>Latency of each node's disk, as a multiple of the plan's.</summary>
+    /// <summary>Gets the latency of each node's disk, as a multiple of the plan's.</summary>
     public required double[] DiskFactors { get; init; }
 
-    /// <summary>Delay that each node's network adds, us.</summary>
+    /// <summary>Gets the delay that each node's network adds, in microseconds.</summary>
     public required long[] Delays { get; init; }
 
-    /// <summary>Rate of each node's monotonic clock.</summary>
+    /// <summary>Gets the rate of each node's monotonic clock.</summary>
     public required double[] Rates { get; init; }
 
-    /// <summary>Whether the run must find its core at the end, because the plan can't know it.</summary>
+    /// <summary>
+    /// Gets whether the core (the nodes that must make progress) is selected at the end of the run instead of in the
+    /// plan.
+    /// </summary>
     public bool CoreIsFound => Churn != Churn.None || Storage || Fresh;
 
     public static Extras Draw(SplitMix r, int nodes, bool corners)

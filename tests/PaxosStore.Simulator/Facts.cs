@@ -24,7 +24,7 @@ internal sealed class Proposal(Ballot ballot, Value value, long proposedAt)
     public ulong Lost { get; set; }
 }
 
-/// <summary>What the judge knows of one slot.</summary>
+/// <summary>The judge's record of one slot.</summary>
 internal sealed class SlotFacts
 {
     private readonly List<Proposal> _proposals = new(2);
@@ -35,13 +35,13 @@ internal sealed class SlotFacts
 
     public Ballot ChosenUnder { get; set; }
 
-    /// <summary>Highest log time up to here; set once all earlier slots are chosen.</summary>
+    /// <summary>Gets or sets the highest log time up to here; set once all earlier slots are chosen.</summary>
     public TimeSpan LogTime { get; set; }
 
     /// <summary>Hash chain of the first node that applied the slot.</summary>
     public ulong? Chain { get; set; }
 
-    /// <summary>Digest of the whole state after the slot.</summary>
+    /// <summary>Gets or sets the digest of the whole state after the slot.</summary>
     public ulong State { get; set; }
 
     public Proposal? Find(Ballot ballot)
@@ -75,7 +75,7 @@ internal sealed class SlotFacts
 }
 
 /// <summary>
-/// What the judge knows of one node: its disk, and the highest ballots that it has promised or accepted in messages.
+/// The judge's record of one node: its disk, and the highest ballots that it has promised or accepted in messages.
 /// </summary>
 internal sealed class NodeFacts
 {
@@ -83,13 +83,13 @@ internal sealed class NodeFacts
 
     public Ballot DurablePromise { get; set; }
 
-    /// <summary>Highest promise that was ever on this node's disks.</summary>
+    /// <summary>Gets or sets the highest promise that was ever on this node's disks.</summary>
     public Ballot Promised { get; set; }
 
-    /// <summary>Highest ballot of its own that it has promised or accepted.</summary>
+    /// <summary>Gets or sets the highest of the node's own ballots that it has promised or accepted.</summary>
     public Ballot SaidOwn { get; set; }
 
-    /// <summary>Highest ballot of each other node that it has promised or accepted.</summary>
+    /// <summary>Gets the highest ballot that this node has promised or accepted, for each other proposer.</summary>
     public Dictionary<NodeId, Ballot> SaidOthers { get; } = [];
 
     public Ballot Said
@@ -109,13 +109,15 @@ internal sealed class NodeFacts
         }
     }
 
-    /// <summary>Whether its journal says that it may vote.</summary>
+    /// <summary>Gets or sets whether the node's journal records its admission as a voter.</summary>
     public bool Admitted { get; set; }
 
-    /// <summary>The node lost the journal under which it was admitted: it may never vote again.</summary>
+    /// <summary>
+    /// Gets or sets whether the node lost the journal with which it was admitted, and so must never vote again.
+    /// </summary>
     public bool Wiped { get; set; }
 
-    /// <summary>The node has lost records of its journal since it was admitted.</summary>
+    /// <summary>Gets or sets whether the node has lost journal records since it was admitted.</summary>
     public bool Forgetful { get; set; }
 
     /// <summary>
@@ -124,22 +126,22 @@ internal sealed class NodeFacts
     /// </summary>
     public Dictionary<NodeId, Slot> Shared { get; } = [];
 
-    /// <summary>The log on its disk begins after this slot.</summary>
+    /// <summary>Gets or sets the slot after which the node's durable log begins.</summary>
     public Slot Base { get; set; }
 
-    /// <summary>Its disk says that all slots up to this one are chosen.</summary>
+    /// <summary>Gets or sets the slot up to which the node's disk records all slots as chosen.</summary>
     public Slot DurableChosen { get; set; }
 
-    /// <summary>For each ballot, the fewest chosen slots that it lacked in any answer to the leader.</summary>
+    /// <summary>Gets the smallest lag, in chosen slots, that the node reported to the leader of each ballot.</summary>
     public Dictionary<Ballot, long> Lacked { get; } = [];
 
-    /// <summary>Newest undamaged snapshot on its disk.</summary>
+    /// <summary>Gets or sets the slot of the node's newest intact snapshot.</summary>
     public Slot Snapshot { get; set; }
 
-    /// <summary>Damage to a snapshot has left a hole between snapshot and log.</summary>
+    /// <summary>Gets or sets whether snapshot damage has left a gap between the snapshot and the log.</summary>
     public bool Hollow { get; set; }
 
-    /// <summary>Incarnations that were ever on its disks.</summary>
+    /// <summary>Gets all peer incarnations that the node has ever recorded on disk.</summary>
     public HashSet<(NodeId Node, ulong Incarnation)> Met { get; } = [];
 
     public void Hold(Slot slot, Ballot ballot, Value value)
@@ -166,13 +168,13 @@ internal sealed class NodeFacts
             ? (vote.Ballot, value)
             : null;
 
-    /// <summary>Whether a restart would find the chosen value of a slot, as a vote or in a snapshot.</summary>
+    /// <summary>Returns whether a restart would find the chosen value of a slot, as a vote or in a snapshot.</summary>
     public bool Holds(Slot slot, SlotFacts facts) =>
         slot <= Base
             ? slot <= Snapshot
             : Held(slot) is { } held && held.Ballot >= facts.ChosenUnder && held.Value.Equals(facts.Chosen);
 
-    /// <summary>Notes that the node's journal is lost or was set aside.</summary>
+    /// <summary>Records that the node's journal is lost or was set aside.</summary>
     public void Forget()
     {
         _votes.Clear();
@@ -185,11 +187,11 @@ internal sealed class NodeFacts
 }
 
 /// <summary>
-/// Compares log time, as the state machine sees it, with true time. Between two slots log time must not pass faster
-/// than the fastest clock, counted from the first slot's proposal to the second one's choice. Otherwise a key lease
-/// renewed in the first slot could expire early at the second. Two deviations are tolerated: a replaced leader's clock
-/// may run on unheard for one election time-out; and where acceptors may have forgotten a log time in a crash, log time
-/// may be off by the longest stretch without a chosen value, because no disk records the time in it.
+/// Compares log time with true time. Between two slots, log time must not advance faster than the fastest clock,
+/// measured from when the first slot is proposed until the second is chosen. Otherwise a lease renewed in the first
+/// slot could expire early. Two deviations are tolerated. A deposed leader's clock may run unnoticed for one election
+/// timeout. After a crash, log time may be off by the longest interval without a chosen value, because no disk records
+/// time during that interval.
 /// </summary>
 internal sealed class ClockCheck(bool crashes)
 {
@@ -202,7 +204,7 @@ internal sealed class ClockCheck(bool crashes)
 
     private double Tolerance => (1.2 * Plan.ElectionTimeout) + (crashes ? FastestClock * _quiet : 0);
 
-    /// <summary>Notes that a slot was chosen.</summary>
+    /// <summary>Records that a slot was chosen.</summary>
     public void Chosen(long now)
     {
         _quiet = Math.Max(_quiet, now - _chosenAt);
@@ -235,7 +237,7 @@ internal sealed class ClockCheck(bool crashes)
     }
 }
 
-/// <summary>Text of a failed check. It costs nothing while the check holds.</summary>
+/// <summary>Builds the message of a check only if the check fails.</summary>
 [InterpolatedStringHandler]
 internal readonly ref struct Detail
 {

@@ -6,12 +6,12 @@ namespace PaxosStore.Simulator;
 internal enum FaultKind
 {
     /// <summary>
-    /// The process dies after <see cref="Fault.Arg"/> more effects. Records that were not durable are lost from some
+    /// The process crashes after <see cref="Fault.Arg"/> more effects. Records that were not durable are lost from some
     /// point on.
     /// </summary>
     Crash,
 
-    /// <summary>All nodes die at once.</summary>
+    /// <summary>All nodes crash simultaneously.</summary>
     PowerLoss,
 
     /// <summary>The process pauses, and its messages queue up.</summary>
@@ -47,19 +47,19 @@ internal enum FaultKind
     /// <summary>The wall clock jumps by <see cref="Fault.Arg"/> ms.</summary>
     WallJump,
 
-    /// <summary>The process dies and finds its journal damaged when it starts again.</summary>
+    /// <summary>The process crashes and finds its journal damaged when it starts again.</summary>
     JournalDamage,
 
     /// <summary>
-    /// The process dies and finds its newest snapshot damaged, or all snapshots (<see cref="Fault.Arg"/> divisible by
-    /// 3).
+    /// The process crashes and finds its newest snapshot damaged, or all snapshots (<see cref="Fault.Arg"/> divisible
+    /// by 3).
     /// </summary>
     SnapshotDamage,
 
-    /// <summary>The node loses its disks and starts again under its id with empty ones.</summary>
+    /// <summary>The node loses its disks and starts again under its ID with empty ones.</summary>
     Wipe,
 
-    /// <summary>Messages with values get lost, others arrive, as on a path that drops large packets.</summary>
+    /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>
     LoseValues,
 }
 
@@ -96,7 +96,7 @@ internal enum Schedule
     Stutter,
 }
 
-/// <summary>Draws the faults of a plan.</summary>
+/// <summary>Generates the faults of a plan.</summary>
 internal static class Faults
 {
     private const long ElectionTimeout = Plan.ElectionTimeout;
@@ -166,7 +166,7 @@ internal static class Faults
         return new Fault(at, kind, node, other, lasts, arg);
     }
 
-    /// <summary>Nodes drop out in one random order and come back in another.</summary>
+    /// <summary>Adds faults that take nodes down in one random order and bring them back in another.</summary>
     private static void Swizzle(SplitMix r, int nodes, long end, List<Fault> faults)
     {
         var begin = r.Below((int)end / 2);
@@ -191,7 +191,7 @@ internal static class Faults
         }
     }
 
-    /// <summary>Faults hit the current leader again and again.</summary>
+    /// <summary>Adds faults that repeatedly hit the current leader.</summary>
     private static void HuntLeader(SplitMix r, long end, List<Fault> faults)
     {
         FaultKind[] kinds =
@@ -220,8 +220,8 @@ internal static class Faults
     }
 
     /// <summary>
-    /// The leader freezes and is cut off. The others, sometimes kept apart for a while too, elect another one. Then the
-    /// old leader wakes up and believes that it leads.
+    /// Pauses and isolates the leader. The other nodes, sometimes after a partition of their own, elect a new leader.
+    /// The old leader then resumes, unaware that it was replaced.
     /// </summary>
     private static void Comeback(SplitMix r, int nodes, long end, List<Fault> faults)
     {
@@ -248,8 +248,8 @@ internal static class Faults
     }
 
     /// <summary>
-    /// All links fail for a moment, so that the leader gives up. Perhaps the same node leads again while messages of
-    /// its last leadership are still under way. Then this leader freezes and is cut off too.
+    /// Cuts all links briefly, so that the leader steps down. The same node may be re-elected while messages from its
+    /// previous ballot are in flight. The new leader is then paused and isolated.
     /// </summary>
     private static void Stutter(SplitMix r, int nodes, long end, List<Fault> faults)
     {
@@ -269,8 +269,8 @@ internal static class Faults
     }
 
     /// <summary>
-    /// The leader and a neighbour are cut off for about as long as a leader takes to give up. So its proposals are on
-    /// too few disks when the next leadership begins, and the neighbour's votes are still under way.
+    /// Isolates the leader and a neighbour until about when the leader steps down. When the next leader starts, the old
+    /// proposals lack a quorum and the neighbour's votes are still in flight.
     /// </summary>
     public static IEnumerable<Fault> OfCorners(SplitMix r, long end)
     {
@@ -287,7 +287,7 @@ internal static class Faults
         }
     }
 
-    /// <summary>Further random faults for a longer run, on all its nodes.</summary>
+    /// <summary>Generates additional random faults for an extended run, on all nodes.</summary>
     public static IEnumerable<Fault> More(SplitMix r, int nodes, long from, long end)
     {
         var count = r.Below(8);
@@ -297,7 +297,7 @@ internal static class Faults
         }
     }
 
-    /// <summary>Damages one node's journal again and again.</summary>
+    /// <summary>Damages one node's journal repeatedly.</summary>
     public static IEnumerable<Fault> OfBadDisk(SplitMix r, int nodes, long end)
     {
         var node = r.Below(nodes);

@@ -2,9 +2,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>
-/// Checks the chosen log: the voters it names, what nodes apply of it, and the snapshots that replace it.
-/// </summary>
+/// <summary>Checks the chosen log: its configurations, the values that nodes apply, and snapshots.</summary>
 internal sealed partial class Judge
 {
     private readonly ClockCheck _clock;
@@ -16,18 +14,18 @@ internal sealed partial class Judge
     private readonly Dictionary<long, Configuration> _changes = [];
     private Slot _watermark;
 
-    /// <summary>All slots ≤ it are chosen.</summary>
+    /// <summary>Gets the slot up to which all slots are chosen.</summary>
     public Slot Watermark => _watermark;
 
-    /// <summary>The newest configuration that is chosen.</summary>
+    /// <summary>Gets the newest configuration that is chosen.</summary>
     public Configuration Newest => _governing[^1].Configuration;
 
-    /// <summary>First slot that <see cref="Newest"/> governs.</summary>
+    /// <summary>Gets the first slot that <see cref="Newest"/> governs.</summary>
     public Slot NewestFrom => _governing[^1].From;
 
     private int _alpha => Newest.Alpha;
 
-    /// <summary>The configuration that governs a slot.</summary>
+    /// <summary>Returns the configuration that governs a slot.</summary>
     public Configuration At(Slot slot)
     {
         var i = _governing.Count - 1;
@@ -39,7 +37,7 @@ internal sealed partial class Judge
         return _governing[i].Configuration;
     }
 
-    /// <summary>The known configurations that govern a slot and all slots after it.</summary>
+    /// <summary>Returns the known configurations that govern a slot and all slots after it.</summary>
     public IEnumerable<Governing> From(Slot slot)
     {
         var i = _governing.Count - 1;
@@ -51,7 +49,7 @@ internal sealed partial class Judge
         return _governing.Skip(i);
     }
 
-    /// <summary>The voters as a bit mask.</summary>
+    /// <summary>Returns the voters as a bit mask.</summary>
     public static ulong Mask(Configuration configuration)
     {
         ulong mask = 0;
@@ -86,8 +84,8 @@ internal sealed partial class Judge
     /// <param name="node">Index of the node.</param>
     /// <param name="delivered">The slot and its value.</param>
     /// <param name="state">The node's state afterwards.</param>
-    /// <param name="told">Version of the newest configuration that the node knew from elsewhere than the log.</param>
-    /// <param name="now">True time, us.</param>
+    /// <param name="told">The version of the newest configuration that the node learned outside the log.</param>
+    /// <param name="now">True time, in microseconds.</param>
     public void Applied(int node, ChosenValue delivered, INodeState state, long told, long now)
     {
         var facts = Facts(delivered.Slot);
@@ -173,8 +171,8 @@ internal sealed partial class Judge
     }
 
     /// <summary>
-    /// Checks that a base says what the log up to there says. The base of a node that joined begins with the
-    /// configuration it was told.
+    /// Checks that a log base matches the log up to its slot. The base of a joined node starts with the configuration
+    /// that the node received when it joined.
     /// </summary>
     private void CheckBase(int node, LogBase found)
     {

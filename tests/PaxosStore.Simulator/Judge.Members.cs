@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Checks changes of members, and the right to vote.</summary>
+/// <summary>Checks membership changes, and the right to vote.</summary>
 internal sealed partial class Judge
 {
     private readonly Dictionary<ulong, Configuration> _requested = [];
@@ -22,8 +22,8 @@ internal sealed partial class Judge
             .Where(c => c.Version > Newest.Version);
 
     /// <summary>
-    /// Changes that some of these nodes voted for and that are not known to be chosen: the next leader must propose
-    /// them again.
+    /// Returns the changes that any of these nodes voted for and that are not known to be chosen. The next leader must
+    /// propose them again.
     /// </summary>
     public IEnumerable<Configuration> UndecidedAmong(ulong nodes) =>
         _slots
@@ -33,17 +33,19 @@ internal sealed partial class Judge
             .Select(p => p.Value.Next)
             .OfType<Configuration>();
 
-    /// <summary>Changes in the log: those that took effect, and void ones that came too late.</summary>
+    /// <summary>
+    /// Gets the number of membership changes in the log that took effect, and the number that were stale.
+    /// </summary>
     public (long Effective, long Void) Changes =>
         (_changes.Count, _slots.Take((int)_watermark.Number).Count(s => s.Chosen!.Next is not null) - _changes.Count);
 
     /// <summary>Notes a change that an operator requests.</summary>
     public void Requested(Configuration next) => _requested[next.Change] = next;
 
-    /// <summary>Whether a node has ever been a voter.</summary>
+    /// <summary>Returns whether a node has ever been a voter.</summary>
     public bool HadVote(NodeId node) => _governing.Any(g => g.Configuration.IsVoter(node));
 
-    /// <summary>Whether a node was a member in any configuration up to a version.</summary>
+    /// <summary>Returns whether a node was a member in any configuration up to a version.</summary>
     public bool WasMember(NodeId node, long version) =>
         _governing.Any(g => g.Configuration.Version <= version && g.Configuration.Find(node) is not null);
 
@@ -63,7 +65,7 @@ internal sealed partial class Judge
             return;
         }
 
-        // The first proposal of a change must follow the rules for making one.
+        // The first proposal of a change must satisfy the reconfiguration rules.
         Check(
             before.Configuration is not null && before.From <= _watermark.Next,
             "two changes at once",
@@ -125,9 +127,9 @@ internal sealed partial class Judge
         int KnowIt(IEnumerable<NodeId> nodes) =>
             nodes.Count(v => v != self && _nodes[(int)v.Value - 1].Met.Contains((self, incarnation)));
 
-        // A late founder may meet a changed cluster. Its fellow founders still know whether it ever voted, if any two
-        // groups of this size share a founder that kept its journal. As many founders as a quorum can do without may
-        // have lost theirs; this founder is one of them.
+        // A founding member that starts late may find a changed membership. The other founding members still know
+        // whether it ever voted, provided that any two groups of this size share a member with an intact journal. At
+        // most a minority may have lost their journals, including this member.
         bool FoundersKnowIt()
         {
             var founders = _governing[0].Configuration.Voters;
@@ -136,11 +138,11 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>Checks that a node had reason to stop for good.</summary>
+    /// <summary>Checks that a node had a valid reason to stop permanently.</summary>
     /// <param name="node">Index of the node.</param>
-    /// <param name="reason">The reason it gives.</param>
-    /// <param name="since">Version of the configuration that made it a member.</param>
-    /// <param name="renewed">Whether it has lost its first journal.</param>
+    /// <param name="reason">The reason that the node reported.</param>
+    /// <param name="since">The version of the configuration that added the node.</param>
+    /// <param name="renewed">Whether the node has lost its original journal.</param>
     public void Stopped(int node, StopReason reason, long since, bool renewed)
     {
         var self = new NodeId((ulong)node + 1);

@@ -15,11 +15,11 @@ internal sealed partial class Judge
 
     /// <summary>Checks a message to another node, or to another role of the same node.</summary>
     /// <param name="node">Index of the sender.</param>
-    /// <param name="incarnation">How often the sender has started.</param>
+    /// <param name="incarnation">The number of times that the sender has started.</param>
     /// <param name="tenure">Number of the sender's current leadership.</param>
     /// <param name="abroad">Whether the receiver is another node.</param>
     /// <param name="message">The message.</param>
-    /// <param name="now">True time, us.</param>
+    /// <param name="now">True time, in microseconds.</param>
     public void Sent(int node, int incarnation, long tenure, bool abroad, Message message, long now)
     {
         switch (message)

@@ -4,17 +4,17 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>A run broke a global invariant.</summary>
+/// <summary>The exception thrown when a run violates a global invariant.</summary>
 internal sealed class ViolationException(string invariant, string detail) : Exception($"{invariant}: {detail}")
 {
-    /// <summary>Name of the invariant, as in docs/simulator.md.</summary>
+    /// <summary>Gets the name of the invariant, as in docs/simulator.md.</summary>
     public string Invariant { get; } = invariant;
 }
 
 /// <summary>
-/// Sees all nodes and their disks, and derives from the disks alone what is chosen: a value is when a quorum of the
-/// slot's voters hold votes for it under one ballot. Checks against that everything that nodes send, write and apply.
-/// The checks are incremental, so they run at every event.
+/// Checks everything that nodes send, write and apply against the chosen log, which it derives solely from their disks.
+/// A value is chosen when a quorum of the slot's voters hold votes for it under one ballot. The checks are incremental
+/// and run on every event.
 /// </summary>
 internal sealed partial class Judge
 {
@@ -33,16 +33,18 @@ internal sealed partial class Judge
     /// <summary>Slots chosen so far.</summary>
     public int Chosen { get; private set; }
 
-    /// <summary>Highest slot whose effect some client has seen.</summary>
+    /// <summary>Gets the highest slot whose effect some client has seen.</summary>
     public long Witnessed { get; private set; }
 
-    /// <summary>Highest slot applied anywhere.</summary>
+    /// <summary>Gets the highest slot applied anywhere.</summary>
     public long AppliedAnywhere { get; private set; }
 
-    /// <summary>Whether a client sent a command; nodes may not invent any.</summary>
+    /// <summary>
+    /// Gets or sets the predicate that tests whether a client sent a command. Nodes must not fabricate commands.
+    /// </summary>
     public Func<ReadOnlyMemory<byte>, bool> Asked { get; set; } = _ => false;
 
-    /// <summary>The facts about a node.</summary>
+    /// <summary>Gets the facts about a node.</summary>
     public NodeFacts this[int node] => _nodes[node];
 
     // Durable records.
@@ -177,7 +179,7 @@ internal sealed partial class Judge
         );
     }
 
-    /// <summary>Notes that a node deleted a record, for which its base stands.</summary>
+    /// <summary>Records that a node deleted a journal record, which its log base must cover.</summary>
     public void Deleted(int node, JournalRecord record)
     {
         var facts = _nodes[node];
@@ -225,7 +227,8 @@ internal sealed partial class Judge
     }
 
     /// <summary>
-    /// Whether every chosen value stays safe, and on some disk, if a node loses its journal (or only its snapshots).
+    /// Returns whether every chosen value stays safe, and on some disk, if a node loses its journal (or only its
+    /// snapshots).
     /// </summary>
     public bool CouldLose(int node, bool journal, ulong gone)
     {
@@ -257,7 +260,7 @@ internal sealed partial class Judge
         return true;
     }
 
-    /// <summary>Whether these nodes together hold every chosen value on their disks.</summary>
+    /// <summary>Returns whether these nodes together hold every chosen value on their disks.</summary>
     public bool HoldAll(ulong nodes)
     {
         for (var slot = new Slot(1); slot.Number <= _slots.Count; slot = slot.Next)
@@ -273,7 +276,7 @@ internal sealed partial class Judge
     }
 
     /// <summary>
-    /// Notes that a node's journal is lost or damaged. The caller reports the records that are left through
+    /// Records that a node's journal is lost or damaged. The caller reports the records that are left through
     /// <see cref="Durable"/>.
     /// </summary>
     public void Lost(int node, bool wiped)

@@ -2,10 +2,10 @@ using PaxosStore.Simulator.Whole;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Mutants of the whole store: mistakes around the state machine.</summary>
+/// <summary>Mutants of the whole store: bugs around the state machine.</summary>
 internal sealed partial record Mutant
 {
-    /// <summary>Whether the mutant needs the world of the whole store.</summary>
+    /// <summary>Gets whether the mutant requires a whole-store run.</summary>
     public bool IsWhole => Defects.Whole != WholeDefect.None;
 
     private static Mutant[] OfWholeStore =>

@@ -2,11 +2,11 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>A mistake that another system made, repeated on purpose. The simulator must notice it.</summary>
+/// <summary>An injected bug, modelled on a bug in another system. The simulator must detect it.</summary>
 /// <param name="Name">Short name.</param>
-/// <param name="Row">Number of the known bug that it repeats; see <see cref="Seen"/>.</param>
-/// <param name="What">What is wrong, in a sentence.</param>
-/// <param name="Defects">The mistake.</param>
+/// <param name="Row">The number of the known bug that the mutant reproduces; see <see cref="Seen"/>.</param>
+/// <param name="What">A one-sentence description of the bug.</param>
+/// <param name="Defects">The injected bug.</param>
 internal sealed partial record Mutant(string Name, int Row, string What, Defects Defects)
 {
     public static IReadOnlyList<Mutant> All { get; } =
@@ -213,13 +213,13 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         .. OfWholeStore,
     ];
 
-    /// <summary>A seed for each mutant that catches it.</summary>
+    /// <summary>Gets a seed that detects each mutant, by mutant name.</summary>
     public static IReadOnlyDictionary<string, ulong> KnownSeeds { get; } =
         File.ReadLines(Path.Combine(AppContext.BaseDirectory, "Mutants.txt"))
             .Select(l => l.Split(' '))
             .ToDictionary(p => p[0], p => ulong.Parse(p[1], System.Globalization.CultureInfo.InvariantCulture));
 
-    /// <summary>The system that made the mistake, with its bug report.</summary>
+    /// <summary>Gets the system that had the bug, with its bug report.</summary>
     public string Seen =>
         Row switch
         {

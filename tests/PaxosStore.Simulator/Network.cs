@@ -10,7 +10,7 @@ internal sealed class Network(Plan plan, Counters counters)
     private readonly long[] _slow = [.. plan.Extras.Delays];
     private bool _calm;
 
-    /// <summary>The links that a fault cuts, as a bit mask: bit from × nodes + to.</summary>
+    /// <summary>Returns the links that a fault cuts, as a bit mask: bit from × nodes + to.</summary>
     public ulong Links(Fault fault, int node)
     {
         ulong mask = 0;
@@ -52,9 +52,7 @@ internal sealed class Network(Plan plan, Counters counters)
         }
     }
 
-    /// <summary>
-    /// Heals all links and ends random faults. Only links that are cut or slowed afterwards go wrong.
-    /// </summary>
+    /// <summary>Heals all links and stops random faults. Links can still be cut or slowed explicitly.</summary>
     public void Calm()
     {
         _calm = true;
@@ -64,7 +62,8 @@ internal sealed class Network(Plan plan, Counters counters)
     public void Slow(int node, long by) => _slow[node] += by;
 
     /// <summary>
-    /// Writes the delays (us) after which a message arrives, and returns how often it arrives: 0 to 2 times.
+    /// Writes the delays (in microseconds) after which a message arrives, and returns how often it arrives: 0 to 2
+    /// times.
     /// </summary>
     public int Route(int from, int to, Span<long> delays)
     {

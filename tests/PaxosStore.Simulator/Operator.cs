@@ -3,8 +3,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Changes the members of a run. It learns the members from some node, which may be behind, and sends each change to
-/// the leader that this node knows. It repeats the change until the log holds it, or gives up.
+/// Simulates an operator who changes the membership. Reads the membership from a possibly stale node and sends each
+/// change to that node's leader. Retries until the change is in the log, or gives up.
 /// </summary>
 internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes, Judge judge)
 {
@@ -16,8 +16,8 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private int _attempts;
     private bool _stopped;
 
-    // Two operators compete: the muted leader, and how often this class has looked for its successor; −1 before the
-    // first change.
+    // State for conflicting changes: the muted leader, and the number of polls for its successor (−1 before the first
+    // change).
     private SimNode? _muted;
     private int _looked;
 
@@ -53,7 +53,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         }
     }
 
-    /// <summary>Tries something else a little later after a refusal.</summary>
+    /// <summary>Handles a rejection, usually by scheduling a different change.</summary>
     public void OnMessage(Message message)
     {
         if (message is not ReconfigureRejected m || m.Number != _number)
@@ -162,8 +162,8 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     }
 
     /// <summary>
-    /// Requests a change from the muted leader, whose messages get lost. Once another node leads, requests a change of
-    /// the same predecessor there.
+    /// Requests a change from the muted leader. Once a new leader is elected, requests from it a conflicting change
+    /// based on the same configuration.
     /// </summary>
     private void GoOnWithRivalry(SimNode muted)
     {
@@ -239,7 +239,8 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private T Pick<T>(IReadOnlyList<T> choices) => choices[_random.Below(choices.Count)];
 
     /// <summary>
-    /// A node that has never been a member. An id never returns, not even if it left before its node started.
+    /// Returns a node that has never been a member. IDs are never reused, even if the member was removed before it
+    /// started.
     /// </summary>
     private NodeId? Spare(Configuration known)
     {

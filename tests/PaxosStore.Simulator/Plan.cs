@@ -4,8 +4,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Everything that determines a run, drawn from its seed: sizes, rates, faults. Equal seeds give equal plans. Times are
-/// microseconds.
+/// Everything that determines a run, generated from its seed: sizes, rates, faults. Equal seeds give equal plans. Times
+/// are microseconds.
 /// </summary>
 internal sealed record Plan
 {
@@ -31,24 +31,24 @@ internal sealed record Plan
     public required PaxosOptions Options { get; init; }
     public required List<Fault> Faults { get; init; }
 
-    /// <summary>Mask of the nodes that must make progress at the end: a quorum of voters, sometimes more.</summary>
+    /// <summary>
+    /// Gets the mask of the nodes that must make progress at the end: a quorum of voters, sometimes more.
+    /// </summary>
     public required int Core { get; init; }
 
     public required Frozen Rest { get; init; }
 
     public required Extras Extras { get; init; }
 
-    /// <summary>
-    /// The steps of the clients in the world of the whole store; null in the world of the protocol core.
-    /// </summary>
+    /// <summary>Gets the client steps of a whole-store run, or null in a protocol-only run.</summary>
     public List<Whole.Step>? Steps { get; init; }
 
-    /// <summary>Number of nodes at the beginning.</summary>
+    /// <summary>Gets the number of nodes at the beginning.</summary>
     public int FirstNodes => Voters + NonVoting;
 
     public int Nodes => FirstNodes + Extras.Spares;
 
-    /// <summary>Whether nodes may crash, so that acceptors forget what they had only in memory.</summary>
+    /// <summary>Gets whether nodes may crash, so that acceptors forget what they had only in memory.</summary>
     public bool HasCrashes =>
         Faults.Any(f =>
             f.Kind
@@ -127,7 +127,7 @@ internal sealed record Plan
     }
 
     /// <summary>
-    /// In a quarter of the runs a small backlog makes nodes drop messages while their disk is behind.
+    /// Picks the backlog limit. In a quarter of the runs it is small, so that nodes with a slow disk drop messages.
     /// </summary>
     private static int BacklogOf(ulong seed) =>
         Pick(
@@ -143,7 +143,8 @@ internal sealed record Plan
         );
 
     /// <summary>
-    /// The plan of a seed in the world of the whole store: leases need longer runs, snapshots of keys larger pieces.
+    /// Creates the whole-store plan for a seed. Runs are longer so that leases can expire, and snapshot pieces are
+    /// larger.
     /// </summary>
     public static Plan WholeFromSeed(ulong seed)
     {
@@ -177,7 +178,7 @@ internal sealed record Plan
             HeartbeatInterval = TimeSpan.FromMicroseconds(Heartbeat),
             ElectionTimeout = TimeSpan.FromMicroseconds(ElectionTimeout),
 
-            // Shorter than the default: here nodes do not wait before they look for a lost peer again.
+            // Shorter than the default, because simulated nodes have no reconnect delay.
             Listening = TimeSpan.FromMicroseconds(3 * Heartbeat),
             PipelineWindow = Pick(r, 1, 2, 4, 8, 64),
             EagerSlots = Pick(r, 1, 2, 2, 64),
@@ -212,7 +213,7 @@ internal sealed record Plan
         };
     }
 
-    /// <summary>The start of a seed's random stream for one purpose. Streams of a seed are independent.</summary>
+    /// <summary>Derives the seed of an independent random stream for one purpose.</summary>
     public static ulong Mix(ulong seed, ulong purpose) =>
         new SplitMix((seed * 0x9E3779B97F4A7C15) ^ (purpose * 0xD1B54A32D192ED03)).Next();
 

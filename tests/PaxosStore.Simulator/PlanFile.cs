@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator;
 
 /// <summary>A plan in a file, with its mutant: everything that a run depends on except the program.</summary>
 /// <param name="Plan">The plan.</param>
-/// <param name="Mutant">Name of the mutant; null for the product as it is.</param>
+/// <param name="Mutant">The name of the mutant, or null for the unmodified product.</param>
 /// <param name="Invariant">The invariant that failed when the file was written.</param>
 internal sealed record PlanFile(Plan Plan, string? Mutant, string? Invariant)
 {

@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Plans with faults in orders that random plans hardly ever meet. Seeds from <see cref="First"/> on draw them.
+/// Generates fault sequences that are unlikely to occur at random. Seeds from <see cref="First"/> upwards use them.
 /// </summary>
 internal static class RarePlans
 {
@@ -34,8 +34,8 @@ internal static class RarePlans
     }
 
     /// <summary>
-    /// Two founders forget which nodes they have met. Then a third one loses its disk, while a founder that remembers
-    /// it is isolated.
+    /// Makes two founding members lose their records of peer incarnations. A third then loses its disk, while a member
+    /// that still has its record is isolated.
     /// </summary>
     private static IEnumerable<Fault> OfForgottenAcquaintance(SplitMix r)
     {
@@ -60,9 +60,9 @@ internal static class RarePlans
     }
 
     /// <summary>
-    /// A leader sleeps while commands wait. Its successor reaches the others, but every value that it proposes gets
-    /// lost. The old leader wakes up and votes for its own proposal. Then the successor sleeps, and the next leader
-    /// adopts that vote.
+    /// Pauses a leader with pending commands. Its successor is elected, but all values that it proposes are dropped.
+    /// The old leader resumes and votes for its own proposal. The successor is then paused, and the next leader adopts
+    /// that vote.
     /// </summary>
     private static IEnumerable<Fault> OfStaleStamp(SplitMix r)
     {

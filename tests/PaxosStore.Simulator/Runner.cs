@@ -49,7 +49,9 @@ internal static class Runner
         }
     }
 
-    /// <summary>The outcome of the first failing seed among <paramref name="count"/>; null when none fails.</summary>
+    /// <summary>
+    /// Returns the outcome of the first failing seed among <paramref name="count"/>, or null when none fails.
+    /// </summary>
     public static Outcome? FirstFailure(Defects defects, ulong from, ulong count, bool whole = false)
     {
         for (var seed = from; seed < from + count; seed++)
@@ -64,7 +66,7 @@ internal static class Runner
     }
 
     /// <summary>
-    /// A report on a failed seed: its plan, the last lines of its trace, and the command that replays it.
+    /// Returns a report on a failed seed: its plan, the last lines of its trace, and the command that replays it.
     /// </summary>
     public static string Report(Outcome outcome, bool whole = false, int lines = 60)
     {

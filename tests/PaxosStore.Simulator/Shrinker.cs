@@ -1,8 +1,8 @@
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Shortens a failing plan. It leaves out faults and clients' steps as long as the same invariant fails (delta
-/// debugging; Zeller and Hildebrandt 2002), then calms the network and simplifies other settings.
+/// Minimizes a failing plan. Removes faults and client steps while the same invariant still fails (delta debugging;
+/// Zeller and Hildebrandt 2002), then disables network faults and simplifies other settings.
 /// </summary>
 internal sealed class Shrinker
 {
@@ -12,7 +12,7 @@ internal sealed class Shrinker
 
     /// <param name="plan">A plan that fails.</param>
     /// <param name="invariantOf">Runs a plan and returns the invariant that fails, or null.</param>
-    /// <param name="mostRuns">Number of runs after which it settles for the shortest plan so far.</param>
+    /// <param name="mostRuns">The maximum number of runs.</param>
     public Shrinker(Plan plan, Func<Plan, string?> invariantOf, int mostRuns = 5_000)
     {
         _invariantOf = invariantOf;
@@ -25,7 +25,7 @@ internal sealed class Shrinker
 
     public int Runs { get; private set; } = 1;
 
-    /// <summary>The shortest plan found that fails in the same way.</summary>
+    /// <summary>Returns the shortest plan found that fails in the same way.</summary>
     public Plan Shrink()
     {
         Plan before;
@@ -42,7 +42,7 @@ internal sealed class Shrinker
         return Shortest;
     }
 
-    /// <summary>Leaves out smaller and smaller parts of a list.</summary>
+    /// <summary>Removes progressively smaller chunks of a list.</summary>
     private void Reduce<T>(Func<Plan, List<T>> list, Func<Plan, List<T>, Plan> with)
     {
         for (var parts = 1; list(Shortest).Count > 0; parts = Math.Min(parts * 2, list(Shortest).Count))

@@ -9,14 +9,16 @@ namespace PaxosStore.Simulator;
 /// <summary>
 /// A node's identity, on disk beside the journal. It changes when the journal turns out to be damaged.
 /// </summary>
-/// <param name="Incarnation">Drawn when the journal was made.</param>
+/// <param name="Incarnation">The ID generated when the journal was created.</param>
 /// <param name="Forgetful">Whether the journal has lost records.</param>
 /// <param name="Start">The base of the log, unless the journal has another one.</param>
-/// <param name="JoinedAt">Version of the configuration with which the node joined; null for a founder.</param>
+/// <param name="JoinedAt">
+/// Version of the configuration with which the node joined, or null for a founding member.
+/// </param>
 internal sealed record Identity(ulong Incarnation, bool Forgetful, LogBase Start, long? JoinedAt);
 
 /// <summary>
-/// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> carries out the work that its replica
+/// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> executes the work that its replica
 /// returns.
 /// </summary>
 internal sealed class SimNode
@@ -49,41 +51,44 @@ internal sealed class SimNode
 
     public NodeId Id { get; }
 
-    /// <summary>Null until the node first starts.</summary>
+    /// <summary>Gets or sets the node's identity, or null before its first start.</summary>
     public Identity? Identity { get; set; }
 
     public bool Up { get; private set; }
 
     public bool Paused { get; set; }
 
-    /// <summary>Why the node has stopped for good.</summary>
+    /// <summary>Gets or sets the reason why the node stopped permanently.</summary>
     public StopReason Gone { get; set; }
 
-    /// <summary>Whether the node never starts again.</summary>
+    /// <summary>Gets or sets whether the node never starts again.</summary>
     public bool Retired { get; set; }
 
-    /// <summary>Whether the node has ever lost its journal.</summary>
+    /// <summary>Gets or sets whether the node has ever lost its journal.</summary>
     public bool Wiped { get; set; }
 
-    /// <summary>How often the node has started.</summary>
+    /// <summary>Gets the number of times that the node has started.</summary>
     public int Incarnation { get; private set; }
 
-    /// <summary>Number of effects that the node still carries out before it dies; negative = it does not die.</summary>
+    /// <summary>
+    /// Gets or sets the number of effects that the node executes before it crashes. Negative if no crash is scheduled.
+    /// </summary>
     public int DiesAfter { get; set; } = -1;
 
     public long DownFor { get; set; }
 
     /// <summary>
-    /// Number of effects between sending a change of members and death; negative = the node does not die over it.
+    /// Gets or sets the number of effects between sending a membership change and crashing. Negative if no such crash
+    /// is scheduled.
     /// </summary>
     public int DiesOverChange { get; set; } = -1;
 
-    /// <summary>Whether the judge has checked its admission.</summary>
+    /// <summary>Gets or sets whether the judge has checked the node's admission.</summary>
     public bool AdmissionNoted { get; set; }
 
     public SimulatedJournal Journal { get; }
 
-    /// <summary>Records of the write under way.</summary>
+    /// <summary>Gets or sets the records of the write in progress.</summary>
     public ImmutableArray<JournalRecord> UnderWay { get; set; } = [];
 
     public SnapshotStore Snapshots { get; }
@@ -98,13 +103,15 @@ internal sealed class SimNode
 
     public INodeState State { get; }
 
-    /// <summary>Version of the newest configuration that its learner knows from elsewhere than the log.</summary>
+    /// <summary>
+    /// Gets or sets the version of the newest configuration that the learner received outside the log.
+    /// </summary>
     public long Told { get; set; }
 
-    /// <summary>The snapshot being written, if any.</summary>
+    /// <summary>Gets or sets the snapshot being written, if any.</summary>
     public (LogBase Base, Func<byte[]> Data)? Writing { get; set; }
 
-    /// <summary>The snapshot being received, if any.</summary>
+    /// <summary>Gets or sets the snapshot being received, if any.</summary>
     public Intake? Intake { get; set; }
 
     /// <summary>Slots applied since the last snapshot.</summary>
@@ -113,18 +120,18 @@ internal sealed class SimNode
     /// <summary>Events that arrived while the node was paused.</summary>
     public Queue<Event> Held { get; } = new();
 
-    /// <summary>Number of its current leadership, for the judge.</summary>
+    /// <summary>Gets or sets the sequence number of the node's current leadership, used by the judge.</summary>
     public long Tenure { get; set; }
 
     public bool WasLeading { get; set; }
 
-    /// <summary>Until when its disk is slow.</summary>
+    /// <summary>Gets or sets the time until which the node's disk is slow.</summary>
     public long DiskSlowUntil { get; set; }
 
     /// <summary>Wall clock minus true time, ms.</summary>
     public long WallOffset { get; set; }
 
-    /// <summary>Latest arrival for each pair of roles, because messages within a node stay in order.</summary>
+    /// <summary>Gets the latest arrival for each pair of roles, because messages within a node stay in order.</summary>
     public long[] LocalArrival { get; } = new long[16];
 
     /// <summary>Starts a new process from the node's disk.</summary>
@@ -158,7 +165,7 @@ internal sealed class SimNode
             start = start with { IsForgetful = false };
         }
 
-        // The run begins after its founders have listened for an existing cluster.
+        // Founding members skip the wait for an existing cluster, unless their disk was wiped.
         Replica = new Replica(
             start,
             Wiped ? _plan.Options : _plan.Options with { Listening = TimeSpan.Zero },
@@ -173,7 +180,7 @@ internal sealed class SimNode
         AdmissionNoted = Acceptor.Admitted;
     }
 
-    /// <summary>Asks the product how to start. The simulated journal always belongs to this node.</summary>
+    /// <summary>Runs the production startup decision. The simulated journal always belongs to this node.</summary>
     public StartOutcome Decide(JournalContents journal, LogBase? snapshot)
     {
         var identity = Identity!;

@@ -17,11 +17,11 @@ internal sealed class SimulatedDisk : ISegmentDisk
     private readonly List<(string Name, SimulatedFile File)> _deleted = [];
     private readonly List<string> _named = [];
 
-    /// <summary>All files and their content; callers may damage it.</summary>
+    /// <summary>Gets all files and their content; callers may damage it.</summary>
     public IEnumerable<(string Name, byte[] Content)> Contents =>
         _files.OrderBy(f => f.Key, StringComparer.Ordinal).Select(f => (f.Key, f.Value.Now));
 
-    /// <summary>Whether flushes fail.</summary>
+    /// <summary>Gets or sets whether flushes fail.</summary>
     public bool FailsToFlush { get; set; }
 
     /// <summary>For mutants: flushes do nothing.</summary>
@@ -60,8 +60,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
     }
 
     /// <summary>
-    /// Cuts the power: each unflushed sector survives, vanishes or turns into rubbish, and the last deletions may be
-    /// undone.
+    /// Simulates a power failure. Each unflushed sector is kept, lost or corrupted, and recent deletions may be undone.
     /// </summary>
     public void LosePower(SplitMix random)
     {

@@ -26,10 +26,10 @@ internal sealed class SimulatedJournal
         Replace([]);
     }
 
-    /// <summary>The writes that a start finds, oldest first.</summary>
+    /// <summary>Gets the writes that recovery would read, oldest first.</summary>
     public IReadOnlyList<JournalWrite> Writes => _writes;
 
-    /// <summary>What the identity file knows of the journal. It changes before each deletion.</summary>
+    /// <summary>Gets the journal extent recorded in the identity file. It is updated before each deletion.</summary>
     public JournalExtent Extent { get; private set; }
 
     /// <summary>Whether the next write fails.</summary>
@@ -67,7 +67,7 @@ internal sealed class SimulatedJournal
     }
 
     /// <summary>
-    /// Ends the process or cuts the power, perhaps in the middle of a write. Returns the records that became durable
+    /// Ends the process or cuts the power, possibly in the middle of a write. Returns the records that became durable
     /// without the process knowing.
     /// </summary>
     public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> underWay, SplitMix random)
@@ -117,7 +117,7 @@ internal sealed class SimulatedJournal
         }
     }
 
-    /// <summary>Flips a bit. Returns true if the journal notices and can't be opened any more.</summary>
+    /// <summary>Flips a bit. Returns true if the journal detects the corruption and fails to open.</summary>
     public bool Damage(SplitMix random)
     {
         var files = _disk.Contents.ToArray();
@@ -150,7 +150,7 @@ internal sealed class SimulatedJournal
         }
     }
 
-    /// <summary>The readable records of a damaged journal.</summary>
+    /// <summary>Returns the readable records of a damaged journal.</summary>
     public IEnumerable<JournalRecord> Salvage() =>
         SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
 
@@ -169,7 +169,7 @@ internal sealed class SimulatedJournal
         }
         catch (IOException)
         {
-            // The process dies before it learns of the failure.
+            // The process crashes before it learns of the failure.
         }
     }
 
@@ -196,7 +196,7 @@ internal sealed class SimulatedJournal
         _written[BitConverter.ToInt32(bytes.Span)];
 }
 
-/// <summary>Deliberate mistakes in the journal.</summary>
+/// <summary>Injected bugs in the journal.</summary>
 internal enum JournalDefect
 {
     None,
@@ -204,7 +204,7 @@ internal enum JournalDefect
     /// <summary>A write counts as durable before it is flushed.</summary>
     NeverFlushes,
 
-    /// <summary>A start treats a record as durable that is only in the system's memory.</summary>
+    /// <summary>Recovery treats a record that is only in the page cache as durable.</summary>
     TrustsMemory,
 
     /// <summary>The names of new files are not flushed.</summary>
@@ -213,12 +213,12 @@ internal enum JournalDefect
     /// <summary>The journal deletes files that it still needs.</summary>
     DeletesTooMuch,
 
-    /// <summary>A start uses the remains of a torn write.</summary>
+    /// <summary>Recovery uses the remains of a torn write.</summary>
     SkipsTornRecord,
 
-    /// <summary>A start treats damage as the end of the journal.</summary>
+    /// <summary>Recovery treats corruption as the end of the journal.</summary>
     EndsAtDamage,
 
-    /// <summary>A start skips the last write.</summary>
+    /// <summary>Recovery skips the last write.</summary>
     LeavesOutLast,
 }

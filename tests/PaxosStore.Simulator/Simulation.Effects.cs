@@ -4,7 +4,7 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Carries out the work that a replica returns, one part at a time, so that the node can die between any two.
+/// Executes the work that a replica returns, one part at a time, so that the node can crash between any two.
 /// </summary>
 internal sealed partial class Simulation
 {
@@ -213,8 +213,8 @@ internal sealed partial class Simulation
         Span<long> delays = stackalloc long[2];
         var copies = _network.Route(from, to, delays);
 
-        // The product's transport never duplicates a message. The protocol core does not rely on that, but the client
-        // side does.
+        // The product's transport never duplicates a message. The protocol core does not rely on that, but the facade
+        // does.
         if (_plan.Steps is not null && message is Propose)
         {
             copies = Math.Min(copies, 1);
@@ -226,19 +226,19 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Sends from the client side of a node to the leader's proposer.</summary>
+    /// <summary>Sends from the facade of a node to the leader's proposer.</summary>
     public void SendFromClient(SimNode node, NodeId leader, Message message) =>
         Send(node, Role.Client, new Outgoing(leader, Role.Proposer, message));
 
-    /// <summary>Hands a message to a node's own proposer at once.</summary>
+    /// <summary>Hands a message to a node's own proposer immediately.</summary>
     public void ProposeHere(SimNode node, Message message) =>
         Perform(node, Role.Proposer, node.Replica.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
 
-    /// <summary>Sends from the client side of one node to that of another.</summary>
+    /// <summary>Sends from the facade of one node to that of another.</summary>
     public void SendToClients(SimNode node, NodeId to, Message message) =>
         Send(node, Role.Client, new Outgoing(to, Role.Client, message));
 
-    // The end of a process.
+    // Crashes.
 
     private static void DieSoon(SimNode node)
     {

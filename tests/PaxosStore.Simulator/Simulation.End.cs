@@ -4,8 +4,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// The end of a run: faults stop, a core is repaired, and all other nodes stay broken. The core holds a quorum of every
-/// configuration that may govern, so it must make progress.
+/// The liveness phase of a run. Faults stop and a subset of the nodes, the core, is healed; the other nodes stay
+/// faulty. The core contains a quorum of every configuration that may take effect, so it must make progress.
 /// </summary>
 internal sealed partial class Simulation
 {
@@ -18,7 +18,7 @@ internal sealed partial class Simulation
         _nodes[node].Retired
         || (_healed && (_nodes[node].Gone != StopReason.None || (!InCore(node) && _plan.Rest == Frozen.Dead)));
 
-    /// <summary>The node for the client that must succeed: a member in the core.</summary>
+    /// <summary>Returns the core member that receives the final write and read.</summary>
     public int ProbeHome()
     {
         var homes = _nodes.Where(n => InCore(n.Index) && n.Up && _judge.Newest.Find(n.Id) is not null).ToArray();
@@ -57,9 +57,8 @@ internal sealed partial class Simulation
     // The core.
 
     /// <summary>
-    /// Draws the core: enough voters for every configuration that governs or may come to govern, and all candidates.
-    /// Together they hold every chosen value, and each knows another one. If no draw finds such a set, the core is
-    /// every node that can still run.
+    /// Selects a random core: a quorum of every current or pending configuration, plus all candidates. Together they
+    /// hold every chosen value, and each knows another core node. Falls back to all nodes that can still run.
     /// </summary>
     private ulong FindCore()
     {
@@ -118,8 +117,8 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Adds the configurations in which a candidate that has just lost its journal is promoted all the same. It can't
-    /// vote there, so the others must be a quorum.
+    /// Adds the configurations that promote a candidate even though it has just lost its journal. That node cannot
+    /// vote, so the others must form a quorum.
     /// </summary>
     private IEnumerable<Configuration> WithPromotions(Configuration configuration, ulong sound)
     {
@@ -134,11 +133,11 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Whether a node has lost its journal, started again or not.</summary>
+    /// <summary>Returns whether a node has lost its journal, even if it has not restarted yet.</summary>
     private static bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { Forgetful: true };
 
     /// <summary>
-    /// Whether a voter in the core knows enough of the log to lead with the promises of the core alone.
+    /// Returns whether a voter in the core knows enough of the log to lead with the promises of the core alone.
     /// </summary>
     private bool CanLead(ulong core) =>
         _nodes.Any(n =>
@@ -203,13 +202,12 @@ internal sealed partial class Simulation
         }
     }
 
-    // The demands.
+    // Liveness checks.
 
     /// <summary>
-    /// Demands that the core complete a new write and a read after it within 20 election time-outs. Where a slow node
-    /// may lead it has 60, because each answer takes most of a time-out. Then the newest configuration must govern,
-    /// every candidate must have its vote, and the whole core must apply the same log. The core gets more time as long
-    /// as its nodes are still catching up.
+    /// Checks that the core completes a write and then a read within 20 election timeouts, or 60 if a slow node may be
+    /// the leader. Then the newest configuration must be in effect, all candidates must be promoted, and all core nodes
+    /// must apply the same log. The deadline is extended while nodes are catching up.
     /// </summary>
     private void DemandProgress()
     {
@@ -258,8 +256,8 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Runs for up to five stretches (us), as long as the nodes apply entries in each. A slow network may deliver
-    /// entries one by one.
+    /// Runs for up to five intervals (in microseconds), as long as the nodes apply entries in each. A slow network may
+    /// deliver entries one by one.
     /// </summary>
     private void RunWhileMoving(long stretch, Func<bool> isDone)
     {
@@ -276,7 +274,7 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Runs as long as the core lacks fewer entries after each stretch (us) than before it.</summary>
+    /// <summary>Runs as long as the core's lag shrinks in each interval (in microseconds).</summary>
     private void RunWhileLevelling(long stretch, long goal)
     {
         for (var before = long.MaxValue; !CoreApplied(goal) && Missing(goal) < before; )
@@ -294,10 +292,10 @@ internal sealed partial class Simulation
     private long Applied() => _nodes.Where(n => n.Up).Sum(n => n.State.Applied);
 
     /// <summary>
-    /// Whether the faults went beyond what a cluster can survive. Planned faults leave a quorum whole, but do not
-    /// foresee promotions: voters may lose their journals just as they get their votes, and the rest is no quorum. Or a
-    /// change replaced nearly all voters at once, which the product never does, and every node that votes before and
-    /// after it is gone or has lost its journal.
+    /// Returns whether the faults exceeded what a cluster can tolerate. Planned faults preserve a quorum, with two
+    /// exceptions. Nodes may lose their journals just as they are promoted. Or one change may replace nearly all
+    /// voters, which the product never does, and every voter common to both configurations is gone or has lost its
+    /// journal.
     /// </summary>
     private bool QuorumIsLost()
     {
@@ -328,7 +326,8 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Whether a node has noticed the loss of its journal, or is outside the core, where no message may tell it.
+    /// Returns whether a node has detected the loss of its journal, or lost it outside the core, where it may never
+    /// find out.
     /// </summary>
     private bool HasLostItsJournal(SimNode node) =>
         node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_judge[node.Index].Admitted);
@@ -338,8 +337,8 @@ internal sealed partial class Simulation
         || HasLostWhatItCut(node);
 
     /// <summary>
-    /// Whether a node can't say how it voted: its snapshots are damaged, its log is truncated there, and no other node
-    /// knows all those slots to be chosen.
+    /// Returns whether a node can no longer report its votes: it truncated its log, its snapshots are damaged, and no
+    /// other node knows that all the truncated slots are chosen.
     /// </summary>
     private bool HasLostWhatItCut(SimNode node) =>
         _judge[node.Index].Hollow
@@ -381,8 +380,8 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Whether no candidate is left. A forgetful one does not count, because it needs all others to vouch for it, and
-    /// some may be gone.
+    /// Returns whether all candidates are promoted. Ignores candidates that lost journal records: they need
+    /// confirmation from all other members, some of which may be gone.
     /// </summary>
     private bool NoCandidates() =>
         _judge.Newest.Members.All(m =>
@@ -390,7 +389,7 @@ internal sealed partial class Simulation
         );
 
     /// <summary>
-    /// A connected node that still runs although it is no member and could know that; null when there is none.
+    /// Returns a connected node that is still running although it could have learned of its removal, or null.
     /// </summary>
     private SimNode? StrayNode() =>
         _nodes.FirstOrDefault(n => n.Up && (InCore(n.Index) || _plan.Rest == Frozen.Slow) && IsStray(n));

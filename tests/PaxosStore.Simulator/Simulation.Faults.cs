@@ -82,7 +82,7 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Loses everything that a node sends, for a time (us).</summary>
+    /// <summary>Drops all messages from a node for the given time (in microseconds).</summary>
     public void Mute(SimNode node, long time)
     {
         _trace.Note(_now, node.Index, "is muted");
@@ -92,7 +92,7 @@ internal sealed partial class Simulation
         After(time, new Event(EventKind.Heal, node.Index, 0, 0, 0, (long)links, null));
     }
 
-    /// <summary>The node that leads under the highest ballot, −1 when none does.</summary>
+    /// <summary>Returns the node that leads under the highest ballot, −1 when none does.</summary>
     public int LeaderIndex()
     {
         var best = -1;

@@ -3,13 +3,13 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Founds, starts, joins and stops nodes.</summary>
+/// <summary>Bootstraps, starts, joins and stops nodes.</summary>
 internal sealed partial class Simulation
 {
     private readonly HashSet<int> _expected = [];
     private ulong _incarnations;
 
-    /// <summary>Starts a founder, with an empty journal or as if it had been admitted long ago.</summary>
+    /// <summary>Starts a founding member, with an empty journal or as if it had been admitted long ago.</summary>
     private void Found(SimNode node)
     {
         node.Identity = new Identity(++_incarnations, false, LogBase.Initial(_first), null);
@@ -24,8 +24,8 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// The nodes that this one vouched for, as its journal would name them. The incarnations of the founders are known
-    /// beforehand.
+    /// Returns the journal records of the peers that this node vouched for. The incarnations of the founding members
+    /// are known in advance.
     /// </summary>
     private IEnumerable<MetRecord> Acquaintances(SimNode node)
     {
@@ -128,7 +128,7 @@ internal sealed partial class Simulation
 
     // Joining.
 
-    /// <summary>Starts, sooner or later, the nodes that a configuration names and that have never run.</summary>
+    /// <summary>Schedules the first start of each new node in a configuration.</summary>
     private void ExpectJoiners(Configuration configuration)
     {
         foreach (var id in configuration.Nodes)
@@ -144,8 +144,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Starts a new node with the configurations that a member tells it, or tries again later if no member knows the
-    /// node yet.
+    /// Starts a new node with the configurations received from a member. Retries later if no member knows the node yet.
     /// </summary>
     private void Join(SimNode node)
     {

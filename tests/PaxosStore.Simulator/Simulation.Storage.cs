@@ -84,7 +84,7 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Deletes old writes, or fails to: the next deletion makes up for it.</summary>
+    /// <summary>Deletes old writes, or randomly skips the deletion. The next deletion then removes them.</summary>
     private void DeleteWrites(SimNode node, long through)
     {
         if (_storage.Below(2) == 0)
@@ -190,9 +190,9 @@ internal sealed partial class Simulation
         Perform(node, Role.Learner, node.Replica.Install(whole.Base, node.Elapsed(_now)));
     }
 
-    // Storage faults, never more than the cluster must survive.
+    // Storage faults, limited to what the cluster must tolerate.
 
-    /// <summary>Whether the cluster must survive the loss of this node's disk.</summary>
+    /// <summary>Returns whether the cluster must survive the loss of this node's disk.</summary>
     private bool CanSpare(SimNode node, bool journal)
     {
         if (node.Identity is null || node.Gone != StopReason.None || node.Wiped)
@@ -239,7 +239,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        // Nodes that never met this one can't tell a former voter without its disk from a new member.
+        // Nodes with no record of this node cannot distinguish a wiped former voter from a new member.
         var mayBeTakenForNew = _judge
             .Pending.Append(_judge.Newest)
             .Any(c => c.Find(node.Id) is { Kind: not MemberKind.Voter });
@@ -269,7 +269,7 @@ internal sealed partial class Simulation
         _judge.CheckDisks();
     }
 
-    /// <summary>Damages a journal, and carries out what the start-up decides about it.</summary>
+    /// <summary>Damages a journal, then executes the resulting startup decision.</summary>
     private void DamageJournal(SimNode node)
     {
         var before = node.Journal.Writes.SelectMany(w => w.Records).ToImmutableArray();
@@ -332,7 +332,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>
-    /// Gives a node empty disks under its old id. It starts with its old flags, or asks the other members.
+    /// Gives a node empty disks under its old ID. It starts with its old flags, or asks the other members.
     /// </summary>
     private void Wipe(SimNode node, int arg)
     {
@@ -344,7 +344,7 @@ internal sealed partial class Simulation
         var asks = node.Identity.JoinedAt > 0 || _plan.Voters == 1 || arg % 2 == 0;
         var told = asks ? AskToJoin(node) : null;
 
-        // A lone founder, or a node that joined later, stays down when no member answers it.
+        // A single founding member, or a node that joined later, stays down when no member answers it.
         if (asks && told is null && (joinedAt > 0 || _plan.Voters == 1))
         {
             node.Gone = StopReason.JournalLost;

@@ -88,7 +88,9 @@ internal sealed partial class Simulation
 
     public void After(long delay, in Event e) => At(_now + delay, e);
 
-    /// <summary>Runs until a condition holds, but at most for a time (us); returns whether it holds.</summary>
+    /// <summary>
+    /// Runs until a condition holds, but at most for a time (in microseconds); returns whether it holds.
+    /// </summary>
     public bool RunFor(long time, Func<bool> done)
     {
         if (!done())
@@ -260,7 +262,7 @@ internal sealed partial class Simulation
 
     private static bool IsStill(SimNode node, in Event e) => node.Up && node.Incarnation == e.Incarnation;
 
-    /// <summary>Whether a node still leads under a ballot, and so may still count its votes.</summary>
+    /// <summary>Returns whether a node still leads under a ballot, and so may still count its votes.</summary>
     private bool Leads(Ballot ballot)
     {
         var node = Node(ballot.Node);

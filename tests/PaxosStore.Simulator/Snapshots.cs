@@ -9,7 +9,9 @@ internal sealed class Snapshot(LogBase logBase, byte[] data, ulong digest)
 
     public byte[] Data { get; private set; } = data;
 
-    /// <summary>Digest of the data as it was written. Damaged <see cref="Data"/> has another one.</summary>
+    /// <summary>
+    /// Gets the digest of the data as written. It no longer matches if <see cref="Data"/> is damaged.
+    /// </summary>
     public ulong Digest { get; } = digest;
 
     public Slot Slot => Base.Through;
@@ -48,14 +50,14 @@ internal sealed class SnapshotStore(bool keepsOldest)
     private readonly List<Snapshot> _all = [];
     private readonly List<Snapshot> _written = [];
 
-    /// <summary>Newest first.</summary>
+    /// <summary>Gets the newest first.</summary>
     public IReadOnlyList<Snapshot> All => _all;
 
     public Snapshot? Newest => _all.Count > 0 ? _all[0] : null;
 
     /// <summary>
-    /// The snapshot below which the node may truncate the log; null while there is only one. A mutant takes the second
-    /// newest that it wrote, kept or not.
+    /// Gets the snapshot below which the node may truncate the log, or null while there is only one. A mutant takes the
+    /// second newest that it wrote, kept or not.
     /// </summary>
     public Snapshot? Older =>
         keepsOldest && _written.Count >= Generations ? _written[^Generations]
@@ -79,7 +81,9 @@ internal sealed class SnapshotStore(bool keepsOldest)
         }
     }
 
-    /// <summary>The newest undamaged snapshot. Deletes damaged ones, unless a mutant does not check them.</summary>
+    /// <summary>
+    /// Returns the newest undamaged snapshot. Deletes damaged ones, unless a mutant does not check them.
+    /// </summary>
     public Snapshot? Load(bool unchecked_)
     {
         if (!unchecked_)

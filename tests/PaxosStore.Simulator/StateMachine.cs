@@ -4,8 +4,8 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// The toy state machine of the core's world: the last request of each client with its slot, and a hash chain over all
-/// applied values.
+/// A minimal state machine for protocol-only runs. Stores each client's last request with its slot, and a hash chain
+/// over all applied values.
 /// </summary>
 internal sealed class StateMachine(int clients, int snapshotEvery, Defects defects) : INodeState
 {
@@ -13,10 +13,10 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
 
     private readonly (int Request, long Slot)[] _sessions = new (int, long)[clients];
 
-    /// <summary>Highest slot applied.</summary>
+    /// <summary>Gets the highest slot applied.</summary>
     public long Applied { get; private set; }
 
-    /// <summary>A hash chain over all applied slots and values.</summary>
+    /// <summary>Gets a hash chain over all applied slots and values.</summary>
     public ulong Chain { get; private set; }
 
     /// <summary>A hash of the whole state.</summary>
@@ -72,7 +72,7 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         }
     }
 
-    /// <summary>Applies one command; returns false when it is a repeat.</summary>
+    /// <summary>Applies one command. Returns false for a duplicate.</summary>
     private bool Apply(Command command)
     {
         Chain = Hash(Chain, command.Word);
@@ -86,7 +86,7 @@ internal sealed class StateMachine(int clients, int snapshotEvery, Defects defec
         return true;
     }
 
-    /// <summary>The client's last request, and the slot in which it took effect.</summary>
+    /// <summary>Returns the client's last request, and the slot in which it took effect.</summary>
     public (int Request, long Slot) Session(int client) => _sessions[client];
 
     public Func<byte[]> Save()

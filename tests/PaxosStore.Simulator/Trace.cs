@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator;
 /// <summary>Records a run as a hash and, on request, as lines of text.</summary>
 internal sealed class Trace(Action<string>? line = null)
 {
-    /// <summary>A hash over the events of the run; equal runs have equal hashes.</summary>
+    /// <summary>Gets a hash over the events of the run; equal runs have equal hashes.</summary>
     public ulong Hash { get; private set; } = 14695981039346656037;
 
     public void Delivered(long now, Event e, Message message)
@@ -111,7 +111,7 @@ internal sealed class Trace(Action<string>? line = null)
         };
 }
 
-/// <summary>Text of a trace line. It costs nothing when nobody reads the trace.</summary>
+/// <summary>Builds a trace line only if text tracing is enabled.</summary>
 [System.Runtime.CompilerServices.InterpolatedStringHandler]
 internal readonly ref struct TraceText
 {

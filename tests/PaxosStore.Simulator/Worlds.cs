@@ -5,13 +5,15 @@ namespace PaxosStore.Simulator;
 /// <summary>The replicated state of one node: a function of the log.</summary>
 internal interface INodeState
 {
-    /// <summary>Highest slot applied.</summary>
+    /// <summary>Gets the highest slot applied.</summary>
     long Applied { get; }
 
-    /// <summary>A hash of the applied log, equal on all nodes that have applied the same log. Cheap to read.</summary>
+    /// <summary>
+    /// Gets a hash of the applied log, equal on all nodes that have applied the same log. Cheap to read.
+    /// </summary>
     ulong Chain { get; }
 
-    /// <summary>A hash of the whole state.</summary>
+    /// <summary>Gets a hash of the whole state.</summary>
     ulong Digest { get; }
 
     /// <summary>Resets the state for a new process, which has applied nothing.</summary>
@@ -20,14 +22,14 @@ internal interface INodeState
     /// <summary>Applies the next slot, and reports every request that takes effect to the judge.</summary>
     void Apply(ChosenValue chosen, Judge judge);
 
-    /// <summary>Whether a snapshot is due after so many slots since the last one.</summary>
+    /// <summary>Returns whether a snapshot is due, given the number of slots since the last one.</summary>
     bool WantsSnapshot(int slots);
 
-    /// <summary>A peer fetches a snapshot, which may put off the next one.</summary>
+    /// <summary>Called when a peer fetches a snapshot, which may postpone the next snapshot.</summary>
     void Serving(SnapshotRequest request) { }
 
     /// <summary>
-    /// Begins a snapshot of the current state. The returned function gives its bytes, perhaps much later.
+    /// Begins a snapshot of the current state. The returned function gives its bytes, possibly much later.
     /// </summary>
     Func<byte[]> Save();
 
@@ -41,26 +43,24 @@ internal interface INodeState
     INodeState Read(byte[] saved);
 }
 
-/// <summary>The clients of a run, and their demands on the store.</summary>
+/// <summary>The clients of a run, and the checks on their results.</summary>
 internal interface IWorkload
 {
-    /// <summary>Whether the write and the read that end the run are done.</summary>
+    /// <summary>Gets whether the write and the read that end the run are done.</summary>
     bool ProbeDone { get; }
 
     void Begin();
 
-    /// <summary>
-    /// Begins the last write, and a read after it, at a node. Clients begin nothing else from then on.
-    /// </summary>
+    /// <summary>Starts the final write and read on a node. Clients send no new requests afterwards.</summary>
     void BeginProbe(int home);
 
-    /// <summary>Whether a client sent these bytes.</summary>
+    /// <summary>Returns whether a client sent these bytes.</summary>
     bool Asked(ReadOnlyMemory<byte> command);
 
     /// <summary>Runs a client's turn.</summary>
     void Turn(int index, long turn);
 
-    /// <summary>Called with each message for the client side of a node.</summary>
+    /// <summary>Called with each message for the facade of a node.</summary>
     void OnMessage(SimNode node, NodeId from, Message message);
 
     /// <summary>Called when a node has started with the state of its snapshot.</summary>
@@ -84,6 +84,6 @@ internal interface IWorkload
     /// <summary>Called when a node has installed a snapshot.</summary>
     void OnInstalled(SimNode node);
 
-    /// <summary>Checks the final demands, once the whole core has applied the same log.</summary>
+    /// <summary>Runs the final checks, once all core nodes have applied the same log.</summary>
     void Settle();
 }

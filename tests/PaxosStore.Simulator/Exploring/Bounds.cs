@@ -2,52 +2,54 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator.Exploring;
 
-/// <summary>The limits of an exploration. Within them it leaves nothing out.</summary>
+/// <summary>The bounds within which an exploration is exhaustive.</summary>
 internal sealed record Bounds
 {
-    /// <summary>Number of voters, n1 … nN.</summary>
+    /// <summary>Gets the number of voters, n1 … nN.</summary>
     public int Nodes { get; init; } = 3;
 
-    /// <summary>Number of slots; proposals for later ones get lost.</summary>
+    /// <summary>Gets the number of slots; proposals for later ones are dropped.</summary>
     public int Slots { get; init; } = 2;
 
-    /// <summary>Attempts to lead by all nodes together.</summary>
+    /// <summary>Gets the maximum number of ballots, across all nodes.</summary>
     public int Ballots { get; init; } = 2;
 
     /// <summary>
-    /// Number of nodes, from n1 on, that may try to lead. Ids only order ballots of the same round, so two candidates
-    /// cover all cases with two ballots.
+    /// Gets the number of nodes, from n1 on, that may try to lead. IDs only order ballots of the same round, so two
+    /// candidates cover all cases with two ballots.
     /// </summary>
     public int Candidates { get; init; } = 2;
 
-    /// <summary>Number of clients' commands. Each leader also proposes an opening no-op.</summary>
+    /// <summary>Gets the number of clients' commands. Each leader also proposes an opening no-op.</summary>
     public int Commands { get; init; } = 1;
 
-    /// <summary>Crashes of all nodes together, each with a restart from the durable records.</summary>
+    /// <summary>
+    /// Gets the maximum number of crashes, across all nodes. A crashed node restarts from its durable records.
+    /// </summary>
     public int Crashes { get; init; } = 1;
 
-    /// <summary>Number of times that a learner's time-out makes it ask a peer, for all nodes together.</summary>
+    /// <summary>Gets the maximum number of learner timeouts that trigger a fetch, across all nodes.</summary>
     public int Fetches { get; init; } = 1;
 
-    /// <summary>
-    /// Whether messages between the roles of one node are steps of their own, instead of arriving at once.
-    /// </summary>
+    /// <summary>Gets whether delivering a message between the roles of one node is a separate step.</summary>
     public bool RolesApart { get; init; }
 
-    /// <summary>Whether promises report each vote in a separate part.</summary>
+    /// <summary>Gets whether promises report each vote in a separate part.</summary>
     public bool PromisesInParts { get; init; }
 
-    /// <summary>Whether leaders tell learners of votes.</summary>
+    /// <summary>Gets whether leaders have votes reported to learners.</summary>
     public bool TellsLearners { get; init; }
 
-    /// <summary>Explores without reductions, for comparison. This takes many times as many states.</summary>
+    /// <summary>
+    /// Gets whether state reductions are disabled. This visits many more states and serves to validate the reductions.
+    /// </summary>
     public bool Plain { get; init; }
 
-    /// <summary>Number of states after which the exploration gives up.</summary>
+    /// <summary>Gets the maximum number of states to visit.</summary>
     public long MaxStates { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// The options of the roles. Time advances only when the exploration says so, so the defaults of all time-outs fit.
+    /// Gets the protocol options. The explorer controls time, so the default timeouts are sufficient.
     /// </summary>
     public PaxosOptions Options =>
         new() { MessageBytes = PromisesInParts ? 1 : 1 << 20, TellsLearnersBelow = TellsLearners ? 5 : 0 };

@@ -3,13 +3,13 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>
-/// The durable records of a node. Journals with the same votes that a restart can't tell apart count as one.
+/// The durable records of a node. Journals with the same votes and the same recovered state are treated as equal.
 /// </summary>
 /// <param name="Id">Number of this disk state.</param>
 /// <param name="Records">The journal.</param>
 /// <param name="Promised">Highest ballot promised in any record.</param>
 /// <param name="Votes">All votes ever written, with the numbers of their values.</param>
-/// <param name="Held">The votes of an acceptor recovered from it, in slots 1 ….</param>
+/// <param name="Held">The votes of an acceptor recovered from this disk, starting at slot 1.</param>
 internal sealed record DiskState(
     int Id,
     JournalRecord[] Records,
@@ -52,7 +52,7 @@ internal sealed class Disks
         return id;
     }
 
-    /// <summary>The disk of an admitted member before the first ballot.</summary>
+    /// <summary>Returns the disk of an admitted member before the first ballot.</summary>
     public DiskState First(int node) => Of(node, [new AdmittedRecord()], Ballot.None, []);
 
     public DiskState With(int node, DiskState disk, int record)

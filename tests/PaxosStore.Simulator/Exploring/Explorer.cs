@@ -10,7 +10,7 @@ namespace PaxosStore.Simulator.Exploring;
 /// Whether the exploration reached every state within the bounds, and tried every step in each.
 /// </param>
 /// <param name="Violation">The broken invariant, if any.</param>
-/// <param name="Trace">The shortest way to the violation.</param>
+/// <param name="Trace">The shortest path to the violation.</param>
 internal sealed record Exploration(
     long States,
     long Transitions,
@@ -21,8 +21,8 @@ internal sealed record Exploration(
 );
 
 /// <summary>
-/// Tries everything that can happen within some bounds, breadth first. It recognises a state by a hash of 128 bits; the
-/// chance that two of 10⁸ states share one is below 10⁻²².
+/// Explores all states within the bounds, breadth first. States are identified by a 128-bit hash; the probability of a
+/// collision among 10⁸ states is below 10⁻²².
 /// </summary>
 internal sealed class Explorer(Bounds bounds, Defects defects)
 {
@@ -35,7 +35,7 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
     private long _transitions;
     private int _depth;
 
-    /// <summary>Receives a line of progress now and then.</summary>
+    /// <summary>Gets the callback for periodic progress messages.</summary>
     public Action<string>? Progress { get; init; }
 
     public string Sizes => _world.Sizes;
@@ -130,7 +130,7 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
         _origins.Add([((ulong)origin << 32) | happened.Packed]);
     }
 
-    /// <summary>Replays the way to a state and one more step; returns what happens, line by line.</summary>
+    /// <summary>Replays the path to a state plus one more step, and returns the trace.</summary>
     private List<string> Replay(long last, Happened happened)
     {
         var path = new Stack<Happened>([happened]);

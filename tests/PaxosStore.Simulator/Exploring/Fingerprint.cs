@@ -8,16 +8,16 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>
-/// A hash of a machine or message, equal for two that behave alike. It reads every field by reflection, except those
-/// named here, so a new field of a role counts without any change here.
+/// Hashes a role or message so that equivalent objects have equal hashes. Reads all fields by reflection, except those
+/// excluded here, so new fields are included automatically.
 /// </summary>
 internal sealed class Fingerprint
 {
     // These hold no protocol state: they are constant within an exploration, or cleared at the beginning of each step.
     private static readonly HashSet<Type> Fixed = [typeof(PaxosOptions), typeof(SafetyRules), typeof(Effects)];
 
-    // Times of time-outs do not matter, because the exploration triggers time-outs at any moment. The other fields are
-    // cleared at the beginning of each step.
+    // Deadlines do not matter, because the explorer can trigger a timeout at any moment. The other fields are cleared
+    // at the start of each step.
     private static readonly (Type Type, string Field)[] Idle =
     [
         (typeof(Proposer), "_random"),
@@ -41,8 +41,8 @@ internal sealed class Fingerprint
             Exclude(type, field);
         }
 
-        // These fields count repeated messages without end. The product never reads them, because it counts voters.
-        // They stay in for a mutant that does read them.
+        // These fields count duplicate messages and grow without bound. The product counts voters instead, so the hash
+        // includes them only for a mutant that reads them.
         if (CountsMessages(rules))
         {
             return;
@@ -55,7 +55,7 @@ internal sealed class Fingerprint
     public static bool CountsMessages(SafetyRules rules) =>
         rules.GetType().GetMethod(nameof(SafetyRules.CountVoters))!.DeclaringType != typeof(SafetyRules);
 
-    /// <summary>128 bits of SHA-256 over the bytes.</summary>
+    /// <summary>Returns the first 128 bits of the SHA-256 hash of the object's fields.</summary>
     public UInt128 Of(object thing)
     {
         _length = 0;

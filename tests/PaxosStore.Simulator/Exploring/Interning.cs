@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator.Exploring;
 
-/// <summary>A message between two roles, with sender and receiver. Equal messages share one letter.</summary>
+/// <summary>An interned message between two roles, with its sender and receiver.</summary>
 /// <param name="Id">Number among all letters.</param>
 /// <param name="Index">Number among the letters to the same role of the same node.</param>
 /// <param name="From">Index of the sending node.</param>
@@ -15,13 +15,13 @@ internal sealed record Letter(int Id, int Index, int From, Role Sender, int To, 
 {
     public bool IsLocal => From == To;
 
-    /// <summary>Number of the lane between two roles of a node. Messages in a lane stay in order.</summary>
+    /// <summary>Gets the number of the lane between two roles of a node. Messages in a lane stay in order.</summary>
     public int Lane => ((int)Sender * 4) + (int)Receiver;
 
     public override string ToString() => $"n{From + 1}.{Sender} > n{To + 1}.{Receiver} {Trace.Describe(Message)}";
 }
 
-/// <summary>All letters of an exploration.</summary>
+/// <summary>Interns the letters of an exploration.</summary>
 internal sealed class Letters(Fingerprint fingerprint)
 {
     private readonly Dictionary<(UInt128, int, Role, int, Role), Letter> _known = [];
@@ -47,7 +47,7 @@ internal sealed class Letters(Fingerprint fingerprint)
     }
 }
 
-/// <summary>Gives each sequence of numbers an id; 0 is the empty sequence.</summary>
+/// <summary>Gives each sequence of numbers an ID; 0 is the empty sequence.</summary>
 internal sealed class Sequences
 {
     private readonly Dictionary<int[], int> _ids = new(new ByContent());
@@ -96,9 +96,8 @@ internal sealed class Sequences
 }
 
 /// <summary>
-/// Gives each set of letters on the network an id; 0 is the empty set. Letters stay on the network after their
-/// delivery, so they may arrive again, in any order, or never. So loss, repetition and reordering need no steps of
-/// their own.
+/// Assigns an ID to each set of letters on the network; 0 is the empty set. Letters stay on the network after delivery
+/// and may arrive any number of times in any order, so loss, duplication and reordering need no separate steps.
 /// </summary>
 internal sealed class Networks
 {
@@ -126,7 +125,7 @@ internal sealed class Networks
         return id;
     }
 
-    /// <summary>The id of the set of these letters.</summary>
+    /// <summary>Returns the ID of the set of these letters.</summary>
     public int Of(List<int> letters)
     {
         letters.Sort();

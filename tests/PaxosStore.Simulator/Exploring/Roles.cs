@@ -12,16 +12,16 @@ internal enum Cause
     /// <summary>A message.</summary>
     Letter,
 
-    /// <summary>An election time-out of a proposer that does not lead, with positive answers to its probes.</summary>
+    /// <summary>An election timeout of a proposer that does not lead, with positive answers to its probes.</summary>
     Elect,
 
-    /// <summary>A time-out of a learner that waits for entries.</summary>
+    /// <summary>A timeout of a learner that waits for entries.</summary>
     Fetch,
 
     /// <summary>A client's command to a leader.</summary>
     Command,
 
-    /// <summary>Time that has passed for another role of the same node.</summary>
+    /// <summary>The time that has passed for another role of the same node.</summary>
     Time,
 }
 
@@ -36,33 +36,33 @@ internal sealed class RoleState
 
     public required Role Role { get; init; }
 
-    /// <summary>Time of this node, in steps longer than any time-out.</summary>
+    /// <summary>Gets the time of this node, in steps longer than any timeout.</summary>
     public required int Clock { get; init; }
 
-    /// <summary>The state from which it was first reached; null after a start.</summary>
+    /// <summary>Gets the state from which this state was first reached, or null for an initial state.</summary>
     public required RoleState? Before { get; init; }
 
     public required Cause Cause { get; init; }
 
-    /// <summary>Id of the message that led here, if any.</summary>
+    /// <summary>Gets the ID of the message that led here, if any.</summary>
     public required int Argument { get; init; }
 
-    /// <summary>The disk from which the role started; null for later states.</summary>
+    /// <summary>Gets the disk from which the role started, or null for later states.</summary>
     public required DiskState? Disk { get; init; }
 
-    // For the checks.
+    // The following properties are used by the invariant checks.
 
     public Ballot Ballot { get; init; }
 
     public ProposerPhase Phase { get; init; }
 
-    /// <summary>An acceptor's promise.</summary>
+    /// <summary>Gets an acceptor's promise.</summary>
     public Ballot Promised { get; init; }
 
-    /// <summary>The highest slot that a learner has delivered.</summary>
+    /// <summary>Gets the highest slot that a learner has delivered.</summary>
     public Slot Delivered { get; init; }
 
-    /// <summary>An acceptor's votes in slots 1 …, with the numbers of their values; 0 = none.</summary>
+    /// <summary>Gets an acceptor's votes, starting at slot 1, with their value IDs (0 for no vote).</summary>
     public (Ballot Ballot, int Value)[] Votes { get; init; } = [];
 
     public Outcome?[] Other { get; } = new Outcome?[4];
@@ -87,7 +87,7 @@ internal sealed record Outcome(
     (Slot Slot, int Value)[] Delivered
 )
 {
-    /// <summary>The message of an invariant of the core that failed; null if none did.</summary>
+    /// <summary>Gets the message of the violated protocol invariant, or null.</summary>
     public string? Broken { get; init; }
 
     public bool IsNothing(RoleState before) =>
@@ -95,13 +95,13 @@ internal sealed record Outcome(
 }
 
 /// <summary>
-/// All states of all roles in an exploration. A role sees only its own inputs, so each input needs to be tried only
-/// once per state. This class builds the real machine, replays the inputs that first led to the state, and adds the new
-/// one. So a few numbers describe the state of the whole world.
+/// Caches the states and transitions of all roles. A role depends only on its own inputs, so each input is evaluated
+/// once per state: this class creates the real role, replays the inputs that led to the state, and applies the new
+/// input. A global state is therefore just a few IDs.
 /// </summary>
 internal sealed class Roles
 {
-    // Longer than any time-out or interval.
+    // Longer than any timeout or interval.
     private static readonly TimeSpan Tick = TimeSpan.FromSeconds(10);
 
     private readonly Bounds _bounds;
@@ -132,7 +132,7 @@ internal sealed class Roles
 
     public int Count => _all.Count;
 
-    /// <summary>Number of inputs tried.</summary>
+    /// <summary>Gets the number of inputs tried.</summary>
     public long Tried { get; private set; }
 
     public int ValueOf(Value value)
@@ -166,7 +166,7 @@ internal sealed class Roles
         );
     }
 
-    /// <summary>The messages by which an acceptor tells its learner of the log after a start.</summary>
+    /// <summary>Returns the messages in which an acceptor passes the recovered log to its learner at startup.</summary>
     public Letter[] RecoveredLog(int node, DiskState disk)
     {
         if (_recoveredLogs.TryGetValue((node, disk.Id), out var log))
@@ -230,8 +230,8 @@ internal sealed class Roles
         ];
 
     /// <summary>
-    /// Whether the exploration delivers a message; others get lost. <see cref="Cause.Elect"/> answers probes itself,
-    /// and confirmations matter only to reads and promotions.
+    /// Returns whether the exploration delivers a message; others are dropped. <see cref="Cause.Elect"/> answers probes
+    /// itself, and confirmations matter only to reads and promotions.
     /// </summary>
     private bool IsInBounds(Message message) =>
         message switch
@@ -259,12 +259,12 @@ internal sealed class Roles
 
         var proposer = new Proposer(id, _start.Configurations, _options, acceptor.Promised, 1, _rules);
 
-        // The first tick only starts its time-out.
+        // The first tick only starts its timeout.
         proposer.Tick(Now(node, clock));
         return proposer;
     }
 
-    /// <summary>An acceptor recovered from its records.</summary>
+    /// <summary>Returns an acceptor recovered from its records.</summary>
     public Acceptor Recovered(int node, JournalRecord[] records)
     {
         var acceptor = new Acceptor(new NodeId((ulong)node + 1), _start, _options, 1, false, null, 0, _rules);
@@ -314,8 +314,8 @@ internal sealed class Roles
     private NodeId Sender(int letter) => new((ulong)_letters[letter].From + 1);
 
     /// <summary>
-    /// An election time-out with its round of probes. Safety must not depend on their answers, so the exploration
-    /// answers for all voters: they follow no leader and have seen no ballot.
+    /// Returns an election timeout with its round of probes. Safety must not depend on their answers, so the
+    /// exploration answers for all voters: they follow no leader and have seen no ballot.
     /// </summary>
     private Effects Elect(Proposer proposer, Instant now)
     {

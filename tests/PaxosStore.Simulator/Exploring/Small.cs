@@ -11,7 +11,7 @@ internal static class Small
     };
     private static readonly Bounds Two = new() { Fetches = 0 };
 
-    /// <summary>Mutants that small bounds can catch, each with such bounds.</summary>
+    /// <summary>Gets the mutants that a small exploration detects, each with suitable bounds.</summary>
     public static IReadOnlyList<(string Name, Bounds Bounds)> Mutants { get; } =
     [
         ("promise-not-recorded", One),

@@ -58,7 +58,7 @@ internal sealed class Visited
         _slots = larger;
     }
 
-    /// <summary>Combines two independent hashes of 64 bits. Never 0, which marks a free place.</summary>
+    /// <summary>Combines two independent 64-bit hashes. Never returns 0, which marks an empty bucket.</summary>
     private static UInt128 Hash(ReadOnlySpan<int> state)
     {
         ulong a = 0x9E3779B97F4A7C15,

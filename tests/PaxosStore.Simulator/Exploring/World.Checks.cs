@@ -15,8 +15,8 @@ internal sealed partial class World
     private DiskState DiskOf(ReadOnlySpan<int> state, int node) => _disks[state[(node * PerNode) + Disk]];
 
     /// <summary>
-    /// The chosen values of slots 1 …, with their first ballots; 0 = none yet. Durable votes stay, so a chosen value
-    /// stays too.
+    /// Returns the chosen value of each slot (0 for none), with the first ballot that chose it. Durable votes are never
+    /// removed, so a value stays chosen.
     /// </summary>
     private (Ballot Ballot, int Value)[] Chosen(ReadOnlySpan<int> state)
     {
@@ -187,7 +187,9 @@ internal sealed partial class World
         }
     }
 
-    /// <summary>Checks that an acceptor's message matches its disk and goes back on no earlier one.</summary>
+    /// <summary>
+    /// Checks that an acceptor's message matches its disk and does not contradict an earlier message.
+    /// </summary>
     private void CheckSaid(Span<int> state, Letter letter, Ballot ballot)
     {
         ref var said = ref state[(letter.From * PerNode) + Said];

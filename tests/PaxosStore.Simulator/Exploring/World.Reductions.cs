@@ -46,7 +46,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether a proposer has no further effect: it neither leads nor prepares, and can't try again within the bounds.
+    /// Returns whether a proposer has no further effect: it neither leads nor prepares, and can't try again within the
+    /// bounds.
     /// </summary>
     private bool IsRetired(ReadOnlySpan<int> state, int node) =>
         _roles[state[node * PerNode]].Phase == ProposerPhase.Idle
@@ -59,9 +60,9 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether a message to a proposer can have no effect. A proposer prepares a ballot once and leads under it once,
-    /// so promises and votes for any ballot but its current one come too late for ever. Their round is not new to it,
-    /// because its own promise came first. Refusals only report rounds, which matter only to a further attempt.
+    /// Returns whether a message to a proposer can have no effect. A proposer prepares and leads each ballot once, so
+    /// promises and votes for any other than its current ballot are permanently stale. It already knows their round,
+    /// because its own promise came first. Rejections only report rounds, which matter only for another election.
     /// </summary>
     private bool IsVain(ReadOnlySpan<int> state, Letter letter)
     {
@@ -88,8 +89,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether a message to an acceptor can have no effect: the acceptor has promised a higher ballot and can't forget
-    /// that in a crash, so it can only refuse, and the proposer has given up that ballot.
+    /// Returns whether a message to an acceptor can have no effect: the acceptor has promised a higher ballot and can't
+    /// forget that in a crash, so it can only refuse, and the proposer has given up that ballot.
     /// </summary>
     private bool IsVoid(ReadOnlySpan<int> state, Letter letter)
     {

@@ -11,14 +11,13 @@ internal enum Happening
     /// <summary>The first message that waits between two roles of a node arrives.</summary>
     Passes,
 
-    /// <summary>The records of one step are durable, and the messages that waited for them leave.</summary>
+    /// <summary>The records of one step become durable, and the messages that waited for them are sent.</summary>
     Durable,
 
     /// <summary>
-    /// A node dies and starts again, and so many of its pending records survive. A node that is down behaves like one
-    /// that does nothing, so the explorer needs no state for it. This also covers a death between two effects of a
-    /// step: an unsent message is like one that never arrives, and a record not yet written like one that does not
-    /// survive.
+    /// A node crashes and restarts; the step's argument is the number of pending records that survive. A node that is
+    /// down is equivalent to an idle node and needs no separate state. This also covers a crash between two effects of
+    /// a step: an unsent message is equivalent to a lost message, and an unwritten record to a lost record.
     /// </summary>
     Crashes,
 
@@ -30,7 +29,7 @@ internal enum Happening
 /// <summary>A step.</summary>
 /// <param name="Kind">Kind of step.</param>
 /// <param name="Node">Index of the node.</param>
-/// <param name="Argument">Id of the message, or number of surviving records.</param>
+/// <param name="Argument">The ID of the message, or number of surviving records.</param>
 internal readonly record struct Happened(Happening Kind, int Node, int Argument)
 {
     public uint Packed => ((uint)Kind << 28) | ((uint)Node << 24) | (uint)Argument;
@@ -40,9 +39,9 @@ internal readonly record struct Happened(Happening Kind, int Node, int Argument)
 }
 
 /// <summary>
-/// Some nodes, their disks and the network between them. A state is a row of numbers. For each node: its three roles,
-/// its disk, its pending records, the highest ballot that it has promised or accepted in messages, and the messages
-/// between its roles. Then follow the network, the steps taken out of the bounds, and the nodes that may crash.
+/// Models the nodes, their disks and the network. A state is an array of integers. For each node it holds the three
+/// roles, the disk, the pending records, the highest ballot promised or accepted in a message, and the messages between
+/// the roles. The last entries are the network, the counts of bounded steps taken, and the nodes that may crash.
 /// </summary>
 internal sealed partial class World
 {
@@ -77,10 +76,10 @@ internal sealed partial class World
         ];
     }
 
-    /// <summary>How many numbers make up a state.</summary>
+    /// <summary>Gets the number of integers in a state.</summary>
     public int Width => (_bounds.Nodes * PerNode) + 3;
 
-    /// <summary>If set, receives a line for everything that a step does.</summary>
+    /// <summary>If set, receives a line foreverything that a step does.</summary>
     public Action<string>? Tell { get; set; }
 
     public string Sizes =>
@@ -94,8 +93,8 @@ internal sealed partial class World
     private int Doomed => Network + 2;
 
     /// <summary>
-    /// The first states: one for each choice of nodes that may crash. The choice comes first, because the writes of all
-    /// other nodes may complete at any time without a difference (see <see cref="Settle"/>).
+    /// Returns one initial state for each set of nodes that may crash. Fixing the set up front lets the writes of all
+    /// other nodes complete immediately (see <see cref="Settle"/>).
     /// </summary>
     public IEnumerable<int[]> Begin()
     {
@@ -118,7 +117,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// The part of a state that clients can observe: the chosen values, and how many of them each node has applied.
+    /// Returns the part of a state that clients can observe: the chosen values, and how many of them each node has
+    /// applied.
     /// </summary>
     public string Result(ReadOnlySpan<int> state)
     {
@@ -263,9 +263,9 @@ internal sealed partial class World
         return count;
     }
 
-    // Their effects.
+    // Step execution.
 
-    /// <summary>Carries out a step. Throws <see cref="ViolationException"/> when an invariant fails.</summary>
+    /// <summary>Executes a step. Throws <see cref="ViolationException"/> when an invariant fails.</summary>
     public void Do(Span<int> state, Happened happened)
     {
         var kind = happened.Kind;
@@ -307,8 +307,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Does at once what need not wait. If a node will not crash any more, a completed write only adds to its disk and
-    /// releases messages. Every step that was possible before the write is possible after it, with the same result, so
+    /// Completes the steps whose order does not matter. If a node can no longer crash, a completed write only extends
+    /// its disk and releases messages. Every step that was possible before the write has the same result after it, so
     /// the explorer need not try both orders.
     /// </summary>
     private void Settle(Span<int> state, int node)
@@ -366,8 +366,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Carries out an outcome as a driver must: first the records, then the messages that may leave at once, then those
-    /// that wait for the disk.
+    /// Executes an outcome in the order required of a driver: records, immediate messages, then messages that wait for
+    /// the disk.
     /// </summary>
     private void Perform(Span<int> state, RoleState before, Outcome outcome)
     {
@@ -432,8 +432,8 @@ internal sealed partial class World
     }
 
     /// <summary>
-    /// Whether an outcome only repeats messages that are on the network or will be. The explorer can skip it, because
-    /// the network repeats every message anyway.
+    /// Returns whether an outcome only repeats messages that are on the network or will be. The explorer can skip it,
+    /// because the network repeats every message anyway.
     /// </summary>
     private bool IsRepeat(Span<int> state, Outcome outcome, int[] pending)
     {
@@ -521,7 +521,7 @@ internal sealed partial class World
         ref var lanes = ref state[(letter.To * PerNode) + Lanes];
         var content = _sequences[lanes];
 
-        // Repeats from the network could fill the lane for ever, so only one copy of a message may wait.
+        // Duplicates from the network could grow the lane without bound, so queue only one copy of a message.
         if (Array.IndexOf(content, letter.Id) >= 0)
         {
             return;

@@ -3,17 +3,17 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Compares what the store holds for Consul's API with the <see cref="ModelCatalog"/>, and demands that each change
-/// wakes the queries whose answers it changes.
+/// Compares the store's Consul state with the <see cref="ModelCatalog"/>, and checks that each change wakes the
+/// blocking queries that it affects.
 /// </summary>
 internal sealed class CatalogJudge(Model model)
 {
-    // The part of the store's key space that holds checks, withheld locks and runners.
+    // The part of the store's key space that holds checks, lock delays and runners.
     private static readonly RangeOp Timed = new(
         new KeyRange("c"u8.ToArray(), "s"u8.ToArray()) { Space = KeySpace.Catalog }
     );
 
-    // The answer of each query at the last look, and the store's revision then.
+    // The result of each query at the previous check, and the store's revision at that time.
     private readonly Dictionary<string, (string Answer, long Revision)> _answers = [];
 
     /// <summary>Checks the next deadline after a new slot.</summary>
@@ -28,7 +28,7 @@ internal sealed class CatalogJudge(Model model)
                 + $"after\n{Commands()}"
         );
 
-        // At equal deadlines the store goes by lease ids, which it does not show to clients.
+        // The store orders equal deadlines by lease ID, which clients cannot see.
         if (times.Distinct().Count() < times.Count)
         {
             model.Catalog.ChosenIds = view.Range(Timed).Kvs.ToDictionary(kv => ReplyText.Text(kv.Key), kv => kv.Lease);
@@ -37,7 +37,7 @@ internal sealed class CatalogJudge(Model model)
 
     private string Commands() => string.Join('\n', model.Last.Outcomes.Select(o => ReplyText.Record(o.Asked.Command)));
 
-    /// <summary>Compares everything in a state of the last slot.</summary>
+    /// <summary>Compares the full state after the last slot with the model.</summary>
     public void Look(int index, KvView view)
     {
         var catalog = new CatalogView(view);

@@ -5,18 +5,18 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>Turns steps into requests of Consul's API, which use the same keys as those of etcd's.</summary>
+/// <summary>Converts steps to Consul requests, which use the same keys as the etcd requests.</summary>
 internal static class ConsulRequests
 {
     public static readonly string[] ServiceNames = ["web", "db"];
 
-    // Names do not differ by case alone.
+    // Names are case-insensitive.
     public static readonly string[] NodeNames = ["n1", "n1", "N1", "n2"];
 
     private static readonly string[] ServiceIds = ["web", "WEB", "db"];
     private static readonly string[] CheckIds = ["c1", "c1", "C1", "c2", "c3", CatalogCheck.NodeAlive];
 
-    /// <summary>The command of a step; null if it is none of Consul's API.</summary>
+    /// <summary>Returns the command for a step, or null if it is not a Consul step.</summary>
     public static KvCommand? Command(Step step, KvView view, SplitMix r) =>
         step.Kind switch
         {
@@ -47,7 +47,7 @@ internal static class ConsulRequests
             _ => null,
         };
 
-    /// <summary>One of several writes that a client sends without waiting for answers.</summary>
+    /// <summary>Returns one write of a pipeline.</summary>
     private static KvCommand Part(Step step, KvView view, SplitMix r)
     {
         StepKind[] kinds =
@@ -96,7 +96,7 @@ internal static class ConsulRequests
 
     // Sessions.
 
-    /// <summary>A session, or now and then the id of none or of a client's lease.</summary>
+    /// <summary>Returns a session ID, or occasionally 0 or the ID of an etcd lease.</summary>
     private static long Session(KvView view, SplitMix r)
     {
         long[] sessions = [.. new CatalogView(view).Sessions.Select(s => s.Record.Id)];
@@ -133,7 +133,7 @@ internal static class ConsulRequests
         );
     }
 
-    /// <summary>A client of etcd's API takes a session for a lease.</summary>
+    /// <summary>Returns an etcd command that uses a session ID as a lease ID.</summary>
     private static KvCommand AsLease(Step step, long session) =>
         (step.Arg % 4) switch
         {
@@ -204,7 +204,7 @@ internal static class ConsulRequests
         );
     }
 
-    /// <summary>A client or a probe tells how a check is; a probe may be late.</summary>
+    /// <summary>Returns a check status update from a client or a probe. A probe result may be stale.</summary>
     private static CheckStatusCommand Status(Step step, KvView view, SplitMix r)
     {
         Recorded<CatalogCheck>[] checks = [.. new CatalogView(view).Checks];
@@ -226,7 +226,7 @@ internal static class ConsulRequests
     }
 
     /// <summary>
-    /// A server offers to run checks, or reports a probe; now and then as the runner that it was before it lapsed.
+    /// Returns a check runner's heartbeat or probe result, occasionally from an expired runner registration.
     /// </summary>
     private static CatalogCommand Probe(Step step, KvView view, SplitMix r)
     {
@@ -286,10 +286,10 @@ internal static class ConsulRequests
         };
     }
 
-    // Parts.
+    // Helpers.
 
     /// <summary>
-    /// A time up to a number of milliseconds, so coarse that some end together; zero once in so many times.
+    /// Returns a random duration, coarse enough that some deadlines coincide. One in <c>zeros</c> results is zero.
     /// </summary>
     private static TimeSpan Time(SplitMix r, int zeros, int most) =>
         r.Below(zeros) == 0 ? TimeSpan.Zero : TimeSpan.FromMilliseconds(50 + (50 * r.Below(most / 50)));

@@ -4,12 +4,12 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Makes the mistakes around Consul's API: changes commands on their way into the state machine, and an answer where it
-/// alone would give the mistake away.
+/// Injects Consul bugs by altering commands before they are applied. Also alters a result if the result alone would
+/// reveal the bug.
 /// </summary>
 internal static class ConsulTampering
 {
-    /// <summary>The command that is applied in place of another.</summary>
+    /// <summary>Returns the command to apply instead of the original.</summary>
     public static KvCommand Command(WholeDefect defect, KvCommand command, KvView before) =>
         (defect, command) switch
         {
@@ -61,7 +61,7 @@ internal static class ConsulTampering
             _ => op,
         };
 
-    /// <summary>The answer to a command, as the store without the mistake would give it.</summary>
+    /// <summary>Returns the result that a correct store would give.</summary>
     public static KvResult Result(WholeDefect defect, KvCommand asked, KvView before, KvResult result) =>
         (defect, asked, result) switch
         {

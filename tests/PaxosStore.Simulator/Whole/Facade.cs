@@ -7,7 +7,7 @@ using PaxosStore.Node.Integrity;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// A message from another part of a node to its client side. It arrives in order, and is lost only with the process.
+/// A message from another part of a node to its facade. It arrives in order, and is lost only with the process.
 /// </summary>
 internal abstract record FacadeInput : Message;
 
@@ -27,7 +27,7 @@ internal sealed record InstalledHere(KvView View) : FacadeInput
 internal sealed record LeaderHere(NodeId? Leader) : FacadeInput;
 
 /// <summary>
-/// The client side of one process. It drives the product's <see cref="RequestTracker"/> as the facade actor does, and
+/// The facade of one process. It drives the product's <see cref="RequestTracker"/> as the facade actor does, and
 /// remembers which client waits for which request.
 /// </summary>
 internal sealed class Facade
@@ -36,11 +36,11 @@ internal sealed class Facade
     private readonly Action<ReadOnlyMemory<byte>, Call?> _ask;
     private NodeId? _leader;
 
-    /// <param name="node">Its node.</param>
+    /// <param name="node">The node that hosts the facade.</param>
     /// <param name="replica">The node's state.</param>
-    /// <param name="requestTimeout">Time after which the tracker gives up a request.</param>
-    /// <param name="newClientId">Draws the ids of client sessions.</param>
-    /// <param name="ask">Called for each command before it leaves, with the request it is for.</param>
+    /// <param name="requestTimeout">The request timeout.</param>
+    /// <param name="newClientId">Generates the IDs of client sessions.</param>
+    /// <param name="ask">Called before each command is sent, with the request that it belongs to.</param>
     public Facade(
         SimNode node,
         KvReplica replica,
@@ -70,7 +70,7 @@ internal sealed class Facade
     /// <summary>Requests that wait for their answers, oldest first.</summary>
     public List<Call> Calls { get; } = [];
 
-    /// <summary>Whether the leader has changed since the last call.</summary>
+    /// <summary>Returns whether the leader has changed since the last call.</summary>
     public bool IsNews(NodeId? leader)
     {
         if (_leader == leader)
@@ -125,7 +125,7 @@ internal sealed class Facade
 
     public void Tick(TimeSpan now) => _tracker.Tick(now);
 
-    /// <summary>The messages to send now. Reports each command before it leaves.</summary>
+    /// <summary>Returns the messages to send, after reporting each command to the callback.</summary>
     public IReadOnlyList<Outgoing> Flush(TimeSpan now)
     {
         _tracker.Flush(now);
@@ -160,39 +160,39 @@ internal sealed class Call(Step step, int client)
 
     public int Client => client;
 
-    /// <summary>The user who asks.</summary>
+    /// <summary>Gets the calling user.</summary>
     public Caller? Caller { get; init; }
 
-    /// <summary>The command; null for a read.</summary>
+    /// <summary>Gets the command, or null for a read.</summary>
     public KvCommand? Command { get; init; }
 
-    /// <summary>The read; null for a command.</summary>
+    /// <summary>Gets the read, or null for a command.</summary>
     public KvOp? Question { get; init; }
 
-    /// <summary>Highest slot whose effect any client had seen when the request began.</summary>
+    /// <summary>Gets the highest slot whose effect any client had seen when the request began.</summary>
     public long FloorSlot { get; init; }
 
-    /// <summary>Highest revision that any client had seen when the request began.</summary>
+    /// <summary>Gets the highest revision that any client had seen when the request began.</summary>
     public long FloorRevision { get; init; }
 
     public PendingWrite? Write { get; set; }
 
     public PendingRead? Read { get; set; }
 
-    /// <summary>Whether the request has an answer or has failed.</summary>
+    /// <summary>Gets whether the request has an answer or has failed.</summary>
     public bool IsAnswered => Write?.Completion.Task.IsCompleted ?? Read!.Completion.Task.IsCompleted;
 
-    /// <summary>The failure; null when there is none.</summary>
+    /// <summary>Gets the failure, or null when there is none.</summary>
     public KvException? Failure =>
         (KvException?)(Write?.Completion.Task.Exception ?? Read?.Completion.Task.Exception)?.InnerException;
 
-    /// <summary>Whether the client heard that the request did not happen and never will.</summary>
+    /// <summary>Gets or sets whether the client was notified that the request will never be applied.</summary>
     public bool Denied { get; set; }
 
-    /// <summary>The slot in which the request took effect; 0 before that.</summary>
+    /// <summary>Gets or sets the slot in which the request took effect; 0 before that.</summary>
     public long Slot { get; set; }
 
-    /// <summary>The model's answer.</summary>
+    /// <summary>Gets or sets the model's answer.</summary>
     public string? Expected { get; set; }
 
     public override string ToString() => $"client {client} step {step.Id} {step.Kind}";

@@ -5,9 +5,9 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Compares everything that nodes apply and clients see with the <see cref="Model"/>'s replay of the chosen log: writes
-/// take effect once, answers fit their slots, reads show real states that are new enough, leases last their time, and
-/// nobody gets more than permissions allow.
+/// Compares what nodes apply and clients observe with the <see cref="Model"/>. Checks that writes take effect once,
+/// responses match their slots, reads are consistent and not stale, leases do not expire early, and permissions are
+/// enforced.
 /// </summary>
 internal sealed class HistoryJudge
 {
@@ -18,10 +18,10 @@ internal sealed class HistoryJudge
 
     private readonly Dictionary<ReadOnlyMemory<byte>, Asked> _asked = new(new ByContent());
 
-    // The log time until which clients were promised a lease, and the slot of that promise.
+    // For each lease, the log time until which it is guaranteed to last, and the slot of that guarantee.
     private readonly Dictionary<long, (TimeSpan Until, long Slot)> _promised = [];
 
-    // The latest grant of each id. The store may grant an id again, even in the slot that revokes it.
+    // The latest grant of each ID. The store may grant an ID again, even in the slot that revokes it.
     private readonly Dictionary<long, (long Slot, Call? Call)> _granted = [];
 
     private readonly CatalogJudge _catalog;
@@ -37,15 +37,15 @@ internal sealed class HistoryJudge
 
     public WatchJudge Watches { get; }
 
-    /// <summary>Highest slot whose effect some client has seen.</summary>
+    /// <summary>Gets the highest slot whose effect some client has seen.</summary>
     public long KnownSlot { get; private set; }
 
-    /// <summary>Highest revision some client has seen.</summary>
+    /// <summary>Gets the highest revision some client has seen.</summary>
     public long KnownRevision { get; private set; }
 
     // Requests.
 
-    /// <summary>Registers the command behind encoded bytes.</summary>
+    /// <summary>Associates encoded bytes with their command.</summary>
     public void Ask(ReadOnlyMemory<byte> bytes, Asked asked) => _asked.TryAdd(bytes, asked);
 
     public bool WasAsked(ReadOnlyMemory<byte> bytes) => _asked.ContainsKey(bytes);
@@ -273,7 +273,7 @@ internal sealed class HistoryJudge
         }
     }
 
-    /// <summary>Notes that a client heard that its request did not happen and never will.</summary>
+    /// <summary>Records that a client was notified that its request will never be applied.</summary>
     public static void Denied(Call call)
     {
         call.Denied = true;

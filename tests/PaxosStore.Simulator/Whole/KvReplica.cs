@@ -14,8 +14,8 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     private const int ChunkBytes = 512;
     private const int MinLogBytes = 2_000;
 
-    // A digest of the whole state costs more than everything else. So there is one only every few slots, and snapshots
-    // are taken only there.
+    // A digest of the full state is expensive, so it is computed only every few slots. Snapshots are taken only at
+    // those slots.
     private const int DigestEvery = 4;
 
     private SnapshotTrigger _trigger = null!;
@@ -26,7 +26,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
     public KvStateMachine Machine { get; private set; } = new();
 
-    /// <summary>Results of the commands in the last slot.</summary>
+    /// <summary>Gets the results of the commands in the last slot.</summary>
     public IReadOnlyList<AppliedCommand> LastApplied { get; private set; } = [];
 
     public long Applied => Machine.View.AppliedSlot;
@@ -98,7 +98,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
         };
     }
 
-    /// <summary>Writes the next piece of a snapshot under way.</summary>
+    /// <summary>Writes the next piece of a snapshot in progress.</summary>
     private void WriteOn()
     {
         if (_writing is { } writing && writing.MoveNext())

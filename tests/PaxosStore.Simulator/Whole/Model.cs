@@ -5,14 +5,14 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>A command as its client sent it, before encoding.</summary>
-/// <param name="Client">Id of the client session.</param>
+/// <param name="Client">The ID of the client session.</param>
 /// <param name="Number">Number of the request in the session.</param>
 /// <param name="AcknowledgedBelow">The client has the answers to all requests with lower numbers.</param>
 /// <param name="Command">The command.</param>
-/// <param name="Call">The client's request; null for a node's own command.</param>
+/// <param name="Call">The client's request, or null for a node's own command.</param>
 internal sealed record Asked(ulong Client, long Number, long AcknowledgedBelow, KvCommand Command, Call? Call);
 
-/// <summary>A lease, as the model has it.</summary>
+/// <summary>A lease in the model.</summary>
 internal sealed record ModelLease(long Id, long Ttl, TimeSpan Deadline, ImmutableSortedSet<string> Keys);
 
 /// <summary>The result of one command in the model.</summary>
@@ -57,13 +57,13 @@ internal sealed class Model
 
     public ModelKeys Keys { get; }
 
-    /// <summary>The state of Consul's API after the last slot.</summary>
+    /// <summary>Gets the state of the Consul API after the last slot.</summary>
     public ModelCatalog Catalog { get; }
 
     /// <summary>ZooKeeper's tree and sessions after the last slot.</summary>
     public ModelZnodes Znodes { get; }
 
-    /// <summary>All that happens at a certain log time.</summary>
+    /// <summary>Gets all pending timers.</summary>
     public IEnumerable<ModelTimer> Timers =>
         _leases
             .Values.Select(lease => new ModelTimer(lease.Deadline, lease.Id, () => End(lease)))
@@ -79,9 +79,9 @@ internal sealed class Model
 
     /// <summary>Applies the next slot of the log.</summary>
     /// <param name="value">The chosen value.</param>
-    /// <param name="find">Finds the command behind encoded bytes.</param>
+    /// <param name="find">Maps encoded bytes to their command.</param>
     /// <param name="chosenId">
-    /// The id that the store chose for a lease without one or a session, by the command's place in the batch.
+    /// Returns the lease or session ID that the store generated for the command at an index in the batch.
     /// </param>
     public ModelSlot Apply(Value value, Func<ReadOnlyMemory<byte>, Asked> find, Func<int, long> chosenId)
     {
@@ -226,7 +226,7 @@ internal sealed class Model
             return ReplyText.Refused(KvErrorCode.LeaseExists);
         }
 
-        // The store may choose any positive id that is free.
+        // The store may choose any positive ID that is free.
         var id = c.Id != 0 ? c.Id : chosenId();
         if (id <= 0 || _leases.ContainsKey(id))
         {

@@ -23,7 +23,7 @@ internal static class ModelAcl
             }
         );
 
-    /// <summary>The list that a znode gets for the one that a client sent; null if that is invalid.</summary>
+    /// <summary>Returns the ACL to store for a requested ACL, or null if the request is invalid.</summary>
     public static ImmutableArray<AclEntry>? Stored(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids)
     {
         var entries = acl.Distinct()

@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Users, roles and permissions in the model. Immutable, so that the model can keep one for every slot.
+/// Users, roles and permissions in the model. Immutable, so that the model can keep one forevery slot.
 /// </summary>
 internal sealed record ModelAuth
 {
@@ -16,13 +16,13 @@ internal sealed record ModelAuth
 
     public long Revision { get; private init; } = 1;
 
-    /// <summary>The roles of each user.</summary>
+    /// <summary>Gets the roles of each user.</summary>
     private ImmutableDictionary<string, ImmutableHashSet<string>> Users { get; init; } =
         ImmutableDictionary<string, ImmutableHashSet<string>>.Empty;
 
     private ImmutableHashSet<string> Passwords { get; init; } = [];
 
-    /// <summary>The permissions of each role.</summary>
+    /// <summary>Gets the permissions of each role.</summary>
     private ImmutableDictionary<string, ImmutableList<Permission>> Roles { get; init; } =
         ImmutableDictionary<string, ImmutableList<Permission>>.Empty;
 
@@ -70,7 +70,7 @@ internal sealed record ModelAuth
         return allowed ? KvErrorCode.None : KvErrorCode.PermissionDenied;
     }
 
-    /// <summary>Whether a user's permissions together cover a range without a gap.</summary>
+    /// <summary>Returns whether a user's permissions together cover a range without a gap.</summary>
     private bool Covered(string user, Access access, KeyRange range)
     {
         var (reached, end) = Interval(range);
@@ -107,7 +107,7 @@ internal sealed record ModelAuth
         return range.End is not { } end ? (start, start + "\0") : (start, end.IsEmpty ? null : ReplyText.Text(end));
     }
 
-    /// <summary>Whether a caller may execute an operation with all its branches.</summary>
+    /// <summary>Returns whether a caller may execute an operation with all its branches.</summary>
     public KvErrorCode May(Caller? caller, KvOp op, Func<long, IEnumerable<string>> keysOfLease)
     {
         if (!Enabled)

@@ -4,26 +4,26 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>A record of the model's catalog.</summary>
-/// <param name="What">What clients have registered.</param>
-/// <param name="Create">Revision of its creation.</param>
-/// <param name="Mod">Revision of its last change.</param>
-/// <param name="Until">Log time at which it lapses.</param>
+/// <param name="What">The registered data.</param>
+/// <param name="Create">The creation revision.</param>
+/// <param name="Mod">The revision of the last change.</param>
+/// <param name="Until">The log time at which the record expires.</param>
 internal sealed record ModelRow<T>(T What, long Create, long Mod, TimeSpan Until)
 {
     private string? _text;
 
-    /// <summary>The record with all its fields. Kept, because the judge compares it again and again.</summary>
+    /// <summary>Gets the serialized record, cached because the judge compares it repeatedly.</summary>
     public string Text => _text ??= ReplyText.Record(What!);
 
     public override string ToString() => ReplyText.Recorded(Text, Create, Mod);
 }
 
-/// <summary>A deadline and what happens then. At equal deadlines the lower id is first.</summary>
+/// <summary>A deadline and its action. Equal deadlines fire in ID order.</summary>
 internal readonly record struct ModelTimer(TimeSpan Until, long Id, Action End);
 
 /// <summary>
-/// Nodes, services, checks, sessions and withheld locks of the model. It follows Consul's documentation and shares only
-/// the records that commands carry with the store.
+/// Models nodes, services, checks, sessions and lock delays according to Consul's documentation. Shares only the
+/// command record types with the store.
 /// </summary>
 internal sealed class ModelCatalog(ModelKeys keys)
 {
@@ -40,7 +40,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
     public TimeSpan Time { get; set; }
 
     /// <summary>
-    /// Ids of the leases that the store has chosen for checks (<c>c</c>) and withheld locks (<c>d</c>). They decide the
+    /// IDs of the leases that the store has chosen for checks (<c>c</c>) and lock delays (<c>d</c>). They decide the
     /// order at equal deadlines.
     /// </summary>
     public Dictionary<string, long> ChosenIds { get; set; } = [];
@@ -84,12 +84,12 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     public bool HasSession(long id) => _tables.Sessions.ContainsKey(IdText(id));
 
-    /// <summary>The session that has locked a key, or 0.</summary>
+    /// <summary>Returns the session that has locked a key, or 0.</summary>
     public long HolderOf(ModelVersion version) => HasSession(version.Lease) ? version.Lease : 0;
 
     public bool IsWithheld(string key) => _tables.Withheld.Any(w => w.Keys.Contains(key));
 
-    /// <summary>A key as Consul's API shows it.</summary>
+    /// <summary>Returns a key as the Consul API shows it.</summary>
     public string Entry(ModelVersion v, bool withValue) =>
         ReplyText.Entry(v.Key, withValue ? v.Value : null, v.Flags, v.LockIndex, HolderOf(v), v.Create, v.Mod);
 
@@ -224,7 +224,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
         return (ReplyText.Done, KvErrorCode.None);
     }
 
-    /// <summary>A command that finds nothing to change needs no rights.</summary>
+    /// <summary>Returns whether a command requires permissions. A command that changes nothing does not.</summary>
     private bool NeedsRights(CatalogCommand command) =>
         command switch
         {
@@ -255,7 +255,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
     // Operations of transactions.
 
-    /// <summary>Runs an operation and adds its answer, or says why it fails.</summary>
+    /// <summary>Runs an operation and appends its result, or returns its error.</summary>
     public ConsulError? Run(CatalogOp op, bool hasRights, List<string> entries)
     {
         var now = Row(op.Item);
@@ -476,7 +476,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
         Tidy(service.What.Node);
     }
 
-    /// <summary>Removes a node that the store has made for a client's address, once nothing is left on it.</summary>
+    /// <summary>Removes an implicitly created node once it has no services, checks or sessions.</summary>
     private void Tidy(string node)
     {
         var isUsed =
@@ -498,7 +498,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
                 .Select(c => (c.Key, c.Value)),
         ];
 
-    /// <summary>Enters what a client or a probe says of a check.</summary>
+    /// <summary>Stores a check update from a client or a probe.</summary>
     private void Put(CatalogCheck check)
     {
         var before = _tables.Checks.GetValueOrDefault(Name(check.Node, check.Id));
@@ -512,7 +512,8 @@ internal sealed class ModelCatalog(ModelKeys keys)
     }
 
     /// <summary>
-    /// How long a check may stay as it is; zero for ever. Only services are removed for being critical, nodes are not.
+    /// Returns how long a check may keep its status, or zero for no limit. Critical checks deregister services, but
+    /// never nodes.
     /// </summary>
     private static TimeSpan Limit(CatalogCheck check) =>
         check.Status != CheckStatus.Critical ? check.Ttl
@@ -630,11 +631,13 @@ internal sealed class ModelCatalog(ModelKeys keys)
         _changed = true;
     }
 
-    // Parts.
+    // Helpers.
 
     private TimeSpan After(TimeSpan limit) => limit > TimeSpan.Zero ? Time + limit : Never;
 
-    /// <summary>A table with a record in it. Its revision moves only if the record is another than before.</summary>
+    /// <summary>
+    /// Returns the table with the record added or replaced. The record's revision changes only if its content does.
+    /// </summary>
     private ImmutableSortedDictionary<string, ModelRow<T>> With<T>(
         ImmutableSortedDictionary<string, ModelRow<T>> table,
         string name,
@@ -652,14 +655,14 @@ internal sealed class ModelCatalog(ModelKeys keys)
         return table.SetItem(name, new ModelRow<T>(what, now?.Create ?? _draft.Revision, _draft.Revision, until));
     }
 
-    /// <summary>Names do not differ by case alone.</summary>
+    /// <summary>Builds a case-insensitive key.</summary>
     private static string Name(params string[] parts) => string.Concat(parts.Select(p => p.ToLowerInvariant() + "\0"));
 
     private static bool Same(string name, string other) => Name(name) == Name(other);
 
     private static string IdText(long id) => id.ToString("D19", System.Globalization.CultureInfo.InvariantCulture);
 
-    /// <summary>Locks that nobody gets for a while, because the session that held them has ended.</summary>
+    /// <summary>Keys that are under a lock delay because the session that held them has ended.</summary>
     private sealed record Withheld(ImmutableArray<string> Keys, TimeSpan Until);
 
     private sealed record Tables

@@ -1,17 +1,17 @@
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// User keys as one command of Consul's API changes them. Steps of the command see the changes of earlier steps; the
-/// model's keys change at the end, or never.
+/// The uncommitted key changes of one Consul command. Each operation sees the changes of earlier operations. The
+/// changes are committed together or discarded.
 /// </summary>
 internal sealed class ModelDraft(ModelKeys keys)
 {
     private readonly SortedDictionary<string, ModelVersion> _changed = new(StringComparer.Ordinal);
 
-    /// <summary>The changed keys in their order, each as the command leaves it.</summary>
+    /// <summary>Gets the final version of each changed key, in key order.</summary>
     public IEnumerable<ModelVersion> Changed => _changed.Values;
 
-    /// <summary>Revision of all changes of the command.</summary>
+    /// <summary>Gets the revision of all changes of the command.</summary>
     public long Revision => keys.Revision + 1;
 
     public ModelVersion? Find(string key) =>
@@ -19,7 +19,7 @@ internal sealed class ModelDraft(ModelKeys keys)
         : changed.Deleted ? null
         : changed;
 
-    /// <summary>The keys that begin with a prefix, in their order.</summary>
+    /// <summary>Returns the keys that begin with a prefix, in their order.</summary>
     public List<ModelVersion> Under(string prefix) =>
         [
             .. keys
@@ -30,7 +30,7 @@ internal sealed class ModelDraft(ModelKeys keys)
                 .OfType<ModelVersion>(),
         ];
 
-    /// <summary>Writes a key, unless it holds the same already. Returns it as it is then.</summary>
+    /// <summary>Writes a key unless it is unchanged, and returns the resulting version.</summary>
     public ModelVersion Put(string key, string value, long lease, ulong flags, long lockIndex)
     {
         var now = Find(key);

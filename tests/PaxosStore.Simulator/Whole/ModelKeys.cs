@@ -14,23 +14,21 @@ internal sealed record ModelVersion(
     bool Deleted
 )
 {
-    /// <summary>
-    /// A number that clients of Consul's API keep beside the value. Writes through etcd's API leave it as it is.
-    /// </summary>
+    /// <summary>Gets the Consul flags of the key. Writes through the etcd API preserve them.</summary>
     public ulong Flags { get; init; }
 
-    /// <summary>How often Consul's API says that the key was locked.</summary>
+    /// <summary>Gets the number of times that the key was locked through the Consul API.</summary>
     public long LockIndex { get; init; }
 
     public override string ToString() =>
         Deleted ? $"{Key} gone@{Mod}" : ReplyText.KeyValue(Key, Value, Create, Mod, Version, Lease);
 }
 
-/// <summary>A change of a key, and the key before the revision of the change; null if it did not exist.</summary>
+/// <summary>A change of a key, and the key before the revision of the change, or null if it did not exist.</summary>
 internal sealed record ModelEvent(ModelVersion After, ModelVersion? Before);
 
 /// <summary>
-/// The keys of the model: every version of every key, for ever, in a plain sorted dictionary. It follows etcd's
+/// The keys of the model: every version of every key, forever, in a plain sorted dictionary. It follows etcd's
 /// description of its API and shares no code with the store.
 /// </summary>
 internal sealed class ModelKeys
@@ -38,14 +36,14 @@ internal sealed class ModelKeys
     private readonly SortedDictionary<string, List<ModelVersion>> _keys = new(StringComparer.Ordinal);
     private long _writing;
 
-    /// <summary>All changes, in order.</summary>
+    /// <summary>Gets all changes, in order.</summary>
     public List<ModelEvent> Events { get; } = [];
 
     public long Revision { get; private set; } = 1;
 
     public long Compacted { get; private set; } = -1;
 
-    /// <summary>Whether a lease exists.</summary>
+    /// <summary>Gets whether a lease exists.</summary>
     public required Func<long, bool> HasLease { get; init; }
 
     /// <summary>Called when a key changes its lease, with the old lease, the new one and the key.</summary>
@@ -53,7 +51,7 @@ internal sealed class ModelKeys
 
     // Reading.
 
-    /// <summary>The key at a revision; null if it did not exist.</summary>
+    /// <summary>Returns the key at a revision, or null if it did not exist.</summary>
     public ModelVersion? Find(string key, long revision)
     {
         if (!_keys.TryGetValue(key, out var versions))
@@ -72,20 +70,22 @@ internal sealed class ModelKeys
         return null;
     }
 
-    /// <summary>The keys of a range at a revision, in order.</summary>
+    /// <summary>Returns the keys of a range at a revision, in order.</summary>
     public IEnumerable<ModelVersion> Live(KeyRange range, long revision) =>
         _keys.Keys.Where(k => Within(range, k)).Select(k => Find(k, revision)).OfType<ModelVersion>();
 
-    /// <summary>Names of all users' keys that ever were.</summary>
+    /// <summary>Gets all user keys, including deleted ones.</summary>
     public IEnumerable<string> UserKeys => _keys.Keys;
 
-    /// <summary>Whether a read at a revision is allowed, given the newest and the compacted revision.</summary>
+    /// <summary>Returns whether a read at a revision is allowed, given the newest and the compacted revision.</summary>
     public static KvErrorCode MayRead(long asked, long revision, long compacted) =>
         asked > revision ? KvErrorCode.FutureRevision
         : asked > 0 && asked < compacted ? KvErrorCode.Compacted
         : KvErrorCode.None;
 
-    /// <summary>The answer to a range request, at <paramref name="newest"/> unless it names a revision.</summary>
+    /// <summary>
+    /// Returns the answer to a range request, at <paramref name="newest"/> unless it names a revision.
+    /// </summary>
     public string Range(RangeOp op, long newest)
     {
         var found = Live(op.Range, op.Revision > 0 ? op.Revision : newest).ToList();
@@ -171,7 +171,7 @@ internal sealed class ModelKeys
         Commit();
     }
 
-    /// <summary>What becomes of a request: the answer, or why it is refused.</summary>
+    /// <summary>Executes a write and returns its reply or error.</summary>
     public (string? Reply, KvErrorCode Refusal) Write(KvOp op)
     {
         var refusal = op is TxnOp txn
@@ -190,7 +190,7 @@ internal sealed class ModelKeys
         return (reply, KvErrorCode.None);
     }
 
-    /// <summary>Writes what a command of Consul's API has changed: each key once, in the order of the keys.</summary>
+    /// <summary>Commits the changes of a Consul command, once per key and in key order.</summary>
     public void Take(ModelDraft draft, bool changedElsewhere)
     {
         _writing = Revision + 1;
@@ -199,7 +199,8 @@ internal sealed class ModelKeys
             var before = Find(after.Key, Revision);
             var isNew = after.Deleted || after.Create == _writing;
 
-            // The revision of a key that was written and deleted again has been told, so the key leaves a trace.
+            // The reply already contains a revision for a key that was written and then deleted, so the key must appear
+            // in the history.
             if (before is null && after.Deleted)
             {
                 Add(before = new ModelVersion(after.Key, "", _writing, _writing, 1, 0, Deleted: false));
@@ -254,7 +255,8 @@ internal sealed class ModelKeys
     }
 
     /// <summary>
-    /// The error of a transaction. Errors of puts, at any depth of the executed branches, come before those of ranges.
+    /// Returns the error of a transaction. Errors of puts, at any depth of the executed branches, come before those of
+    /// ranges.
     /// </summary>
     private KvErrorCode Refusal(TxnOp txn, Refuses what)
     {
@@ -350,7 +352,7 @@ internal sealed class ModelKeys
     }
 
     /// <summary>
-    /// Whether a comparison holds for all keys in its range. A missing key counts as zeros and has no value.
+    /// Returns whether a comparison holds for all keys in its range. A missing key counts as zeros and has no value.
     /// </summary>
     public bool Holds(Comparison c, long revision)
     {

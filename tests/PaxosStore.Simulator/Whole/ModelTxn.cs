@@ -2,15 +2,15 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>The operations of one transaction of Consul's API, as Consul's documentation describes them.</summary>
+/// <summary>The operations of one transaction of the Consul API, as Consul's documentation describes them.</summary>
 /// <param name="keys">The keys that the transaction changes.</param>
-/// <param name="catalog">Tells sessions and withheld locks.</param>
+/// <param name="catalog">Provides sessions and lock delays.</param>
 /// <param name="may">Whether the caller has access to a range of keys.</param>
 internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Access, KeyRange, bool> may)
 {
     private readonly List<string> _entries = [];
 
-    /// <summary>The answer, and whether the transaction takes effect.</summary>
+    /// <summary>Runs the operations. Returns the reply and whether the transaction succeeds.</summary>
     public (string Reply, bool Succeeds) Run(IReadOnlyList<ConsulOp> ops)
     {
         var failures = new List<string>();
@@ -123,7 +123,7 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
             case ConsulVerb.Lock when !catalog.HasSession(op.Session):
                 return (ConsulError.InvalidSession, 0);
 
-            // A key on a client's lease can't hang on a session too.
+            // A key that is attached to a lease cannot also be attached to a session.
             case ConsulVerb.Lock when holder != op.Session && (lease != 0 || catalog.IsWithheld(key)):
                 return (ConsulError.LockHeld, holder);
             case ConsulVerb.Lock:

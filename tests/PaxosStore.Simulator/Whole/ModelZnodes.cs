@@ -7,14 +7,14 @@ namespace PaxosStore.Simulator.Whole;
 /// <summary>A znode in the model.</summary>
 internal sealed record ModelZnode(string? Data, ImmutableArray<AclEntry> Acl, ZnodeStat Stat)
 {
-    /// <summary>Children ever created.</summary>
+    /// <summary>Gets the total number of children ever created.</summary>
     public int Created { get; init; }
 
     public bool IsContainer { get; init; }
 
     public TimeSpan? Ttl { get; init; }
 
-    /// <summary>The log time at which the znode goes if it has no children then.</summary>
+    /// <summary>Gets the log time at which the znode is deleted if it has no children.</summary>
     public TimeSpan? Until { get; init; }
 }
 
@@ -39,13 +39,13 @@ internal sealed class ModelZnodes(ModelKeys keys)
 
     public Tree Nodes { get; private set; } = Fresh;
 
-    /// <summary>All events, in order.</summary>
+    /// <summary>Gets all events, in order.</summary>
     public List<ZnodeEvent> Events { get; } = [];
 
     public IEnumerable<long> Sessions => _sessions.Keys;
 
     /// <summary>
-    /// Ids of the leases that the store has chosen for containers and TTL nodes. They decide the order at equal
+    /// IDs of the leases that the store has chosen for containers and TTL nodes. They decide the order at equal
     /// deadlines.
     /// </summary>
     public Dictionary<string, long> ChosenIds { get; set; } = [];
@@ -323,7 +323,10 @@ internal sealed class ModelZnodes(ModelKeys keys)
         return new(ZnodeError.None, Nodes[op.Path].Stat);
     }
 
-    /// <summary>The store's own operation. Missing sequence numbers count as children that came and went.</summary>
+    /// <summary>
+    /// Applies a restore, which is specific to PaxosStore. Skipped sequence numbers count as children that were created
+    /// and deleted.
+    /// </summary>
     private ZnodeError Restore(ZnodeRestore op, ImmutableArray<AclId> ids)
     {
         if (Refusal(op.Path, ids, ZnodeRights.Admin, -1) is not ZnodeError.None and var error)

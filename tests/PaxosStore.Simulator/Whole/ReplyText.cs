@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>Answers as text, to compare those of the store with those of the model and to print them.</summary>
+/// <summary>Formats replies of the store and the model as text, for comparison and output.</summary>
 internal static class ReplyText
 {
     public static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);

@@ -4,9 +4,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>
-/// Turns steps into requests. Where a request depends on the state, it uses the current view of the asked node.
-/// </summary>
+/// <summary>Converts steps to requests. State-dependent requests use the current view of the target node.</summary>
 internal static class Requests
 {
     public const int MaxLeases = 6;
@@ -14,13 +12,13 @@ internal static class Requests
     private static readonly string[] Names = ["root", "ann", "bob"];
     private static readonly string[] RoleNames = ["reader", "writer"];
 
-    /// <summary>The user of a client, where users are on; null for a client without credentials.</summary>
+    /// <summary>Returns a client's user name, or null for a client without credentials.</summary>
     public static string? UserOf(int client) => client % 4 == 3 ? null : Names[client % 4];
 
     public static Caller? CallerOf(int client, KvView view) =>
         view.Auth.Enabled && UserOf(client) is { } user ? new Caller(user, view.Auth.Revision) : null;
 
-    /// <summary>The command of a step; null if the step is a read or a watch.</summary>
+    /// <summary>Returns the command of a step, or null if the step is a read or a watch.</summary>
     public static KvCommand? Command(Step step, KvView view)
     {
         var r = new SplitMix(Plan.Mix((ulong)step.Id, (ulong)step.Arg + 50));
@@ -53,7 +51,7 @@ internal static class Requests
         };
     }
 
-    /// <summary>One of several writes that a client sends without waiting for answers.</summary>
+    /// <summary>Returns one write of a pipeline.</summary>
     private static KvCommand Part(Step step, KvView view, int number)
     {
         StepKind[] kinds =
@@ -116,13 +114,13 @@ internal static class Requests
             _ => new UserRoleCommand("bob", "reader", Grant: true),
         };
 
-    /// <summary>A range for which a role has a permission, or any range if it has none.</summary>
+    /// <summary>Returns a range for which a role has a permission, or any range if it has none.</summary>
     private static KeyRange Permitted(KvView view, string role, int key) =>
         view.Auth.Roles.TryGetValue(role, out var found) && found.Permissions.Length > 0
             ? found.Permissions[key % found.Permissions.Length].Range
             : Range(key);
 
-    /// <summary>The read of a step; null if the step is no read.</summary>
+    /// <summary>Returns the read operation for a step, or null if the step is not a read.</summary>
     public static KvOp? Question(Step step, KvView view)
     {
         var r = new SplitMix(Plan.Mix((ulong)step.Id, (ulong)step.Arg + 50));
@@ -138,7 +136,7 @@ internal static class Requests
         };
     }
 
-    /// <summary>The watch of a step, from the current, an old, a compacted or a future revision.</summary>
+    /// <summary>Returns the watch of a step, from the current, an old, a compacted or a future revision.</summary>
     public static WatchSpec Watch(Step step, KvView view)
     {
         var start = (step.Arg % 5) switch
@@ -152,16 +150,16 @@ internal static class Requests
         return new WatchSpec(Range(step.Key), start, IncludePuts: filter != 1, IncludeDeletes: filter != 2);
     }
 
-    // Parts.
+    // Helpers.
 
     public static byte[] Key(int number) => ReplyText.Bytes($"{(char)('a' + (number % 3))}{number / 3 % 4}");
 
     /// <summary>
-    /// A key outside every <see cref="Range(int)"/>, so that no role may write it and no watch shows it.
+    /// Returns a key outside every <see cref="Range(int)"/>, so that no role may write it and no watch shows it.
     /// </summary>
     private static byte[] KeyOfRoot(int number) => ReplyText.Bytes($"R{number}");
 
-    /// <summary>One key, all keys that begin with a letter, all keys from one on, or all keys between two.</summary>
+    /// <summary>Returns a single key, a prefix, an open-ended range or a bounded range.</summary>
     public static KeyRange Range(int number) =>
         (number % 18) switch
         {
@@ -245,7 +243,7 @@ internal static class Requests
         return ops.ToImmutable();
     }
 
-    /// <summary>A comparison that mostly holds for the current view.</summary>
+    /// <summary>Returns a comparison that is usually true for the current view.</summary>
     private static Comparison Comparison(int key, KvView view, SplitMix r)
     {
         var range = r.Below(6) == 0 ? Range(key) : KeyRange.SingleKey(Key(key));

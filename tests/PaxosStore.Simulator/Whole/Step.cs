@@ -55,19 +55,19 @@ internal enum StepKind
 /// </summary>
 /// <param name="Id">Unique in the plan. Makes values unique, and seeds the details that the step leaves open.</param>
 /// <param name="Client">Index of the client.</param>
-/// <param name="Think">Pause after the client's last step, us.</param>
+/// <param name="Think">Pause after the client's last step, in microseconds.</param>
 /// <param name="Kind">Kind of step.</param>
 /// <param name="Home">Index of the node to ask; if it is down, the client asks the next one.</param>
 /// <param name="Key">Selects a key or range.</param>
 /// <param name="Arg">Depends on the kind.</param>
 internal readonly record struct Step(int Id, int Client, long Think, StepKind Kind, int Home, int Key, int Arg);
 
-/// <summary>Draws the steps of a plan.</summary>
+/// <summary>Generates the steps of a plan.</summary>
 internal static class Steps
 {
     public const int MaxPerClient = 150;
 
-    /// <summary>Number of steps that create users and roles, before a client can switch them on.</summary>
+    /// <summary>The number of steps that create users and roles before authentication can be enabled.</summary>
     public const int SetupSteps = 10;
 
     private static readonly (StepKind Kind, int Weight)[] Usual =
@@ -127,7 +127,8 @@ internal static class Steps
     ];
 
     /// <summary>
-    /// Whether half of a seed's steps are ZooKeeper's. The rule leaves out the seeds that tests know for other plans.
+    /// Returns whether half of a seed's steps are ZooKeeper operations. Excludes the seeds whose plans regression tests
+    /// rely on.
     /// </summary>
     private static bool HasZnodes(ulong seed) => seed >= 1_000 && seed % 5 < 2;
 
@@ -137,8 +138,8 @@ internal static class Steps
         var auth = r.Below(2) == 0;
         var compacts = r.Below(4) == 0;
 
-        // In three of seven runs clients of Consul's API make most of the writes. The other seeds give the plans that
-        // tests know them for.
+        // In three of seven runs, most writes use the Consul API. Regression tests rely on the plans of the other
+        // seeds.
         var other = new SplitMix(Plan.Mix(plan.Seed, 43));
         var consul = plan.Seed % 7 is 3 or 4 or 5;
         for (var client = 0; client < plan.Clients; client++)
@@ -187,7 +188,7 @@ internal static class Steps
     }
 
     /// <summary>
-    /// ZooKeeper's steps come between the others and shorten their pauses, so that they displace few reads and watches.
+    /// Adds a ZooKeeper step after a step. Shortens both pauses, so that few reads and watches are displaced.
     /// </summary>
     private static Step[] WithZnodeStep(Step step, int id, SplitMix r) =>
         [

@@ -4,10 +4,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>
-/// Mistakes around the state machine and the client side. They exist only in this world; the product can't switch them
-/// on.
-/// </summary>
+/// <summary>Bugs injected around the state machine and the facade. They exist only in the simulator.</summary>
 internal enum WholeDefect
 {
     None,
@@ -33,7 +30,7 @@ internal enum WholeDefect
     /// <summary>Snapshots lack users and roles.</summary>
     SnapshotWithoutAuth,
 
-    /// <summary>One node compacts further than the log says.</summary>
+    /// <summary>One node compacts beyond the requested revision.</summary>
     CompactsAlone,
 
     /// <summary>Commands lose their caller on the way into the log.</summary>
@@ -45,13 +42,13 @@ internal enum WholeDefect
     /// <summary>A watch continues after its user has lost the permission.</summary>
     WatchKeepsPermission,
 
-    /// <summary>A node answers a linearizable read at once from its own state.</summary>
+    /// <summary>A node answers a linearizable read immediately from its own state.</summary>
     ReadWithoutBarrier,
 
-    /// <summary>A client hears that a request of unknown outcome did not happen.</summary>
+    /// <summary>A request with an unknown outcome is reported as not applied.</summary>
     UnknownToldAsDenied,
 
-    /// <summary>A repeated request counts as a new one.</summary>
+    /// <summary>A retry is treated as a new request.</summary>
     RepeatGetsNewNumber,
 
     /// <summary>Watches stay with the old state when a node installs a snapshot.</summary>
@@ -83,7 +80,7 @@ internal enum WholeDefect
     /// <summary>A closed session keeps its ephemeral znodes until it expires.</summary>
     CloseLeavesEphemerals,
 
-    /// <summary>A multi happens though one of its checks has a wrong version.</summary>
+    /// <summary>A multi succeeds although one of its version checks fails.</summary>
     MultiSkipsChecks,
 
     /// <summary>A sequence number is the parent's cversion, not its count of creates.</summary>
@@ -98,7 +95,7 @@ internal enum WholeDefect
     /// <summary>A delete needs no permission on the parent.</summary>
     DeleteIgnoresAcl,
 
-    /// <summary>A container outlives its last child for ever.</summary>
+    /// <summary>An empty container is never deleted.</summary>
     ContainerStays,
 
     /// <summary>The TTL of a znode is cut to whole seconds.</summary>
@@ -115,13 +112,13 @@ internal enum WholeDefect
 
     // Consul's API.
 
-    /// <summary>A client gets a lock that is withheld because a session has ended.</summary>
+    /// <summary>A client acquires a lock during its lock delay.</summary>
     LockGivenInDelay,
 
-    /// <summary>A session whose client has ended it keeps its locks.</summary>
+    /// <summary>A destroyed session keeps its locks.</summary>
     EndedSessionKeepsLocks,
 
-    /// <summary>A session goes on though a check it is bound to is critical.</summary>
+    /// <summary>A session survives although one of its checks is critical.</summary>
     SessionForgetsChecks,
 
     /// <summary>A renewal is answered, but does not extend the session.</summary>
@@ -133,26 +130,26 @@ internal enum WholeDefect
     /// <summary>A write ignores the revision that its client expects.</summary>
     StaleWriteWins,
 
-    /// <summary>The first operation of a transaction stays when a later one fails.</summary>
+    /// <summary>The first operation of a transaction is not rolled back when a later one fails.</summary>
     TransactionInParts,
 
     /// <summary>Transactions write keys without their flags.</summary>
     TransactionLosesFlags,
 
-    /// <summary>The result of a probe counts though the check was changed meanwhile.</summary>
+    /// <summary>A probe result is accepted although the check has changed.</summary>
     LateProbeCounts,
 
-    /// <summary>The result of a probe counts though its server had lost its share of the checks.</summary>
+    /// <summary>A probe result is accepted from an expired runner.</summary>
     LapsedRunnerCounts,
 
-    /// <summary>The time of a check runs from its registration, not from the last pass.</summary>
+    /// <summary>A check's TTL runs from its registration, not from its last pass.</summary>
     PassDoesNotExtend,
 
-    /// <summary>A check that is registered again forgets what it said.</summary>
+    /// <summary>Re-registering a check resets its status.</summary>
     RegistrationForgetsStatus,
 }
 
-/// <summary>Makes the mistakes that change data.</summary>
+/// <summary>Injects the bugs that alter data.</summary>
 internal static class Tampering
 {
     // Tags of records in a snapshot.
@@ -164,8 +161,8 @@ internal static class Tampering
         RoleTag = 13,
         TokenTag = 14;
 
-    /// <summary>The batch that a node applies in place of another.</summary>
-    /// <param name="defect">The mistake.</param>
+    /// <summary>Returns the batch to apply instead of the original.</summary>
+    /// <param name="defect">The injected bug.</param>
     /// <param name="batch">The batch of the log.</param>
     /// <param name="before">The node's state.</param>
     /// <param name="node">Index of the node.</param>
@@ -221,7 +218,7 @@ internal static class Tampering
         };
     }
 
-    /// <summary>The answers that a node gives in place of those of its state machine.</summary>
+    /// <summary>Returns the results to report instead of the state machine's results.</summary>
     public static IReadOnlyList<AppliedCommand> WithResults(
         WholeDefect defect,
         LogBatch asked,

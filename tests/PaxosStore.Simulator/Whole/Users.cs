@@ -5,15 +5,16 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// The clients of the whole store. Each does the steps of its plan one after the other, through the client sides of
-/// nodes. If a node dies before it answers, the outcome of the request is unknown, as for real clients. Every third
-/// client has its own client session and repeats such requests at other nodes, under their numbers.
+/// The workload for whole-store runs. Each client executes its steps in order through the nodes' facades. If a node
+/// crashes before it responds, the outcome is unknown. Every third client has its own client session and retries such
+/// requests on other nodes with the same request number.
 /// </summary>
 internal sealed class Users : IWorkload
 {
     private const long MaxWait = Plan.Heartbeat * 4;
 
-    // Slots between two comparisons of states here, and in the product, whose ledger expects that distance.
+    // The number of slots between checksum comparisons in the simulator, and the interval that the production ledger
+    // expects.
     private const int CompareEvery = 8;
     private const int LedgerEvery = 256;
 
@@ -266,7 +267,7 @@ internal sealed class Users : IWorkload
     }
 
     /// <summary>
-    /// Registers a command that a node's client side sends: a client's, or the one that opens the node's session.
+    /// Registers a command that a node's facade sends: a client's, or the one that opens the node's session.
     /// </summary>
     private void Ask(ulong id, ReadOnlyMemory<byte> bytes, Call? call)
     {
@@ -455,7 +456,7 @@ internal sealed class Users : IWorkload
         Rest(_clients[call.Client]);
     }
 
-    /// <summary>Sends the messages of a node's client side, and hands answers to the waiting clients.</summary>
+    /// <summary>Sends the messages of a node's facade, and hands answers to the waiting clients.</summary>
     private void Pump(SimNode node)
     {
         if (_facades[node.Index] is not { } facade || node.Paused)
@@ -573,7 +574,7 @@ internal sealed class Users : IWorkload
         }
     }
 
-    // The end.
+    // Liveness phase.
 
     private void ProbeAnswered()
     {
@@ -633,7 +634,8 @@ internal sealed class Users : IWorkload
     }
 
     /// <summary>
-    /// An empty container stays for a minute, far longer than a run. So only some runs wait for its end.
+    /// Waits until empty containers are deleted. This takes a minute, far longer than a normal run, so only some runs
+    /// do it.
     /// </summary>
     private void AwaitContainers()
     {
@@ -654,12 +656,12 @@ internal sealed class Users : IWorkload
 
         public Queue<Step> Steps { get; } = new(steps);
 
-        /// <summary>Id of its own client session; 0 if it uses the sessions of the nodes.</summary>
+        /// <summary>Gets the client's own session ID, or 0 if it uses the nodes' sessions.</summary>
         public ulong Session => session;
 
         public bool Opened { get; set; }
 
-        /// <summary>Last request number in its own session.</summary>
+        /// <summary>Gets or sets the last request number in the client's own session.</summary>
         public long Number { get; set; }
 
         public ReadOnlyMemory<byte> Bytes { get; set; }

@@ -4,23 +4,23 @@ namespace PaxosStore.Simulator.Whole;
 
 /// <summary>One delivery of a watch.</summary>
 /// <param name="Events">The events.</param>
-/// <param name="Through">The watch says that it has delivered everything up to this revision.</param>
-/// <param name="Revision">The watch says that the store is at this revision.</param>
+/// <param name="Through">The revision up to which the watch claims to have delivered all events.</param>
+/// <param name="Revision">The store revision that the watch reports.</param>
 /// <param name="Slot">The last slot that the serving node had applied.</param>
 internal sealed record Frame(IReadOnlyList<KvEvent> Events, long Through, long Revision, long Slot);
 
-/// <summary>The record of a watch: what it has delivered so far.</summary>
+/// <summary>Tracks what a watch has delivered.</summary>
 internal sealed class WatchRecord(KeyRange range, bool puts, bool deletes, long bookmark)
 {
     public KeyRange Range => range;
 
-    /// <summary>The watch has said that it delivered everything up to this revision.</summary>
+    /// <summary>Gets or sets the revision up to which the watch claims to have delivered all events.</summary>
     public long Bookmark { get; set; } = bookmark;
 
-    /// <summary>Whether the watch has just been resumed, perhaps at another node.</summary>
+    /// <summary>Gets or sets whether the watch has just been resumed, possibly at another node.</summary>
     public bool Resumed { get; set; }
 
-    /// <summary>The delivered events.</summary>
+    /// <summary>Gets the delivered events.</summary>
     public HashSet<(long Revision, string Key)> Brought { get; } = [];
 
     public long LastRevision { get; set; }
@@ -30,8 +30,8 @@ internal sealed class WatchRecord(KeyRange range, bool puts, bool deletes, long 
 }
 
 /// <summary>
-/// Checks the nine promises of a watch against the events of the model. They have the names of etcd's tests:
-/// bookmarkable, ordered, unique, atomic, reliable, resumable, prev_kv, filtered, progress.
+/// Checks the nine watch guarantees against the model's events. The names come from etcd's tests: bookmarkable,
+/// ordered, unique, atomic, reliable, resumable, prev_kv, filtered, progress.
 /// </summary>
 internal sealed class WatchJudge(Model model)
 {
@@ -76,7 +76,7 @@ internal sealed class WatchJudge(Model model)
         watch.Resumed = false;
     }
 
-    /// <summary>Checks a refusal because the next events of a watch are compacted.</summary>
+    /// <summary>Checks that a compaction error for a watch is justified.</summary>
     public void Compacted(WatchRecord watch, long compactRevision, long slot)
     {
         var state = model[slot];
@@ -87,7 +87,7 @@ internal sealed class WatchJudge(Model model)
         );
     }
 
-    /// <summary>The events that a watch must deliver after one revision and up to another.</summary>
+    /// <summary>Returns the events that a watch must deliver after one revision and up to another.</summary>
     public IEnumerable<ModelEvent> Due(WatchRecord watch, long after, long through)
     {
         var events = model.Keys.Events;
@@ -160,9 +160,7 @@ internal sealed class WatchJudge(Model model)
         }
     }
 
-    /// <summary>
-    /// Checks an event that is not the next one expected: it must not be a repeat or foreign to the watch.
-    /// </summary>
+    /// <summary>Checks whether an unexpected event is a duplicate or does not belong to the watch.</summary>
     private static void CheckStray(WatchRecord watch, Frame frame, List<ModelEvent> due, KvEvent got, int index)
     {
         var revision = got.Kv.ModRevision;

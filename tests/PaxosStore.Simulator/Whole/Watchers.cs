@@ -4,8 +4,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// The watches of a run, read as APIs read them: when the state machine wakes them, and now and then for progress.
-/// Readers may be slow. When its node dies, a watch resumes at another one, right after its last delivery.
+/// The watches of a run, read as APIs read them: when the state machine wakes them, and occasionally for progress.
+/// Readers may be slow. When its node crashes, a watch resumes at another one, right after its last delivery.
 /// </summary>
 internal sealed class Watchers(
     Simulation simulation,
@@ -192,7 +192,8 @@ internal sealed class Watchers(
     }
 
     /// <summary>
-    /// Whether the user may still watch, by the users and roles that came with the events. If not, the watch ends.
+    /// Returns whether the user may still watch, by the users and roles that came with the events. If not, the watch
+    /// ends.
     /// </summary>
     private bool MaySee(Watching watch, WatchBatch batch, long slot)
     {
@@ -235,7 +236,7 @@ internal sealed class Watchers(
             _ => batch,
         };
 
-    /// <summary>Demands that every watch in the core deliver all events.</summary>
+    /// <summary>Checks that every watch in the core delivers all events.</summary>
     public void Settle()
     {
         foreach (var watch in _all.Where(w => !w.Ended))
@@ -270,12 +271,12 @@ internal sealed class Watchers(
 
         public WatchSpec Spec => spec;
 
-        /// <summary>The user who watches, where users are on.</summary>
+        /// <summary>Gets the watching user, if authentication is enabled.</summary>
         public string? User => user;
 
         public int MaxBytes => maxBytes;
 
-        /// <summary>Longest delay of its reader, us.</summary>
+        /// <summary>Gets or sets the maximum delay of the reader, in microseconds.</summary>
         public int Pause { get; set; } = pause;
 
         public WatchRecord? Record { get; set; }
@@ -286,7 +287,7 @@ internal sealed class Watchers(
 
         public int Incarnation { get; set; }
 
-        /// <summary>Whether the watch was woken and not read since.</summary>
+        /// <summary>Gets or sets whether the watch was woken and not read since.</summary>
         public bool Ready { get; set; }
 
         public bool CaughtUp { get; set; }

@@ -7,15 +7,17 @@ namespace PaxosStore.Simulator.Whole;
 /// <summary>Compares what the store shows to ZooKeeper's clients with the <see cref="ModelZnodes"/>.</summary>
 internal static class ZnodeJudge
 {
-    /// <summary>The leases of containers and TTL nodes by path. The store does not show them to clients.</summary>
+    /// <summary>
+    /// Returns the leases of containers and TTL nodes by path. The store does not show them to clients.
+    /// </summary>
     public static Dictionary<string, long> TimerIds(KvView view) =>
         Table(view, "t").ToDictionary(kv => Encoding.UTF8.GetString(kv.Key.Span[1..]), kv => kv.Lease);
 
-    /// <summary>The sessions, as the connections that hold them know them.</summary>
+    /// <summary>Returns each session with its current epoch and password.</summary>
     public static List<(ZnodeSession Session, ReadOnlyMemory<byte> Secret)> Connections(KvView view) =>
         [.. Table(view, "s").Select(kv => (new ZnodeSession(kv.Lease, kv.ModRevision), kv.Value))];
 
-    /// <summary>A path and all that a client finds below it by listing children.</summary>
+    /// <summary>Returns a path and all its descendants, found by listing children.</summary>
     public static IEnumerable<string> Walk(ZnodeTree tree, string path = "/") =>
         tree.Children(path)
             .SelectMany(name => Walk(tree, $"{path.TrimEnd('/')}/{Encoding.UTF8.GetString(name.Span)}"))
@@ -36,7 +38,7 @@ internal static class ZnodeJudge
         );
     }
 
-    /// <summary>Compares everything in a state of the last slot.</summary>
+    /// <summary>Compares the full state after the last slot with the model.</summary>
     public static void Look(int index, KvView view, ModelZnodes model)
     {
         const string Invariant = "znodes differ from the log";

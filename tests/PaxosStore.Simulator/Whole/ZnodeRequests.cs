@@ -5,12 +5,12 @@ using PaxosStore.Kv;
 namespace PaxosStore.Simulator.Whole;
 
 /// <summary>
-/// Turns a step into a request of ZooKeeper's protocol. Clients share all sessions, so that their writes race with
-/// resumes and ends.
+/// Converts a step to a ZooKeeper request. Clients share all sessions, so writes race with sessions being resumed and
+/// closed.
 /// </summary>
 internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
 {
-    // In plain order "a-b" falls between "a" and its children. The last name is one that a sequential create may want.
+    // In ordinal order, "a-b" sorts between "a" and its children. The last name can collide with a sequential create.
     private static readonly string[] Names = ["a", "a", "a-b", "é", "a0000000001"];
 
     private static readonly string[] OddPaths =
@@ -58,13 +58,13 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
         view
     );
 
-    // The znodes that the client expects after the operations that it has drawn so far.
+    // The znodes that the client expects after the operations that it has generated so far.
     private readonly List<string> _paths =
     [
         .. ZnodeJudge.Walk(new ZnodeTree(view)).Where(p => p is not ("/" or "/zookeeper" or "/zookeeper/config")),
     ];
 
-    /// <summary>The command of the step; null if it is none of ZooKeeper's.</summary>
+    /// <summary>Returns the command for the step, or null if it is not a ZooKeeper step.</summary>
     public KvCommand? Command() =>
         step.Kind is < StepKind.ZnodeWrite or > StepKind.ZnodeClose
             ? null
@@ -106,7 +106,7 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
 
     // Sessions.
 
-    /// <summary>A session, or now and then one with an old epoch or with the id of a client's lease.</summary>
+    /// <summary>Returns a session, or occasionally one with an old epoch or with the ID of a client's lease.</summary>
     private ZnodeSession Session() =>
         (r.Below(40), Pick(_connections).Session) switch
         {
@@ -152,7 +152,9 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
         }
     }
 
-    /// <summary>Deletes a subtree and creates its top again, so that one revision has two znodes at one path.</summary>
+    /// <summary>
+    /// Deletes a subtree and re-creates its root, so that one revision has two znodes at the same path.
+    /// </summary>
     private ImmutableArray<ZnodeOp> Replace(string path) =>
         [
             .. _paths
@@ -180,7 +182,9 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
     private ZnodeSetAcl SetAcl(string path) =>
         new(path, r.Below(3) == 0 ? ZnodeAcl.Open : Acl(), Version(_tree.Find(path)?.Stat.Aversion));
 
-    /// <summary>The highest version makes the next write wrap.</summary>
+    /// <summary>
+    /// Returns a restore operation, sometimes with the maximum version so that the next write overflows it.
+    /// </summary>
     private ZnodeRestore Restore() =>
         new(
             Path(),
@@ -194,7 +198,7 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
             }
         );
 
-    // Parts.
+    // Helpers.
 
     private string Path() =>
         _paths.Count == 0 || r.Below(16) == 0 ? Pick(OddPaths)
@@ -214,7 +218,7 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
             new AclEntry((ZnodeRights)(r.Below(2) == 0 ? 31 : r.Below(64)), Pick(r.Below(16) == 0 ? Invalid : Named))
         );
 
-    /// <summary>Milliseconds, so coarse that some deadlines are equal.</summary>
+    /// <summary>Returns a duration in milliseconds, coarse enough that some deadlines coincide.</summary>
     private int Time(int most) => 100 + (100 * r.Below(most / 100));
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[r.Below(choices.Count)];

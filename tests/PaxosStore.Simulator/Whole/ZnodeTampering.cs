@@ -2,12 +2,10 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Simulator.Whole;
 
-/// <summary>
-/// Makes the mistakes around ZooKeeper's protocol: changes commands on their way into the state machine.
-/// </summary>
+/// <summary>Injects ZooKeeper bugs by altering commands before they are applied.</summary>
 internal static class ZnodeTampering
 {
-    /// <summary>The command that is applied in place of another.</summary>
+    /// <summary>Returns the command to apply instead of the original.</summary>
     public static KvCommand Command(WholeDefect defect, KvCommand command, KvView before) =>
         (defect, command) switch
         {
@@ -71,7 +69,7 @@ internal static class ZnodeTampering
             _ => op,
         };
 
-    /// <summary>In place of a command that would succeed: one that is answered alike and changes nothing.</summary>
+    /// <summary>Replaces a command that would succeed with a no-op that has the same reply.</summary>
     private static KvCommand Nothing(KvCommand command, ZnodeSession session, KvView view) =>
         Holder(view, session.Id)?.Session == session ? new TouchTokensCommand([]) { Caller = command.Caller } : command;
 
