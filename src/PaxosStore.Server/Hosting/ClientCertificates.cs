@@ -10,7 +10,7 @@ using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Hosting;
 
-/// <summary>TLS on the client ports. Every handshake uses the current files.</summary>
+/// <summary>Provides TLS for the client ports. Each handshake uses the latest certificate files.</summary>
 internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time) : ClientTls
 {
     private readonly ClientTlsOptions _options = options.ClientTls;
@@ -21,8 +21,8 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     /// <inheritdoc/>
     protected override X509Certificate2 Certificate => _files!.Current.Context.TargetCertificate;
 
-    /// <summary>Reads the files if any address is https.</summary>
-    /// <exception cref="NodeStartupException">A file is missing or is not what its flag requires.</exception>
+    /// <summary>Loads the certificate files if any client URL uses TLS.</summary>
+    /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
     internal void Open()
     {
         var urls = CrossChecks.TlsUrls(options).ToArray();
@@ -68,7 +68,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
             Accepts(material, certificate, chain);
     }
 
-    /// <summary>Logs a warning, at most once in a while.</summary>
+    /// <summary>Logs a rate-limited warning.</summary>
     protected override void GreetingBroken(EndPoint? from, Exception reason)
     {
         if (_logThrottle.ShouldLog(reason.GetType().Name))
@@ -107,7 +107,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     }
 
     /// <exception cref="NodeStartupException">
-    /// TLS of this operating system does not let programs choose cipher suites.
+    /// The operating system does not support selecting cipher suites.
     /// </exception>
     private CipherSuitesPolicy? Suites()
     {

@@ -5,8 +5,7 @@ using PaxosStore.Server.Options;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Access rules of the HTTP pages, as in etcd: by which host names clients may call them, which web pages may read
-/// them, and which pages the metrics ports serve.
+/// Enforces etcd's HTTP access rules: allowed Host headers, CORS origins, and the endpoints served on metrics ports.
 /// </summary>
 internal static class HttpAccessControl
 {

@@ -12,16 +12,18 @@ using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Hosting;
 
-/// <summary>One run of the process, from its options to its exit code.</summary>
+/// <summary>
+/// Runs the server process: parses the options, starts and stops the node, and returns the exit code.
+/// </summary>
 internal static class Lifecycle
 {
     /// <summary>The process stopped on request.</summary>
     internal const int Success = 0;
 
-    /// <summary>The process could not start or could not go on.</summary>
+    /// <summary>The server failed to start or failed while running.</summary>
     internal const int Failure = 1;
 
-    /// <summary>The options are wrong.</summary>
+    /// <summary>The options are invalid.</summary>
     internal const int Usage = 2;
 
     // Supervisors kill a process that does not stop in time after SIGTERM.
@@ -68,9 +70,7 @@ internal static class Lifecycle
         return await RunAsync(options);
     }
 
-    /// <summary>
-    /// The output of <c>--version</c>. Under etcd's name, it starts with the line that etcd's users look for.
-    /// </summary>
+    /// <summary>Returns the output of <c>--version</c>. When launched as etcd, the etcd version comes first.</summary>
     internal static string VersionText(bool asEtcd)
     {
         string[] lines = [$"PaxosStore Version: {Version}", $"etcd Version: {new EtcdApiOptions().ReportedVersion}"];
@@ -105,7 +105,8 @@ internal static class Lifecycle
         {
             Ports.RequireFree(CrossChecks.Listened(options));
 
-            // A self-signed certificate goes into the data directory, so the node must accept that directory first.
+            // A self-signed certificate is stored in the data directory, so the node must validate that directory
+            // first.
             if (options.ClientTls.Settings.IsSelfSigned)
             {
                 app.Services.GetRequiredService<PaxosNode>();
@@ -124,6 +125,7 @@ internal static class Lifecycle
             logger.CannotStart(reason);
             return Failure;
         }
+# Top-level handler: log any exception, then exit.
 #pragma warning disable CA1031 // The outermost frame: log any exception, then end the process.
         catch (Exception e)
 #pragma warning restore CA1031
@@ -136,7 +138,7 @@ internal static class Lifecycle
         return await StopAsync(app, manager, logger, code);
     }
 
-    /// <summary>The message of an expected failure; null for an unexpected one.</summary>
+    /// <summary>Returns the message of an expected startup failure, or null for any other exception.</summary>
     private static string? Expected(Exception failure) =>
         failure switch
         {
@@ -207,8 +209,8 @@ internal static class Lifecycle
             );
             logger.Waiting(members, (long)watch.Elapsed.TotalSeconds);
 
-            // Reports ready without a majority. A unit that fails while the other members are not started yet would
-            // restart over and over, and no majority could form.
+            // Report readiness even without a majority. Otherwise systemd would keep restarting the unit while the
+            // other members start, and a majority might never form.
             manager.Ready($"waiting for a majority of the members {members}");
         }
     }
@@ -252,7 +254,7 @@ internal static class Lifecycle
         manager.Stopping();
         try
         {
-            // Hand over while the APIs are still open, so that clients only wait until another node leads.
+            // Transfer leadership while the APIs are still open, so that clients see only a short delay.
             if (code == Success && app.Services.GetService<PaxosNode>() is { } node)
             {
                 await node.HandOverAsync();
@@ -265,6 +267,7 @@ internal static class Lifecycle
         {
             logger.StoppedHard(watch.ElapsedMilliseconds);
         }
+# Top-level handler: log any exception, then exit.
 #pragma warning disable CA1031 // The outermost frame: log any exception, then end the process.
         catch (Exception e)
 #pragma warning restore CA1031

@@ -8,7 +8,7 @@ using OpenTelemetry.Trace;
 
 namespace PaxosStore.Server.Hosting;
 
-/// <summary>Exports traces, metrics and logs by OTLP, as the standard <c>OTEL_*</c> variables say.</summary>
+/// <summary>Exports traces, metrics and logs over OTLP, as configured by the <c>OTEL_*</c> variables.</summary>
 internal static class OtlpExport
 {
     public static void AddOtlpExport(this WebApplicationBuilder builder, string memberName)

@@ -4,10 +4,10 @@ using PaxosStore.Node;
 
 namespace PaxosStore.Server.Hosting;
 
-/// <summary>The addresses this node listens on.</summary>
+/// <summary>Resolves and checks the listen addresses.</summary>
 internal static class Ports
 {
-    /// <summary>The IP address to bind; for localhost the IPv4 loopback address.</summary>
+    /// <summary>Returns the IP address to bind. <c>localhost</c> maps to the IPv4 loopback address.</summary>
     internal static IPAddress Address(Uri url) =>
         url.DnsSafeHost == "localhost" ? IPAddress.Loopback : IPAddress.Parse(url.DnsSafeHost);
 
@@ -25,7 +25,7 @@ internal static class Ports
     }
 
     /// <summary>
-    /// Binds every address once before the node starts, so that the operator reads which one is taken and what to do.
+    /// Test-binds every address before the node starts, so that a failure can name the flag to change.
     /// </summary>
     /// <exception cref="NodeStartupException">An address can't be bound.</exception>
     internal static void RequireFree(IEnumerable<(string Flag, Uri Url)> listened)
@@ -51,7 +51,7 @@ internal static class Ports
         }
     }
 
-    /// <summary>The reason why an address can't be bound, with the next step.</summary>
+    /// <summary>Returns an error message for a failed bind, including a suggested fix.</summary>
     internal static string Explain(string flag, Uri url, SocketError error, string message) =>
         error switch
         {

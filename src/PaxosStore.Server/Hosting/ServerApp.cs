@@ -20,15 +20,15 @@ namespace PaxosStore.Server.Hosting;
 /// <summary>Combines the node and its APIs into one application.</summary>
 internal static class ServerApp
 {
-    // Open watch streams end at once when the server stops. After this time the server cuts the remaining connections.
+    // Watch streams end as soon as shutdown starts. The remaining connections are aborted after this timeout.
     private static readonly TimeSpan ListenersClosed = TimeSpan.FromSeconds(3);
     private const int ElectionsWithoutLeader = 3;
 
     /// <summary>Builds the application. The node and the APIs start later.</summary>
     internal static WebApplication Build(ServerOptions options)
     {
-        // An empty builder: appsettings.json and ASPNETCORE_ variables must not act beside the options, and nothing
-        // unused is loaded.
+        // Use an empty builder so that appsettings.json and ASPNETCORE_ variables cannot override the options and no
+        // unused service is loaded.
         var builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ApplicationName = "PaxosStore.Server" }
         );
@@ -64,7 +64,7 @@ internal static class ServerApp
         return builder.Build();
     }
 
-    /// <summary>Maps the APIs. This may create the node, so it can fail like a start.</summary>
+    /// <summary>Maps the API endpoints. This may create the node and can therefore throw startup errors.</summary>
     internal static void MapApis(WebApplication app, ServerOptions options)
     {
         // The exporter must listen before the node records its first measurements.

@@ -7,8 +7,8 @@ using PaxosStore.Server.Logging;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Reports the state of the process to systemd, for units of <c>Type=notify</c>. The library's own lifetime would
-/// report "ready" as soon as the ports are open.
+/// Reports the process state to systemd for <c>Type=notify</c> units. The standard <c>SystemdLifetime</c> is unsuitable
+/// because it reports readiness as soon as the ports are open.
 /// </summary>
 internal sealed class ServiceManager : IDisposable
 {
@@ -22,7 +22,7 @@ internal sealed class ServiceManager : IDisposable
     {
         _logger = logger;
 
-        // A unit with WatchdogSec= expects a sign of life within that time. Half of it leaves room for a busy machine.
+        // WatchdogSec= requires a ping within that interval. Ping twice as often to allow for delays.
         if (
             !long.TryParse(
                 Environment.GetEnvironmentVariable("WATCHDOG_USEC"),
@@ -39,7 +39,7 @@ internal sealed class ServiceManager : IDisposable
         _watchdog = new Timer(_ => Notify("WATCHDOG=1"), null, period, period);
     }
 
-    /// <summary>Asks for more time to start, and gives the reason.</summary>
+    /// <summary>Extends the startup timeout and sets the status text.</summary>
     internal void Starting(string status, TimeSpan time) =>
         Notify(
             string.Create(

@@ -1,13 +1,13 @@
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>
-/// Decides whether the thread pool of a small machine runs one worker or two. The runtime wakes a second worker for
-/// nearly every piece of work, although the first would take it at once, and that costs much CPU. One worker is enough
-/// until it is stuck or the node uses most of a core; then the pool gets a second one for a while.
+/// Switches the thread pool between one and two workers on machines with at most two cores. By default the runtime
+/// wakes a second worker for almost every work item, which wastes CPU. This class adds the second worker temporarily,
+/// when the first is blocked or the process uses most of a core.
 /// </summary>
 internal sealed class WorkerPace
 {
-    /// <summary>Interval between two looks.</summary>
+    /// <summary>The sampling interval.</summary>
     internal static readonly TimeSpan Period = TimeSpan.FromMilliseconds(25);
 
     private const double Busy = 0.75;
@@ -18,7 +18,7 @@ internal sealed class WorkerPace
     private (TimeSpan Time, TimeSpan Cpu) _stretch;
     private TimeSpan _twoUntil;
 
-    /// <summary>The number of workers allowed until the next call: 1 or 2.</summary>
+    /// <summary>Records a sample and returns the number of workers to use until the next one: 1 or 2.</summary>
     /// <param name="now">Monotonic time.</param>
     /// <param name="cpu">CPU time that the process has used.</param>
     /// <param name="completed">Completed work items since the start.</param>
@@ -45,7 +45,7 @@ internal sealed class WorkerPace
     private static bool Applies => Environment.ProcessorCount <= 2;
 
     /// <summary>
-    /// Switches off the runtime's own search for the best number of workers. Call this before the pool is first used.
+    /// Disables the runtime's hill-climbing algorithm. Call this before the thread pool is first used.
     /// </summary>
     public static void TakeOver()
     {
@@ -55,7 +55,7 @@ internal sealed class WorkerPace
         }
     }
 
-    /// <summary>Controls the pool until disposed.</summary>
+    /// <summary>Starts tuning the thread pool. Dispose the result to stop.</summary>
     public static IDisposable? Keep() => Applies ? new Keeper() : null;
 
     private sealed class Keeper : IDisposable
@@ -101,8 +101,8 @@ internal sealed class WorkerPace
         }
 
         /// <summary>
-        /// A higher minimum makes the pool wake another worker at once. A lower maximum, set for a moment, makes it
-        /// retire one.
+        /// Sets the number of workers. Raising the minimum wakes a worker immediately, and briefly lowering the maximum
+        /// retires one.
         /// </summary>
         private static void Allow(int workers)
         {

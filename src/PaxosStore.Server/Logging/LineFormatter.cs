@@ -44,8 +44,7 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
             ? '"' + OneLine(value).Replace("\"", "\\\"", StringComparison.Ordinal) + '"'
             : value;
 
-    // Only critical events get a stack trace, which helps to repair the program. For handled events the reason is
-    // enough.
+    // Only critical events, which indicate bugs, include a stack trace.
     private static void WriteException(Exception exception, LogLevel level, TextWriter writer)
     {
         writer.Write(" error=");
@@ -59,9 +58,8 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
         writer.Write(exception.ToString());
     }
 
-    // The web server logs "critical" when it can't queue the end of a stream: a client resets streams faster than the
-    // server can clear them away, or the connection is closing. For the operator that is only the end of one
-    // connection. Other critical events keep their level.
+    // Kestrel logs a critical event when it cannot queue the end of a stream, because a client resets streams too fast
+    // or the connection is closing. This affects only one connection, so it is downgraded to a warning.
     private static LogLevel LevelOf(LogLevel level, EventId happened) =>
         happened.Name == ClientDropped && level == LogLevel.Critical ? LogLevel.Warning : level;
 

@@ -5,17 +5,17 @@ using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>TLS on the client ports.</summary>
+/// <summary>The TLS options of the client ports.</summary>
 /// <param name="Settings">The certificates.</param>
 /// <param name="Protocols">The allowed TLS versions.</param>
-/// <param name="CipherSuites">The allowed cipher suites; empty = the machine's.</param>
+/// <param name="CipherSuites">The allowed cipher suites, or empty for the system defaults.</param>
 internal sealed record ClientTlsOptions(
     TlsSettings Settings,
     SslProtocols Protocols,
     IReadOnlyList<TlsCipherSuite> CipherSuites
 )
 {
-    // TLS 1.3 has its own suites. As in Go's programs, nobody can choose among them.
+    // As in etcd, the TLS 1.3 cipher suites are not configurable.
     private static readonly TlsCipherSuite[] Newest =
     [
         TlsCipherSuite.TLS_AES_128_GCM_SHA256,
@@ -23,7 +23,7 @@ internal sealed record ClientTlsOptions(
         TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256,
     ];
 
-    /// <exception cref="NodeStartupException">A suite is unknown, or no TLS version is left.</exception>
+    /// <exception cref="NodeStartupException">A cipher suite is unknown, or the version range is empty.</exception>
     internal static ClientTlsOptions Read(OptionValues values)
     {
         var settings = new TlsSettings

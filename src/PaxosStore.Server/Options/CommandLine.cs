@@ -3,7 +3,7 @@ using PaxosStore.Node;
 namespace PaxosStore.Server.Options;
 
 /// <summary>The parsed command line.</summary>
-/// <param name="Values">The options; the last value of each counts.</param>
+/// <param name="Values">The option values. If a flag is repeated, the last value wins.</param>
 /// <param name="ShowHelp">Whether <c>--help</c> is given.</param>
 /// <param name="ShowVersion">Whether <c>--version</c> is given.</param>
 internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool ShowVersion)

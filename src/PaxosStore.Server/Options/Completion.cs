@@ -3,19 +3,19 @@ using PaxosStore.Server.Hosting;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>An address that replaces one that means every interface.</summary>
-/// <param name="Who">Who gets the address, for the message.</param>
+/// <summary>An address that the server chose to advertise in place of a wildcard address.</summary>
+/// <param name="Who">The users of the address, as named in the log message.</param>
 /// <param name="Urls">The replacement.</param>
 /// <param name="Option">The option that sets the address explicitly.</param>
 internal readonly record struct Guess(string Who, string Urls, ConfigOption Option);
 
-/// <summary>Derives missing values from others, so that one node needs no option and three need few.</summary>
+/// <summary>Derives the values of omitted options from the other options.</summary>
 internal static class Completion
 {
-    // A message between peers has room for a few writes of this size.
+    // Several writes of this size fit in one peer message.
     private const int LargestWrite = 4 << 20;
 
-    /// <returns>Whether the address at which peers reach this node is a guess.</returns>
+    /// <returns>Whether the advertised peer address was detected automatically.</returns>
     /// <exception cref="NodeStartupException">An address can't be derived.</exception>
     internal static bool Complete(OptionValues values, List<string> notices)
     {
@@ -36,10 +36,10 @@ internal static class Completion
         return peerIsGuess;
     }
 
-    /// <summary>The URL, with a host that others can reach if it means every interface.</summary>
-    /// <param name="url">The operator's URL.</param>
-    /// <param name="listened">The addresses on which this node listens for the same callers.</param>
-    /// <param name="named">A host that the operator gave this node in another option.</param>
+    /// <summary>Replaces a wildcard host in the URL with an address that other machines can reach.</summary>
+    /// <param name="url">The configured URL.</param>
+    /// <param name="listened">The corresponding listen URLs.</param>
+    /// <param name="named">A URL of this node from another option, used as a fallback.</param>
     internal static Uri Reachable(Uri url, IReadOnlyList<Uri> listened, Uri? named = null)
     {
         if (!OptionValue.IsWildcard(url))
@@ -66,8 +66,8 @@ internal static class Completion
 
     private static void CompleteBounds(OptionValues values, List<string> notices)
     {
-        // An operator may set only a longer heartbeat, which is valid with etcd's longer default election time-out.
-        // Lengthen the shorter default here.
+        // A heartbeat interval that is valid with etcd's default election timeout may be too long for the shorter
+        // default here, so extend the timeout.
         var least = values.Get(NodeOptions.HeartbeatInterval) * 5;
         if (!values.Has(NodeOptions.ElectionTimeout) && least > values.Get(NodeOptions.ElectionTimeout))
         {

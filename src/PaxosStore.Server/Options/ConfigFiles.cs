@@ -44,7 +44,7 @@ internal static partial class ConfigFiles
         }
     }
 
-    /// <summary>Returns the checked options of the file.</summary>
+    /// <summary>Returns the validated options in the file.</summary>
     /// <exception cref="NodeStartupException">A key is unknown or a value is invalid.</exception>
     internal static OptionValues Values(Config config, string path)
     {
@@ -152,7 +152,7 @@ internal static partial class ConfigFiles
     private static int Balance(string line, char opening, char closing) =>
         line.Count(c => c == opening) - line.Count(c => c == closing);
 
-    // An unquoted address loses everything from "//" on as a comment, and leaves its scheme behind.
+    // HOCON treats the "//" of an unquoted URL as a comment, so only the scheme remains.
     private static bool UrlWithoutQuotes(string line) => SchemePattern().IsMatch(line);
 
     [GeneratedRegex("\"(\\\\.|[^\"\\\\])*\"")]

@@ -8,14 +8,14 @@ namespace PaxosStore.Server.Options;
 /// <summary>Checks options against each other.</summary>
 internal static class CrossChecks
 {
-    /// <exception cref="NodeStartupException">Two options contradict each other, or TLS lacks an option.</exception>
+    /// <exception cref="NodeStartupException">Two options conflict, or a required TLS option is missing.</exception>
     internal static void Check(ServerOptions options, List<string> notices)
     {
         CheckPorts(Listened(options));
         CheckTls(options, notices);
     }
 
-    /// <summary>Every address on which this node listens, with its option.</summary>
+    /// <summary>Returns every listen URL and the flag that sets it.</summary>
     internal static IReadOnlyList<(string Flag, Uri Url)> Listened(ServerOptions options) =>
         [
             .. options.Node.ListenClientUrls.Select(url => (NodeOptions.ListenClientUrls.Flag, url)),
@@ -33,7 +33,7 @@ internal static class CrossChecks
             .Concat(options.ZooKeeperUrls)
             .Where(NodeSettings.IsTls);
 
-    /// <summary>The addresses for clients, scrapers and probes that speak HTTP/1.1 only.</summary>
+    /// <summary>Returns the URLs that serve HTTP/1.1 only.</summary>
     internal static IEnumerable<Uri> Http1Urls(ServerOptions options) =>
         options
             .Get(OptionTable.ListenHttpUrls)

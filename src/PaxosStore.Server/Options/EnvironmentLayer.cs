@@ -6,7 +6,7 @@ internal static class EnvironmentLayer
     internal const string EtcdPrefix = "ETCD_";
     private const string OwnPrefix = "PAXOSSTORE_";
 
-    // Variables that are common beside an etcd but are not flags of it, with the notice for the operator.
+    // Variables that are common in etcd deployments but are not etcd flags, and the warning to log for each.
     private static readonly Dictionary<string, string> Neighbours = new(StringComparer.Ordinal)
     {
         ["ETCD_UNSUPPORTED_ARCH"] = "",
@@ -64,7 +64,7 @@ internal static class EnvironmentLayer
         return values;
     }
 
-    /// <summary>The beginning of a sentence about these variables.</summary>
+    /// <summary>Formats the start of a message: "environment variable X has" or its plural.</summary>
     internal static string Variables(IReadOnlyCollection<string> names) =>
         names.Count == 1
             ? $"environment variable {names.First()} has"

@@ -16,14 +16,14 @@ internal static partial class EtcdConfigFile
     private const string PeerSection = "peer-transport-security";
     private const double NanosecondsPerMillisecond = 1e6;
 
-    // These two are in milliseconds, in the file as on the command line.
+    // These options are in milliseconds, both in the file and on the command line.
     private static readonly string[] Milliseconds =
     [
         NodeOptions.HeartbeatInterval.Name,
         NodeOptions.ElectionTimeout.Name,
     ];
 
-    /// <summary>Whether a file has etcd's format: by its extension, or else by the form of its first key.</summary>
+    /// <summary>Detects etcd's format from the file extension or the syntax of the first key.</summary>
     internal static bool Recognises(string path, string text)
     {
         if (Path.GetExtension(path) is ".yml" or ".yaml")
@@ -38,7 +38,7 @@ internal static partial class EtcdConfigFile
             && match.Groups[1].Value is not (NodeDefaults.Root or "akka");
     }
 
-    /// <summary>Returns the checked options of the file.</summary>
+    /// <summary>Returns the validated options in the file.</summary>
     /// <exception cref="NodeStartupException">The text is not YAML, a key is unknown or a value is invalid.</exception>
     internal static OptionValues Values(string text, string path)
     {

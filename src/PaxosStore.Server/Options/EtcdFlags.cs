@@ -2,16 +2,14 @@ using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>A flag of etcd that has no effect here.</summary>
+/// <summary>An etcd flag that has no effect in PaxosStore.</summary>
 /// <param name="Name">Name without dashes.</param>
-/// <param name="Why">The reason, as the end of a sentence.</param>
-/// <param name="Usual">
-/// Values that need no notice: etcd's defaults, and values that match what the node does anyway.
-/// </param>
+/// <param name="Why">The explanation shown in the warning.</param>
+/// <param name="Usual">Values that cause no warning: etcd's defaults and values that match the node's behavior.</param>
 internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> Usual)
     : ConfigOption("", Name, "", Why, "some text", text => text)
 {
-    /// <summary>What to do instead. Set only if ignoring the flag would do harm.</summary>
+    /// <summary>The error message for a flag that is unsafe to ignore. Empty for other flags.</summary>
     public string Instead { get; init; } = "";
 
     /// <summary>An option that replaces the flag. If it is given, the node may ignore the flag.</summary>
@@ -19,8 +17,8 @@ internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> U
 }
 
 /// <summary>
-/// The flags of etcd 3.4 to 3.6 that have no option here. The node accepts those without a meaning, so that unit files
-/// keep working, and refuses those whose effect the operator would miss.
+/// The flags of etcd 3.4 to 3.6 that PaxosStore does not implement. The server ignores harmless flags, so that existing
+/// unit files keep working, and rejects flags that are unsafe to ignore.
 /// </summary>
 internal static class EtcdFlags
 {
@@ -140,10 +138,10 @@ internal static class EtcdFlags
         },
     ];
 
-    /// <summary>Notices for the operator about given flags that have no effect.</summary>
+    /// <summary>Returns a warning for each specified flag that has no effect.</summary>
     /// <param name="values">All given values.</param>
     /// <param name="dataDirectory">The data directory, for commands in messages.</param>
-    /// <exception cref="NodeStartupException">Ignoring a flag would do harm.</exception>
+    /// <exception cref="NodeStartupException">A flag is unsafe to ignore.</exception>
     internal static IEnumerable<string> Notices(OptionValues values, string dataDirectory)
     {
         foreach (var flag in All.OrderBy(flag => flag.Name, StringComparer.Ordinal))

@@ -1,6 +1,6 @@
 namespace PaxosStore.Server.Options;
 
-/// <summary>The differences when the launcher <c>etcd</c> starts the server.</summary>
+/// <summary>Applies etcd's defaults when the server is started through the <c>etcd</c> launcher.</summary>
 internal static class EtcdPersona
 {
     private const string Variable = "PAXOSSTORE_LAUNCHED_AS";

@@ -3,8 +3,8 @@ using Akka.Configuration;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>The merged options of file, environment and command line.</summary>
-/// <param name="Values">The strongest value of each option.</param>
+/// <summary>The options merged from the configuration file, the environment and the command line.</summary>
+/// <param name="Values">The highest-precedence value of each option.</param>
 /// <param name="File">The HOCON file, which may hold settings of the actor system too.</param>
 internal sealed record Layers(OptionValues Values, Config File)
 {
@@ -47,8 +47,8 @@ internal sealed record Layers(OptionValues Values, Config File)
     }
 
     /// <summary>
-    /// Names the variables of etcd that a flag with another value overrides. etcd refuses even equal values; here the
-    /// flag wins.
+    /// Returns a warning about ETCD_ variables that a flag overrides with a different value. etcd itself rejects any
+    /// option that is set both ways.
     /// </summary>
     private static IEnumerable<string> Overruled(OptionValues environment, OptionValues commandLine)
     {

@@ -1,6 +1,6 @@
 namespace PaxosStore.Server.Options;
 
-/// <summary>Finds the probable meaning of a misspelt name.</summary>
+/// <summary>Suggests corrections for misspelled names.</summary>
 internal static class Nearest
 {
     /// <summary>The candidate closest to <paramref name="typed"/>, or null if none is close.</summary>

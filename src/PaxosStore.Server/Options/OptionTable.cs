@@ -288,8 +288,8 @@ internal static class OptionTable
         .ToDictionary(option => option.Name, StringComparer.Ordinal);
 
     /// <summary>
-    /// The option or etcd flag of that name, or null. Works with and without <c>experimental-</c>, because etcd dropped
-    /// that prefix from its flags one by one.
+    /// Returns the option or etcd flag with the given name, or null. The <c>experimental-</c> prefix is optional
+    /// because it varies between etcd versions.
     /// </summary>
     internal static ConfigOption? Find(string name)
     {
@@ -304,7 +304,7 @@ internal static class OptionTable
             ? option
             : throw new NodeStartupException($"{place}: unknown key {shown}{Suggestion(key)}");
 
-    /// <summary>Suggests a name similar to an unknown one, as the end of a sentence.</summary>
+    /// <summary>Returns a "did you mean" suffix for an error message, or an empty string.</summary>
     internal static string Suggestion(string name, string prefix = "") =>
         Nearest.Find(name, [.. Names.Keys, "version", "help"]) is { } near ? $"; did you mean {prefix}{near}?" : "";
 

@@ -4,16 +4,15 @@ using System.Net.Sockets;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>Finds the address of this machine that others most likely reach.</summary>
+/// <summary>Finds the local address that other machines are most likely able to reach.</summary>
 internal static class OutwardAddress
 {
-    // Addresses reserved for documentation. No machine has them, so the route to them leads out of the network.
+    // These addresses are reserved for documentation, so they resolve to the default route.
     private static readonly IPAddress[] Elsewhere = [IPAddress.Parse("198.51.100.1"), IPAddress.Parse("2001:db8::1")];
 
     /// <summary>
-    /// Returns the source address of the route out. Without a route, as in an internal container network, returns the
-    /// first address of an interface, and without any the loopback address. IPv4 takes precedence, since networks with
-    /// both rarely lack it.
+    /// Returns the source address of the default route. Without one, as in an internal container network, falls back to
+    /// the first interface address and then to loopback. IPv4 is preferred.
     /// </summary>
     /// <param name="ipv6">Whether the address may be IPv6.</param>
     internal static IPAddress Find(bool ipv6)

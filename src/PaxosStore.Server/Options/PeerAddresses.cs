@@ -5,12 +5,12 @@ using PaxosStore.Node;
 namespace PaxosStore.Server.Options;
 
 /// <summary>
-/// Determines where this node listens for peers and where they find it. Each is one URL, although etcd accepts several.
-/// This node's entry in initial-cluster takes precedence, because the other members read the same.
+/// Determines the peer listen URL and the advertised peer URL. etcd accepts several of each, but PaxosStore uses one.
+/// This node's entry in initial-cluster takes precedence, because the other members use that entry.
 /// </summary>
 internal static class PeerAddresses
 {
-    /// <summary>Reduces each option about peers to one URL, and each member to one.</summary>
+    /// <summary>Selects one URL for each peer option and each member.</summary>
     /// <returns>The address at which peers reach this node.</returns>
     /// <exception cref="NodeStartupException">The node can't derive an address; the operator must give it.</exception>
     internal static Uri Complete(OptionValues values, List<string> notices, List<Guess> guesses)
@@ -46,8 +46,7 @@ internal static class PeerAddresses
     }
 
     /// <summary>
-    /// The address that the operator gave this node, unless it means every interface. If two addresses contradict each
-    /// other, the node refuses them later.
+    /// Returns this node's configured non-wildcard address, if any. Conflicting addresses are rejected later.
     /// </summary>
     private static Uri? Named(Uri[] entries, Uri[] told)
     {
@@ -58,7 +57,7 @@ internal static class PeerAddresses
             : entry;
     }
 
-    /// <summary>Whether two URLs lead to the same place, as <c>localhost</c> and <c>127.0.0.1</c> do.</summary>
+    /// <summary>Returns whether two URLs resolve to the same endpoint.</summary>
     private static bool AreSame(Uri a, Uri b) =>
         a == b || (a.Scheme == b.Scheme && a.Port == b.Port && Resolve(a).Intersect(Resolve(b)).Any());
 

@@ -4,7 +4,7 @@ using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>All options of the process: defaults, file, environment and command line, checked and completed.</summary>
+/// <summary>The validated server options, merged from defaults, file, environment and command line.</summary>
 internal sealed record ServerOptions
 {
     private const int ConsulPort = 8500;
@@ -13,22 +13,22 @@ internal sealed record ServerOptions
     /// <summary>Settings of the node.</summary>
     internal required NodeSettings Node { get; init; }
 
-    /// <summary>All given values, for the parts that read their options themselves.</summary>
+    /// <summary>The option values, for components that read them directly.</summary>
     internal required OptionValues Values { get; init; }
 
     /// <summary>TLS on the client ports.</summary>
     internal required ClientTlsOptions ClientTls { get; init; }
 
-    /// <summary>Notices for the operator that do not stop the start.</summary>
+    /// <summary>The warnings to log at startup.</summary>
     internal required IReadOnlyList<string> Notices { get; init; }
 
-    /// <summary>Where Consul's HTTP API is served; empty when it is not.</summary>
+    /// <summary>The listen URLs of the Consul HTTP API. Empty if the API is disabled.</summary>
     internal IReadOnlyList<Uri> ConsulUrls => ApiUrls(OptionTable.ConsulListenUrls, OptionTable.Consul, ConsulPort);
 
-    /// <summary>Where ZooKeeper's protocol is served; empty when it is not.</summary>
+    /// <summary>The listen URLs of the ZooKeeper API. Empty if the API is disabled.</summary>
     internal IReadOnlyList<Uri> ZooKeeperUrls => ApiUrls(ZooKeeperFlags.ListenUrls, ZooKeeperFlags.On, ZooKeeperPort);
 
-    /// <summary>The given value, or else the default.</summary>
+    /// <summary>Returns the configured value of an option, or its default.</summary>
     internal T Get<T>(ConfigOption<T> option) => Values.Get(option);
 
     /// <exception cref="NodeStartupException">An option is invalid.</exception>
@@ -73,7 +73,7 @@ internal sealed record ServerOptions
             return options;
         }
 
-        // Only etcd's clients compact. The writes of the others would fill the store with history.
+        // Consul and ZooKeeper clients never compact, so their history would fill the store.
         notices.Add(
             "the store keeps 5 minutes of history, because clients of Consul and ZooKeeper never compact; "
                 + $"{OptionTable.AutoCompactionRetention.Flag} changes that"

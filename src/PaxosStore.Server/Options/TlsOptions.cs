@@ -3,7 +3,7 @@ using static PaxosStore.Node.Options.OptionKind;
 
 namespace PaxosStore.Server.Options;
 
-/// <summary>The options about certificates of the client ports.</summary>
+/// <summary>Defines the TLS options of the client ports.</summary>
 internal static class TlsOptions
 {
     private const string Tls = "TLS for clients";

@@ -71,7 +71,7 @@ internal static class ZooKeeperFlags
         DerivedDefault = "none",
     };
 
-    /// <summary>The server tells cleartext from TLS by the schemes http and https on all its ports.</summary>
+    /// <summary>Parses the URLs, mapping tcp to http and tls to https as the server's other ports do.</summary>
     private static Uri[]? ReadUrls(string text)
     {
         var urls = OptionValue
