@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Campaigns: real clusters under faults with judged histories, and the simulator, for as long as you like. See --help.
+# Runs long fault-injection campaigns on real clusters and in the simulator. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -9,31 +9,33 @@ simulator=$repo/tests/PaxosStore.Simulator/bin/Release/net10.0/PaxosStore.Simula
 
 usage() {
   cat <<TEXT
-Searches for violations, prints a tally, and adds the results to docs/campaigns.jsonl. Write times as 90s, 30m or 1h.
+Searches for violations, prints a summary, and appends the results to docs/campaigns.jsonl.
+Write durations as 90s, 30m or 1h.
 
-  scripts/campaign.sh blackbox 1h                 run real processes under faults, plan after plan, until the time is over
-  scripts/campaign.sh blackbox --runs N           N such runs
-  scripts/campaign.sh blackbox --seed N [--runs M]   the run of seed N, and the M - 1 after it
-  scripts/campaign.sh blackbox --plan FILE        the run that a plan describes, such as the plan of a failed run
-  scripts/campaign.sh sim 1h [--jobs J]           run the simulator, from the first seed that docs/campaigns.jsonl does not cover
+  scripts/campaign.sh blackbox 1h                 run real processes under faults for the given duration
+  scripts/campaign.sh blackbox --runs N           do N runs
+  scripts/campaign.sh blackbox --seed N [--runs M]   run M seeds, starting at N
+  scripts/campaign.sh blackbox --plan FILE        run a saved plan, such as that of a failed run
+  scripts/campaign.sh sim 1h [--jobs J]           run the simulator on seeds not yet in docs/campaigns.jsonl
   scripts/campaign.sh nightly [8h]                sim and blackbox for half the time each, then the report
-  scripts/campaign.sh broken [NAME] [--runs N]    run servers built with a mistake until each is caught
-  scripts/campaign.sh judge DIRECTORY             judge again what a run left
+  scripts/campaign.sh broken [NAME] [--runs N]    run servers with injected bugs until each bug is detected
+  scripts/campaign.sh judge DIRECTORY             check the saved history of a run again
   scripts/campaign.sh plan --seed N               print the plan of a seed
   scripts/campaign.sh report                      write the figures into docs/correctness.md
 
 Options of blackbox and broken:
-  --least-rate R   least acknowledged operations a second before the faults; a slower run is invalid (default 100 for three nodes; five nodes need 3/5 of it,
-                   runs with a shifted clock half; lower it on slow machines)
+  --least-rate R   minimum acknowledged operations per second before the faults; a slower run is invalid
+                   (default 100; scaled by 3/5 for five nodes and 1/2 for clock shifts; lower it on slow machines)
   --keep           keep the files of runs that passed
 
-A failed run leaves its plan, history, logs, data and timeline.html in artifacts/campaign/failures. A run takes 20 to 40 s. "sim" spends half of its time on the
-whole store (--whole).
+A failed run saves its plan, history, logs, data and timeline.html in artifacts/campaign/failures. A run takes 20 to 40
+s. "sim" spends half of its time on the whole store (--whole).
 
-If it may, the script runs black-box nodes in network and mount namespaces of their own, which packet loss and full disks need. It lists the faults that this
-machine does not allow and leaves them out (scripts/install-test-tools.sh helps). It tests the published server; PAXOSSTORE_SERVER_DLL names another one.
+If permitted, black-box nodes run in separate network and mount namespaces, which packet loss and full-disk faults
+require. The script lists and skips faults that this machine does not support (see scripts/install-test-tools.sh). It
+tests the published server, unless PAXOSSTORE_SERVER_DLL is set.
 
-Exit status: 0 nothing found, 1 a violation, or no valid run at all, 2 wrong usage.
+Exit status: 0 no violation; 1 a violation or no valid run; 2 usage error.
 TEXT
 }
 
@@ -44,7 +46,7 @@ seconds() {
     *m) echo $((${1%m} * 60)); return ;;
     *h) echo $((${1%h} * 3600)); return ;;
   esac
-  echo "campaign.sh: \"$1\" is not a time; write 90s, 30m or 1h" >&2
+  echo "campaign.sh: \"$1\" is not a duration; use 90s, 30m or 1h" >&2
   exit 2
 }
 
@@ -55,7 +57,7 @@ publish() {
   export PAXOSSTORE_SERVER_DLL
 }
 
-# The namespaces confine what a run does to network and mounts, and end its nodes with it, however the program ends.
+# The namespaces isolate network and mount changes, and ensure that all nodes stop when the run exits.
 isolated() {
   local inside=(unshare --net --mount --pid --fork --kill-child --mount-proc)
   if [ -z "${PAXOSSTORE_OWN_NAMESPACES:-}" ] && "${inside[@]}" sh -c 'ip link set lo up' 2>/dev/null; then
@@ -70,7 +72,7 @@ blackbox() {
   (isolated dotnet "$program" blackbox "$@")
 }
 
-# Runs chunks of seeds until the time is over, and records each at once, so that no campaign repeats another.
+# Runs chunks of seeds until the deadline. Records each chunk immediately, so that no campaign repeats its seeds.
 simulate() {
   local kind=$1 chunk=$2 time=$3 jobs=$4 from begin=$SECONDS begun bad done=0 failed=0
   shift 4
@@ -97,7 +99,7 @@ sim() {
   build PaxosStore.Simulator
   mkdir -p "$artifacts"
   if dotnet "$simulator" --help | grep -q -- '--whole'; then
-    # Large chunks, because each starts a process whose first seconds go into the JIT.
+    # Large chunks, because each starts a process whose first seconds are spent on JIT compilation.
     simulate whole-stack 10000 $((time / 2)) "$jobs" --whole || failed=1
     time=$((time / 2))
   fi
@@ -122,11 +124,11 @@ main() {
     broken) build PaxosStore.Campaign; publish; (isolated dotnet "$program" broken "$@") ;;
     judge | plan | report) build PaxosStore.Campaign; dotnet "$program" "$command" "$@" ;;
     -h | --help | help) usage ;;
-    *) usage >&2; echo "campaign.sh: there is no command \"$command\"" >&2; exit 2 ;;
+    *) usage >&2; echo "campaign.sh: unknown command \"$command\"" >&2; exit 2 ;;
   esac
 }
 
-# Everything runs in one process group, which ends with the script. Results recorded until then stay.
+# Everything runs in one process group, which ends with the script. Results recorded so far are kept.
 set -m
 main "$@" </dev/null &
 group=$!

@@ -10,9 +10,9 @@ ready_seconds=${PAXOSSTORE_READY_SECONDS:-60}
 
 usage() {
   cat <<TEXT
-Runs a PaxosStore cluster on this machine, to try things out and to measure.
+Runs a PaxosStore cluster on this machine, for experiments and benchmarks.
 
-  scripts/cluster.sh up [n]      publish the server if needed, start n nodes (1 to $max_nodes, default 3), return when each answers a linearizable read
+  scripts/cluster.sh up [n]      build and start n nodes (1 to $max_nodes, default 3), and wait until they are ready
   scripts/cluster.sh status      show which nodes run, on which ports, and whether they serve
   scripts/cluster.sh kill i      kill node i (kill -9)
   scripts/cluster.sh start i     start node i again, on its old data
@@ -28,8 +28,8 @@ With PAXOSSTORE_ZOOKEEPER=1 it serves ZooKeeper's protocol on 2181, 22181, 32181
 Environment:
   PAXOSSTORE_DIR            data, logs and process ids   ($dir)
   PAXOSSTORE_FLAGS          more flags for every node, such as "--heartbeat-interval 50"
-  PAXOSSTORE_CONSUL         1 switches Consul's API on
-  PAXOSSTORE_ZOOKEEPER      1 switches ZooKeeper's protocol on
+  PAXOSSTORE_CONSUL         1 enables the Consul API
+  PAXOSSTORE_ZOOKEEPER      1 enables the ZooKeeper API
   PAXOSSTORE_SERVER_DLL     run this server instead of building one
   PAXOSSTORE_READY_SECONDS  how long "up" and "start" wait   ($ready_seconds)
 TEXT
@@ -47,7 +47,7 @@ client_endpoints() { local i; for ((i = 1; i <= $1; i++)); do printf '%s127.0.0.
 
 size() { cat "$dir/size" 2>/dev/null || echo 0; }
 
-# The process id of node i, if it runs. A reused id has another command line.
+# Prints the process ID of node i if it is running. Checks the command line, because IDs can be reused.
 pid_of() {
   local pid
   pid=$(cat "$dir/n$1.pid" 2>/dev/null) || return 1
@@ -57,7 +57,7 @@ pid_of() {
 any_runs() { local i; for ((i = 1; i <= $(size); i++)); do pid_of "$i" >/dev/null && return; done; return 1; }
 
 require_node() {
-  case "${1:-}" in *[!0-9]* | '') die "which node? give a number from 1 to $(size)" ;; esac
+  case "${1:-}" in *[!0-9]* | '') die "specify a node number from 1 to $(size)" ;; esac
   [ "$1" -ge 1 ] && [ "$1" -le "$(size)" ] || die "there is no node $1; the cluster has $(size) node(s)"
 }
 
@@ -70,7 +70,7 @@ build() {
   "$repo/scripts/publish.sh" >"$dir/build.log" 2>&1 || { cat "$dir/build.log" >&2; die "the build failed"; }
 }
 
-# A linearizable read, by etcdctl if it is installed, else by /health, which makes one.
+# Performs a linearizable read with etcdctl if it is installed, or through /health otherwise.
 serves() {
   if command -v etcdctl >/dev/null; then
     ETCDCTL_API=3 etcdctl --endpoints "127.0.0.1:$(client_port "$1")" --command-timeout 2s --dial-timeout 2s get health >/dev/null 2>&1 </dev/null
@@ -82,8 +82,8 @@ serves() {
 wait_serving() {
   local i=$1 deadline=$((SECONDS + ready_seconds))
   until serves "$i"; do
-    pid_of "$i" >/dev/null || { tail -n 20 "$dir/n$i.log" >&2; die "node $i ended before it served; its whole log is $dir/n$i.log"; }
-    [ $SECONDS -lt $deadline ] || { tail -n 20 "$dir/n$i.log" >&2; die "node $i does not serve after $ready_seconds s; its whole log is $dir/n$i.log"; }
+    pid_of "$i" >/dev/null || { tail -n 20 "$dir/n$i.log" >&2; die "node $i exited before it was ready; see $dir/n$i.log"; }
+    [ $SECONDS -lt $deadline ] || { tail -n 20 "$dir/n$i.log" >&2; die "node $i is not ready after $ready_seconds s; see $dir/n$i.log"; }
     sleep 0.1
   done
 }
@@ -120,7 +120,7 @@ start_node() {
   for ((j = 0; j < 50; j++)); do pid_of "$i" >/dev/null && break || sleep 0.02; done
 }
 
-# Each start cuts a large log to its last part.
+# Truncates a large log at each start, keeping the end.
 rotate() {
   [ -f "$1" ] && [ "$(stat -c %s "$1")" -gt "$log_limit" ] || return 0
   tail -c $((log_limit / 4)) "$1" >"$1.old" && : >"$1"
@@ -128,8 +128,8 @@ rotate() {
 
 up() {
   local n=${1:-3} i started=0
-  case "$n" in *[!0-9]* | '') die "how many nodes? give a number from 1 to $max_nodes" ;; esac
-  [ "$n" -ge 1 ] && [ "$n" -le "$max_nodes" ] || die "how many nodes? give a number from 1 to $max_nodes"
+  case "$n" in *[!0-9]* | '') die "the node count must be from 1 to $max_nodes" ;; esac
+  [ "$n" -ge 1 ] && [ "$n" -le "$max_nodes" ] || die "the node count must be from 1 to $max_nodes"
   [ "$(size)" = 0 ] || [ "$(size)" = "$n" ] || die "a cluster of $(size) exists already; run scripts/cluster.sh down first"
   # A build would replace files that running nodes use.
   any_runs || build
@@ -140,7 +140,7 @@ up() {
     pid_of "$i" >/dev/null || { start_node "$i"; started=$((started + 1)); }
   done
   for ((i = 1; i <= n; i++)); do wait_serving "$i"; done
-  [ "$started" -gt 0 ] && echo "started $started of $n node(s), all serve" || echo "all $n node(s) ran already and serve"
+  [ "$started" -gt 0 ] && echo "started $started of $n node(s), all are ready" || echo "all $n node(s) are already running"
   echo "  etcdctl --endpoints $(client_endpoints "$n") endpoint status -w table"
   [ "${PAXOSSTORE_CONSUL:-}" != 1 ] || echo "  consul catalog nodes   (CONSUL_HTTP_ADDR is 127.0.0.1:8500 by default)"
   [ "${PAXOSSTORE_ZOOKEEPER:-}" != 1 ] || echo "  zkCli.sh -server 127.0.0.1:2181 ls /"
@@ -191,11 +191,11 @@ signal_node() {
 
 start() {
   require_node "${1:-}"
-  if pid_of "$1" >/dev/null; then echo "node $1 runs already"; return; fi
+  if pid_of "$1" >/dev/null; then echo "node $1 is already running"; return; fi
   [ -f "$(server_dll)" ] || build
   start_node "$1"
   wait_serving "$1"
-  echo "node $1 serves"
+  echo "node $1 is ready"
 }
 
 logs() {
@@ -216,5 +216,5 @@ case "$command" in
   start) start "$@" ;;
   logs) logs "$@" ;;
   -h | --help | help) usage ;;
-  *) usage >&2; die "there is no command \"$command\"" ;;
+  *) usage >&2; die "unknown command \"$command\"" ;;
 esac

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures a server of Consul's API with many services, health checks and waiting queries. Python's standard library is enough.
+"""Benchmarks a Consul API server with many services, health checks and blocking queries. Has no dependencies.
 
   PAXOSSTORE_CONSUL=1 scripts/cluster.sh up 3
   scripts/consul-scale.py 127.0.0.1:8500 127.0.0.1:28500 127.0.0.1:38500
@@ -20,7 +20,7 @@ MOST_CALLS = 64
 
 
 class Connection:
-    """One HTTP/1.1 connection; opens itself again after an error."""
+    """One HTTP/1.1 connection that reconnects after an error."""
 
     def __init__(self, address):
         self.address, self.streams = address, None
@@ -60,7 +60,7 @@ def service(number, port, interval, tag):
 
 
 def servers(addresses):
-    """The processes that listen on the addresses."""
+    """Returns the processes that listen on the addresses."""
     found = {}
     for address in addresses:
         text = subprocess.run(["ss", "-Hltnp", f"sport = :{address.rsplit(':', 1)[1]}"], capture_output=True, text=True, check=True).stdout
@@ -108,7 +108,7 @@ async def rest(options, pids, what):
 
 
 async def wake(options, port):
-    """Changes services one after the other, and takes the time until the query that waits for each has its answer."""
+    """Updates services one at a time, and measures how long each blocking query takes to return."""
     connections = [Connection(options.address[i % len(options.address)]) for i in range(options.queries)]
     gate = asyncio.Semaphore(MOST_CALLS)
 
@@ -146,7 +146,7 @@ async def main(options):
         while True:
             listener.accept()[0].close()
 
-    # A thread of its own answers the probes: they go on while the event loop ends.
+    # A separate thread answers the probes, because they continue while the event loop shuts down.
     listener = socket.create_server(("127.0.0.1", 0), backlog=4096)
     threading.Thread(target=accept, daemon=True).start()
     port = listener.getsockname()[1]
@@ -160,8 +160,8 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("address", nargs="+", help="host:port of Consul's HTTP API, one for each server")
     parser.add_argument("--services", type=int, default=10_000)
-    parser.add_argument("--queries", type=int, default=5_000, help="how many queries wait, each for another service")
-    parser.add_argument("--interval", default="30s", help="of the TCP check of each service")
-    parser.add_argument("--changes", type=int, default=200, help="how many services change while queries wait")
-    parser.add_argument("--seconds", type=int, default=20, help="how long each measurement of CPU time takes")
+    parser.add_argument("--queries", type=int, default=5_000, help="number of blocking queries, one per service")
+    parser.add_argument("--interval", default="30s", help="interval of each service's TCP check")
+    parser.add_argument("--changes", type=int, default=200, help="number of service updates")
+    parser.add_argument("--seconds", type=int, default=20, help="duration of each CPU measurement")
     asyncio.run(main(parser.parse_args()))

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares PaxosStore with a real etcd: random requests, seed after seed. See --help.
+# Compares PaxosStore with a real etcd on seeded random requests. See --help.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

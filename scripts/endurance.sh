@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the long tests over real processes, which take minutes to hours. See --help.
+# Runs the long tests with real processes, which take minutes to hours. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -7,19 +7,23 @@ tests=$repo/tests/PaxosStore.Cluster.Tests
 
 usage() {
   cat <<TEXT
-Runs the scenarios of tests/PaxosStore.Cluster.Tests at full size, and appends figures to artifacts/cluster-tests/figures.txt.
+Runs the scenarios of tests/PaxosStore.Cluster.Tests at full size, and appends figures to
+artifacts/cluster-tests/figures.txt.
 
-  scripts/endurance.sh log        5 million puts over 10,000 keys on three nodes: disk and memory stay bounded, a restart is short
+  scripts/endurance.sh log        5 million puts over 10,000 keys: disk, memory and restart time stay bounded
   scripts/endurance.sh state      1 million keys of 256 bytes: snapshots under load, a replaced member, a restart
-  scripts/endurance.sh members    members join and leave under load; no write waits longer than three election time-outs
+  scripts/endurance.sh members    members join and leave under load; writes wait at most three election timeouts
   scripts/endurance.sh rolling    ten rolling restarts under load
-  scripts/endurance.sh kills      kill -9 at each of the first 300 calls that write or flush; then repeated kills of the leader and of all nodes
-  scripts/endurance.sh checks     etcdctl check perf (small and medium load) and check datascale on three nodes; the largest load beside a real etcd
+  scripts/endurance.sh kills      kill -9 at each of the first 300 calls that write or flush;
+                                  then repeated kills of the leader and of all nodes
+  scripts/endurance.sh checks     etcdctl check perf (small and medium load) and check datascale on three nodes;
+                                  the largest load is compared with a real etcd
   scripts/endurance.sh all        all of these, one after the other
 
-Environment variables set the sizes: PAXOSSTORE_BOUNDED_PUTS, PAXOSSTORE_BIG_KEYS, PAXOSSTORE_BIG_SECONDS, PAXOSSTORE_BIG_SNAPSHOT_COUNT, PAXOSSTORE_READY_MS, PAXOSSTORE_SILENCE_MS, PAXOSSTORE_ROLLING_ROUNDS,
+Environment variables set the sizes: PAXOSSTORE_BOUNDED_PUTS, PAXOSSTORE_BIG_KEYS, PAXOSSTORE_BIG_SECONDS,
+PAXOSSTORE_BIG_SNAPSHOT_COUNT, PAXOSSTORE_READY_MS, PAXOSSTORE_SILENCE_MS, PAXOSSTORE_ROLLING_ROUNDS,
 PAXOSSTORE_KILL_SWEEP, PAXOSSTORE_KILLS, PAXOSSTORE_CLUSTER_KILLS, PAXOSSTORE_ZOOKEEPER_KILLS.
-The script tests the published server, compiled ahead of time; PAXOSSTORE_SERVER_DLL names another one.
+The script tests the published server, compiled ahead of time; PAXOSSTORE_SERVER_DLL overrides it.
 It needs about 2 GB of memory and 5 GB of disk below TMPDIR (${TMPDIR:-/tmp}).
 TEXT
 }
@@ -65,7 +69,7 @@ case "$command" in
   log | state | members | rolling | kills | checks) parts=("$command") ;;
   all) parts=(log state members rolling kills checks) ;;
   -h | --help | help) usage; exit 0 ;;
-  *) usage >&2; echo "endurance.sh: there is no command \"$command\"" >&2; exit 1 ;;
+  *) usage >&2; echo "endurance.sh: unknown command \"$command\"" >&2; exit 1 ;;
 esac
 
 dotnet build -c Release "$tests" --nologo -v q -nodeReuse:false </dev/null

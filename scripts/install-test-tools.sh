@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs what the tests need besides the SDK: etcd to compare with, PostgreSQL for storage, and tools that make faults. For Debian and Ubuntu, as root.
+# Installs the test dependencies: etcd for comparisons, PostgreSQL for storage, and fault-injection tools.
+# Run as root on Debian or Ubuntu.
 set -euo pipefail
 
 # program=package, or path=package where the program is not on the PATH
@@ -32,7 +33,8 @@ install_packages() {
   $sudo apt-get install -y -q --no-install-recommends "$@"
 }
 
-# install_from SUITES DIRECTORY PROGRAMS PACKAGE...: programs of another Debian release, beside the system's own. Separate package lists leave the system's alone.
+# install_from SUITES DIRECTORY PROGRAMS PACKAGE...
+# Installs programs from another Debian release, without changing the system's programs or package lists.
 install_from() (
   suites=$1 directory=$2 programs=$3
   shift 3
@@ -59,7 +61,7 @@ for tool in "${tools[@]}"; do
   [ -e "${tool%%=*}" ] || command -v "${tool%%=*}" >/dev/null || missing+=("${tool##*=}")
 done
 
-# Debian 12 has etcd 3.4, no Consul, and a Prometheus that does not know Consul. The packages of other releases run on it.
+# Debian 12 has etcd 3.4, no Consul, and a Prometheus without Consul support, so use packages from other releases.
 etcd35=/opt/etcd-3.5/bin
 prometheus224=/opt/prometheus-2.24/bin
 others=()

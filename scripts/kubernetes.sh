@@ -9,13 +9,14 @@ server=$work/kube-apiserver
 
 usage() {
   cat <<TEXT
-Runs a real kube-apiserver (1.20) on three nodes of PaxosStore. Clients create, patch, list, watch and delete 10,000 objects while the leader is killed twice. The test
-fails when the watch misses a change or delivers it out of order.
+Runs a real kube-apiserver (1.20) on three PaxosStore nodes. Clients create, patch, list, watch and delete 10,000
+objects while the leader is killed twice. The test fails if the watch misses a change or delivers it out of order.
 
   scripts/kubernetes.sh            on PaxosStore
   scripts/kubernetes.sh etcd       the same on a real etcd, to compare
 
-The first run builds kube-apiserver from Debian's source package. That takes about four minutes and needs Debian or Ubuntu, root, and 3 GB of disk.
+The first run builds kube-apiserver from Debian's source package. That takes about four minutes and needs Debian or
+Ubuntu, root, and 3 GB of disk.
 PAXOSSTORE_KUBE_APISERVER names another kube-apiserver, such as a newer one.
 TEXT
 }
@@ -27,7 +28,7 @@ case "${1:-}" in
   *) usage >&2; echo "kubernetes.sh: unknown argument '$1'; give 'etcd' or nothing" >&2; exit 1 ;;
 esac
 
-# Systems often have no lists of source packages, so this makes its own, apart from the system's.
+# Many systems have no source package lists, so create private ones.
 source_package() {
   local sources=$work/apt/sources lists=$work/apt/lists
   mkdir -p "$sources" "$lists/partial"

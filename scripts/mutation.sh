@@ -1,20 +1,22 @@
 #!/usr/bin/env bash
-# Measures how many small changes to the pure code its unit tests notice. See --help.
+# Runs mutation tests on the protocol and the state machine. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
 usage() {
   cat <<TEXT
-Changes the protocol core or the key-value state machine in one place at a time (dotnet-stryker), runs its unit tests on each change, and prints the share that they notice.
+Mutates the protocol or the state machine with dotnet-stryker, and prints the share of mutants that unit tests detect.
 
   scripts/mutation.sh consensus [GLOB]    src/PaxosStore.Consensus with PaxosStore.Consensus.Tests
   scripts/mutation.sh kv [GLOB]           src/PaxosStore.Kv with PaxosStore.Kv.Tests
   scripts/mutation.sh all                 both
 
-GLOB selects files, as in: scripts/mutation.sh consensus '**/Acceptor.cs'. The report goes to artifacts/mutation/<which>/reports, as HTML and JSON.
-tests/PaxosStore.<which>.Tests/stryker-config.json says which changes count. Texts and ToString do not: tests that pin them would hinder better wording. The simulator notices more
-changes, but takes too long to run for each. On two cores the core takes about an hour, the state machine several, at the lowest priority.
+GLOB selects files, as in: scripts/mutation.sh consensus '**/Acceptor.cs'. The report goes to
+artifacts/mutation/<which>/reports, as HTML and JSON.
+tests/PaxosStore.<which>.Tests/stryker-config.json selects the mutations. Strings and ToString are excluded, so that
+tests need not pin wording. The simulator detects more mutants, but is too slow to run for each. On two cores at the
+lowest priority, the protocol takes about an hour and the state machine several hours.
 TEXT
 }
 
@@ -23,7 +25,7 @@ case "${1:-}" in
   kv) projects=(Kv) ;;
   all) projects=(Consensus Kv) ;;
   -h | --help | help) usage; exit 0 ;;
-  *) usage >&2; echo "mutation.sh: give consensus, kv or all" >&2; exit 1 ;;
+  *) usage >&2; echo "mutation.sh: specify consensus, kv or all" >&2; exit 1 ;;
 esac
 only=()
 [ -z "${2:-}" ] || only=(--mutate "$2")

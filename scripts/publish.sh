@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Publishes the server into artifacts/publish as operators run it, compiled ahead of time for this machine, and prints its path.
-# If PAXOSSTORE_SERVER_DLL names another server, the script builds nothing and prints that.
+# Publishes the server to artifacts/publish, compiled ahead of time for this machine, and prints its path.
+# If PAXOSSTORE_SERVER_DLL is set, the script builds nothing and prints that path.
 set -euo pipefail
 
 if [ -z "${PAXOSSTORE_SERVER_DLL:-}" ]; then
   repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
   runtime=$(dotnet --info | awk '/ RID:/ { print $2; exit }')
-  # A distribution's own SDK may name that distribution as runtime, for which there are no packages.
+  # A distribution's SDK may report a distribution-specific runtime ID, for which no packages exist.
   case "$runtime" in linux-*) ;; *) runtime=linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/') ;; esac
   dotnet publish -c Release -r "$runtime" --self-contained false "$repo/src/PaxosStore.Server" -o "$repo/artifacts/publish" --nologo -v q -nodeReuse:false </dev/null >&2
   PAXOSSTORE_SERVER_DLL=$repo/artifacts/publish/PaxosStore.Server.dll

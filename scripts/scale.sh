@@ -12,16 +12,18 @@ Starts a new node for each load, and prints a table with the figures and the nod
 
   scripts/scale.sh [PERCENT]       (default 100)
 
-The loads at 100 percent: 100,000 watchers on different keys; 10,000 watchers on one key; 100,000 leases kept alive; 10,000 connections; 100 MB of events for a watcher that does not read.
+The loads at 100 percent: 100,000 watchers on different keys; 10,000 watchers on one key; 100,000 leases kept alive;
+10,000 connections; 100 MB of events for a watcher that does not read.
 
-The clients run on the same machine. 10,000 connections need ulimit -Hn 11000. PAXOSSTORE_SERVER_DLL names another server.
+The clients run on the same machine. 10,000 connections need ulimit -Hn 11000. PAXOSSTORE_SERVER_DLL names another
+server.
 TEXT
 }
 
 percent=${1:-100}
 case "$percent" in
   -h | --help | help) usage; exit 0 ;;
-  *[!0-9]* | '' | 0) usage >&2; echo "scale.sh: how many percent? give a number from 1" >&2; exit 1 ;;
+  *[!0-9]* | '' | 0) usage >&2; echo "scale.sh: PERCENT must be a positive integer" >&2; exit 1 ;;
 esac
 files=$(ulimit -Hn)
 if [ "$files" != unlimited ] && [ "$files" -le $((percent * 100 + 1000)) ]; then

@@ -82,7 +82,7 @@ public class AcceptorSpaceTests
                 Assert.Equal(m.Ballot, Assert.IsType<Promise>(Assert.Single(effects.AfterDurable).Message).Ballot);
                 break;
             case Accept m when m.Ballot >= promised:
-                // The acceptor answers a repeat too, although it writes nothing.
+                // The acceptor also answers a duplicate, but writes nothing.
                 var accepted = Assert.IsType<Accepted>(Assert.Single(effects.AfterDurable).Message);
                 Assert.Equal((m.Ballot, m.First, 1), (accepted.Ballot, accepted.First, accepted.Count));
                 break;

@@ -8,7 +8,7 @@ public class AdmissionTests
     private static readonly NodeId Self = new(1);
 
     /// <summary>
-    /// The founders that lose their disks at once, this one included, are no more than a quorum can do without.
+    /// At most a minority of the founding members, including this one, lose their disks at the same time.
     /// </summary>
     [Fact]
     public void Whatever_groups_answer_a_founder_that_lost_its_journal_is_never_admitted_again()
@@ -102,8 +102,8 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// Members that joined later never met this node when it became a member, but they can still tell it what it
-    /// forgot.
+    /// Members that joined later have no record of this node's admission, but they can still help it recover its lost
+    /// votes.
     /// </summary>
     [Fact]
     public void Who_never_met_a_forgetful_voter_tells_it_what_it_knows()
@@ -193,8 +193,8 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// A member that lost its disk catches up, and none of the remaining voters has met it. Nobody can tell it that it
-    /// has voted, but its vote in the changed cluster shows it.
+    /// A member that lost its disk catches up, and no remaining voter has a record of it. It must infer the loss from
+    /// being a voter in a later configuration.
     /// </summary>
     [Fact]
     public void Who_finds_itself_a_voter_of_a_changed_cluster_has_lost_its_votes()
@@ -215,8 +215,9 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// Two founders that both lost their disks would take each other for a new cluster, but members that joined later
-    /// contact them. If a founder is merely late, another founder that has made promises since remembers it.
+    /// Two founding members that both lost their disks would form a new cluster, unless members that joined later
+    /// contact them. A founding member that merely started late is on record with another founding member that has
+    /// since made promises.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -272,7 +273,7 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// What it has written since its return does not matter: nobody else could have joined without its vote.
+    /// The records written since the restart do not matter: no member could have joined without this node's vote.
     /// </summary>
     [Fact]
     public void Who_founded_a_cluster_alone_and_knows_of_no_other_member_has_lost_its_journal_when_one_wants_to_lead()
@@ -308,7 +309,7 @@ public class AdmissionTests
         );
     }
 
-    /// <summary>Meanwhile, members that went on without it can contact it.</summary>
+    /// <summary>The delay lets the members of an existing cluster contact the node.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -326,7 +327,7 @@ public class AdmissionTests
         Assert.Equal([new AdmittedRecord()], founder.Tick(TimeSpan.FromHours(1) + listening).Records);
     }
 
-    /// <summary>The founder may have lost its own journal without knowing it yet.</summary>
+    /// <summary>The founding member may have lost its own journal without knowing it yet.</summary>
     [Fact]
     public void A_founder_vouches_for_another_only_once_it_has_listened()
     {
@@ -338,8 +339,8 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// The cluster may change before a founder arrives. Answers given while the cluster was formed stay valid, and
-    /// nobody can give new ones.
+    /// The membership may change before a founding member starts. Answers given during bootstrap stay valid, and no
+    /// member can give new ones.
     /// </summary>
     [Fact]
     public void A_founder_may_come_late_if_it_was_met_in_time()
@@ -417,8 +418,8 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// A member that lags knows a node as a candidate, but has accepted the change that gives it a vote. A stranger
-    /// with that node's id may be the voter without its journal.
+    /// A lagging member knows a node as a candidate, but has accepted its promotion. An unknown incarnation of that
+    /// node may be the voter after a journal loss.
     /// </summary>
     [Fact]
     public void Who_accepted_that_a_node_is_to_vote_vouches_for_no_stranger_under_its_id()
@@ -450,9 +451,9 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// A cluster changes a few times and gives one node a vote. Each member knows a different part of the changes. The
-    /// node returns without its journal, and any member tells it of the cluster. It must not be admitted, whoever
-    /// answers. If it lost its journal before it had a vote, it may be admitted.
+    /// A node is promoted during several membership changes, of which each member knows a different part. The node then
+    /// restarts without its journal and gets the configuration from an arbitrary member. It must not be admitted,
+    /// unless it lost the journal before its promotion.
     /// </summary>
     [Fact]
     public void Whoever_tells_a_voter_without_its_journal_of_the_cluster_it_is_not_admitted_again()
@@ -512,8 +513,8 @@ public class AdmissionTests
     }
 
     /// <summary>
-    /// The asking node may have voted for the proposal at once and forgotten the vote, so it must wait for the outcome
-    /// of that slot.
+    /// The requesting node may already have voted for the proposal and lost that vote, so it must wait for the outcome
+    /// of the slot.
     /// </summary>
     [Theory]
     [InlineData(1, 0)]

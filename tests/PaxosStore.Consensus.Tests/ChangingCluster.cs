@@ -42,17 +42,17 @@ internal sealed class ChangingCluster
         Build(random, length);
     }
 
-    /// <summary>The change that made the stranger a candidate.</summary>
+    /// <summary>Gets the index of the change that added the node under test as a candidate.</summary>
     public int Joined { get; }
 
-    /// <summary>Changes that a quorum has accepted.</summary>
+    /// <summary>Gets the number of changes that a quorum has accepted.</summary>
     public int Chosen { get; }
 
-    /// <summary>Whether the node with the stranger's id has had a vote.</summary>
+    /// <summary>Gets whether the node under test has ever been a voter.</summary>
     public bool HadVote => _configurations.Take(Chosen + 1).Any(c => c.IsVoter(_stranger));
 
     /// <summary>
-    /// Whether the members admit a new journal under the stranger's id, if the stranger knows the changes up to
+    /// Returns whether the members admit the node under test with a new journal, if it knows the changes up to
     /// <paramref name="told"/> and all members answer.
     /// </summary>
     public bool Admits(int told)

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
-/// Which configuration governs which slot. Tries all places of two changes in a short log, and all pairs of voter sets
-/// in phase 1.
+/// Tests which configuration governs each slot. Covers all positions of two changes in a short log, and all pairs of
+/// voter sets in phase 1.
 /// </summary>
 public class ConfigurationHistoryTests
 {
@@ -113,8 +113,8 @@ public class ConfigurationHistoryTests
         int.PopCount(voters & promised) * 2 > int.PopCount(voters);
 
     /// <summary>
-    /// Whether this node's phase 1 is complete after these nodes have promised, one of which reports a change in slot
-    /// 1.
+    /// Returns whether this node's phase 1 is complete after these nodes have promised, one of which reports a change
+    /// in slot 1.
     /// </summary>
     private static bool Prepare(int self, ImmutableArray<Governing> governing, int promised, Configuration? reported)
     {

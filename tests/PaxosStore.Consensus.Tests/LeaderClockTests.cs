@@ -27,7 +27,7 @@ public class LeaderClockTests
     }
 
     /// <summary>
-    /// Answers that arrived during a sleep say nothing about the time since: another leader may have counted it.
+    /// Responses that arrived during a pause do not confirm the time since then: another leader may have counted it.
     /// </summary>
     [Fact]
     public void An_answer_to_what_was_told_before_a_sleep_does_not_start_the_clock_again()

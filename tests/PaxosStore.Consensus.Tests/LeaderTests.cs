@@ -110,8 +110,8 @@ public class LeaderTests
         );
 
     /// <summary>
-    /// After a sleep, another node may lead and count the time. The old leader waits until a quorum answers, or until
-    /// it learns that it is replaced.
+    /// After a pause, another node may be the leader and advance log time. The old leader waits until a quorum responds
+    /// or it learns that it was replaced.
     /// </summary>
     [Fact]
     public void Who_was_not_heard_for_an_election_timeout_proposes_nothing_until_it_is()
@@ -195,8 +195,8 @@ public class LeaderTests
     }
 
     /// <summary>
-    /// Clients with an answer are likely to send their next request at once. If the leader waits for it, one slot
-    /// carries what would need two.
+    /// A client that received a response is likely to send its next request immediately. By waiting for that request,
+    /// the leader uses one slot instead of two.
     /// </summary>
     [Fact]
     public void Who_was_just_answered_may_join_the_next_batch()
@@ -389,8 +389,8 @@ public class LeaderTests
     }
 
     /// <summary>
-    /// Between two heartbeats, a busy leader decides more slots than a new member may lack. So it must compare an
-    /// answer with its log at the time of that heartbeat.
+    /// Between two heartbeats, a busy leader decides more slots than the maximum lag for a promotion. It must therefore
+    /// measure lag against its log at the time of the heartbeat.
     /// </summary>
     [Theory]
     [InlineData(0, true)]
@@ -407,7 +407,7 @@ public class LeaderTests
         Choose(1);
         var chosen = new Slot(1);
 
-        // The first heartbeat left when the proposer began to lead.
+        // The first heartbeat was sent when the proposer became the leader.
         for (var heartbeat = 2; heartbeat <= 6; heartbeat++)
         {
             TickAt(100 * heartbeat);

@@ -1,6 +1,6 @@
 namespace PaxosStore.Consensus.Tests;
 
-/// <summary>What a learner fetches, from whom and when, and how it learns that it was removed.</summary>
+/// <summary>Tests how a learner fetches missing entries and detects its own removal.</summary>
 public class LearnerCatchUpTests
 {
     private const int Heartbeat = 100;

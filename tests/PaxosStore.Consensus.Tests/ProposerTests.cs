@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Consensus.Tests;
 
-/// <summary>How one proposer of three becomes the leader, and how it steps down.</summary>
+/// <summary>Tests how a proposer in a three-member cluster becomes the leader and steps down.</summary>
 public class ProposerTests
 {
     private const int Heartbeat = 100;
@@ -392,7 +392,7 @@ public class ProposerTests
         Assert.Equal(ProposerPhase.Leading, _proposer.Phase);
     }
 
-    /// <summary>Otherwise it would only disturb those that can lead.</summary>
+    /// <summary>Otherwise the node would keep preempting the members that can lead.</summary>
     [Theory]
     [InlineData(2, 3)]
     [InlineData(3)]

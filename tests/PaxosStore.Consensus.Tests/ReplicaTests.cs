@@ -1,6 +1,6 @@
 namespace PaxosStore.Consensus.Tests;
 
-/// <summary>When the replica lets a node write, send and lead.</summary>
+/// <summary>Tests when a replica may write, send messages and lead.</summary>
 public class ReplicaTests
 {
     private static readonly NodeId Self = new(1);
@@ -102,8 +102,8 @@ public class ReplicaTests
     }
 
     /// <summary>
-    /// Its snapshot dates from a cluster of one. With that configuration it would lead at once and depose the real
-    /// leader.
+    /// The node's snapshot dates from a single-member cluster. With that configuration, it would immediately elect
+    /// itself and depose the real leader.
     /// </summary>
     [Fact]
     public void A_founder_that_starts_again_asks_the_members_that_came_later()

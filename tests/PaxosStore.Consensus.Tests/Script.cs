@@ -4,13 +4,13 @@ using System.Text;
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>
-/// A small cluster driven by a script, one line a step; every step prints what it caused. Messages wait in the order
-/// sent until delivered or dropped. Steps: <c>nodes 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>; <c>deliver
-/// [n1&gt;n2] [Type]</c> (the first that fits), <c>deliver all</c> (until nothing that fits waits), <c>deliver all
+/// Runs a small cluster from a script with one step per line, and prints the effects of each step. Messages are queued
+/// in send order until delivered or dropped. Steps: <c>nodes 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>;
+/// <c>deliver [n1&gt;n2] [Type]</c> (the first match), <c>deliver all</c> (until no match is left), <c>deliver all
 /// within</c> (within nodes only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
-/// <c>crash n1</c>, <c>start n1</c>, <c>wipe n1</c> (empty disks, another incarnation); <c>state</c>; <c>change n1
-/// n2:voter…</c> (asks n1 for these members), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot n1</c>
-/// (takes one and cuts the log below it).
+/// <c>crash n1</c>, <c>start n1</c>, <c>wipe n1</c> (empty disks, new incarnation); <c>state</c>; <c>change n1
+/// n2:voter…</c> (requests this membership from n1), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot
+/// n1</c> (takes a snapshot and truncates the log).
 /// </summary>
 internal sealed partial class Script
 {
@@ -229,7 +229,9 @@ internal sealed partial class Script
         }
     }
 
-    /// <summary>Writes are durable at once here. The simulator covers faulty disks.</summary>
+    /// <summary>
+    /// Executes a replica's effects. Writes are durable immediately; the simulator covers faulty disks.
+    /// </summary>
     private void Perform(Node node, Ready ready)
     {
         if (!node.Up)

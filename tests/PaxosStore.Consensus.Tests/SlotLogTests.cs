@@ -31,7 +31,7 @@ public class SlotLogTests
             }
             else
             {
-                // The place may lie below an earlier cut or beyond the end of the log.
+                // The position may be below an earlier truncation or beyond the end of the log.
                 var through = Math.Max(0, cut - 2 + random.Below(14));
                 log.DropThrough(new Slot(through));
                 cut = Math.Max(cut, through);

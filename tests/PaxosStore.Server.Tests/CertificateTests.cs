@@ -5,7 +5,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>Certificate files: what the node accepts, its errors about mistakes, and replacement at run time.</summary>
+/// <summary>Tests how certificate files are loaded, validated and reloaded.</summary>
 public sealed class CertificateTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-tls-").FullName;

@@ -141,7 +141,8 @@ public sealed class ClientPortTests : IDisposable
     }
 
     /// <summary>
-    /// .NET's TLS throws an unexpected exception on a greeting that ends within the length of its extensions.
+    /// The .NET TLS stack throws an unexpected exception for a ClientHello that is truncated inside its extensions
+    /// length.
     /// </summary>
     [Fact]
     public async Task A_greeting_that_trips_the_runtime_up_is_a_warning_and_ends_that_connection_only()

@@ -161,7 +161,7 @@ internal static class EtcdFlagList
         4   log-output=default
         """;
 
-    /// <summary>Flag and default of a minor version.</summary>
+    /// <summary>Returns the flags and default values of an etcd minor version.</summary>
     internal static (string Name, string Default)[] Of(int minor) =>
         [
             .. Table

@@ -3,7 +3,7 @@ using PaxosStore.Server.Hosting;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>The server accepts etcd's flags and variables, or refuses them with the next step.</summary>
+/// <summary>Verifies that the server accepts each etcd flag and variable, or rejects it with instructions.</summary>
 public sealed class EtcdFlagTests
 {
     // etcd 3.4's help mentions these in the description of another flag, or they are not flags of the server.

@@ -45,7 +45,7 @@ public sealed class ReachableAddressTests : IDisposable
             Assert.Equal(0, await server.StopAsync());
         }
 
-        // A new container has another address. Here another port stands for it.
+        // A new container has a different address. A different port simulates that.
         await using (var server = ServerProcess.Start([], Flags(ports[2])))
         {
             await server.ReadyAsync();
@@ -56,7 +56,7 @@ public sealed class ReachableAddressTests : IDisposable
             Assert.Equal(0, await server.StopAsync());
         }
 
-        // With another name too, the node is another member.
+        // If the name also differs, the node is a different member.
         await using var other = ServerProcess.Start(
             [],
             "--name",

@@ -3,7 +3,7 @@ using System.Diagnostics;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>The server in a process of its own, stopped with the object.</summary>
+/// <summary>Runs the server in a child process, and stops it on disposal.</summary>
 internal sealed class ServerProcess : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
@@ -29,12 +29,12 @@ internal sealed class ServerProcess : IAsyncDisposable
         _process.BeginErrorReadLine();
     }
 
-    /// <summary>The published server if the environment names one, or else the one built with the tests.</summary>
+    /// <summary>Gets the published server if the environment names one, or else the one built with the tests.</summary>
     internal static string Program { get; } =
         Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL")
         ?? Path.Combine(AppContext.BaseDirectory, "PaxosStore.Server.dll");
 
-    /// <summary>The log so far.</summary>
+    /// <summary>Gets the log so far.</summary>
     internal string Log => string.Join('\n', _log);
 
     internal static ServerProcess Start(Dictionary<string, string> environment, params string[] flags) =>

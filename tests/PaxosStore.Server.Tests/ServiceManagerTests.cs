@@ -106,8 +106,8 @@ public sealed class ServiceManagerTests : IDisposable
     }
 
     /// <summary>
-    /// The unit of the package etcd-server with another program. The variables of /etc/default/etcd come last, as in
-    /// systemd.
+    /// Uses the unit from the etcd-server package with a different executable. Variables from /etc/default/etcd take
+    /// precedence, as in systemd.
     /// </summary>
     [SkippableFact]
     public async Task Debians_unit_of_etcd_starts_the_launcher()

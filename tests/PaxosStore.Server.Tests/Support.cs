@@ -15,7 +15,7 @@ internal static class Load
         Assert.Throws<NodeStartupException>(() => From(arguments)).Message;
 }
 
-/// <summary>A temporary configuration file, deleted with the object.</summary>
+/// <summary>A temporary configuration file that is deleted on disposal.</summary>
 internal sealed class TemporaryFile : IDisposable
 {
     internal TemporaryFile(string text, string extension = ".conf")
@@ -52,11 +52,13 @@ internal static class Repository
 internal static class Needs
 {
     /// <summary>
-    /// Path of a program. If it is missing, the test is skipped, or fails if PAXOSSTORE_REQUIRE_ALL=1.
+    /// Returns the path of a program. If it is missing, skips the test, or fails it if PAXOSSTORE_REQUIRE_ALL=1.
     /// </summary>
     internal static string Program(string name) => Found(RealEtcd.Find(name), name);
 
-    /// <summary>Path of a file, with the same rule.</summary>
+    /// <summary>
+    /// Returns the path of a file. If it is missing, skips or fails the test as for a missing program.
+    /// </summary>
     internal static string File(string path) => Found(System.IO.File.Exists(path) ? path : null, path);
 
     /// <summary>Runs a program and returns its exit code and output.</summary>

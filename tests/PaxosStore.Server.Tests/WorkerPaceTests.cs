@@ -2,7 +2,7 @@ using PaxosStore.Server.Hosting;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>When the thread pool of a small machine gets a second worker, and when it loses it.</summary>
+/// <summary>Tests when the thread pool on a small machine adds and removes its second worker.</summary>
 public sealed class WorkerPaceTests
 {
     private readonly WorkerPace _pace = new();

@@ -66,7 +66,7 @@ public class ExplorerTests
         Assert.Equal(found.Depth, found.Trace.Count(l => !l.StartsWith(' ')));
     }
 
-    /// <summary>What is left out as without effect must be: the same comes about without leaving it out.</summary>
+    /// <summary>An exploration must reach the same results with and without reductions.</summary>
     [Theory]
     [InlineData(1, 0)]
     [InlineData(2, 0)]

@@ -4,9 +4,7 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>
-/// Histories that no correct store has, one for each thing the judge looks at; and some that one has.
-/// </summary>
+/// <summary>Tests each check of the judge with an invalid history, and verifies that valid histories pass.</summary>
 public class HistoryJudgeTests
 {
     private static readonly RangeOp Key = new(KeyRange.SingleKey("a1"u8.ToArray()));
@@ -175,7 +173,7 @@ public class HistoryJudgeTests
         Assert.Empty(_bench.View.LeaseIds());
     }
 
-    /// <summary>The judge once held it to what was told of the one before: seed 1000062659 of commit 7e6566b.</summary>
+    /// <summary>The new lease does not inherit the deadline of the revoked lease.</summary>
     [Fact]
     public void A_lease_that_takes_the_id_of_one_revoked_in_the_same_slot_owes_nothing_for_it()
     {
@@ -307,7 +305,9 @@ public class HistoryJudgeTests
         );
     }
 
-    /// <summary>Callers are checked, ann may read and write what begins with b; a write of hers elsewhere.</summary>
+    /// <summary>
+    /// Enables authentication, grants ann access to the prefix "b", and returns a write by ann outside that prefix.
+    /// </summary>
     private Call Forbidden()
     {
         _bench.Apply(ModelBench.Put("a1", "secret"));

@@ -4,7 +4,7 @@ using PaxosStore.Simulator.Whole;
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>A judge, and a real store that applies what the judge hears of, unless told to do otherwise.</summary>
+/// <summary>Applies the same log to a judge and a real store. Tests can make the store deviate.</summary>
 internal sealed class ModelBench
 {
     private const ulong Client = 7;
@@ -48,9 +48,7 @@ internal sealed class ModelBench
 
     public KvResult Apply(KvCommand command) => Apply(Write(command));
 
-    /// <summary>
-    /// A command stands in the next slot; the store answers what <paramref name="change"/> makes of its answer.
-    /// </summary>
+    /// <summary>Applies a command in the next slot. <paramref name="change"/> can alter the store's result.</summary>
     public KvResult Apply(Call call, Func<AppliedCommand, AppliedCommand>? change = null)
     {
         var bytes = CommandCodec.Encode(Client, ++_number, _number, call.Command!);
@@ -58,7 +56,7 @@ internal sealed class ModelBench
         return Again(bytes, bytes, change);
     }
 
-    /// <summary>The log has one command in the next slot, the store is given another.</summary>
+    /// <summary>Logs one command in the next slot, but applies a different command to the store.</summary>
     public KvResult Again(
         ReadOnlyMemory<byte> logged,
         ReadOnlyMemory<byte> applied,
@@ -77,7 +75,7 @@ internal sealed class ModelBench
         return results[0].Result;
     }
 
-    /// <summary>Commands stand in the next slot together.</summary>
+    /// <summary>Applies several commands in one slot.</summary>
     public KvResult[] Together(params Call[] calls)
     {
         ReadOnlyMemory<byte>[] commands = [.. calls.Select(c => (ReadOnlyMemory<byte>)Encode(c.Command!, c))];
@@ -92,7 +90,7 @@ internal sealed class ModelBench
         return [.. results.Select(r => r.Result)];
     }
 
-    /// <summary>The next slot of the log is empty.</summary>
+    /// <summary>Applies an empty slot.</summary>
     public void Nothing(TimeSpan storesTime)
     {
         var slot = _machine.View.AppliedSlot + 1;

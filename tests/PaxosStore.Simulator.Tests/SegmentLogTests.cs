@@ -3,9 +3,7 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>
-/// What the journal's files have reported as written is there whatever happens to the machine, or its loss is told.
-/// </summary>
+/// <summary>Verifies that an acknowledged journal write survives any failure, or that its loss is reported.</summary>
 public class SegmentLogTests
 {
     private const int FileBytes = 4096;
@@ -106,7 +104,7 @@ public class SegmentLogTests
         Assert.Equal(3 * FileBytes, run.Found[run.Written - 1].Length);
     }
 
-    /// <summary>A log and what it must hold.</summary>
+    /// <summary>A log and its expected contents.</summary>
     private sealed class Run(SimulatedDisk disk)
     {
         private readonly Dictionary<long, byte[]> _expected = [];
@@ -142,7 +140,7 @@ public class SegmentLogTests
             _truncated = Math.Max(_truncated, through);
         }
 
-        /// <summary>Sometimes in the middle of a write, which may survive all the same.</summary>
+        /// <summary>Simulates a crash, sometimes during a write. The interrupted write may survive.</summary>
         public void Die(SplitMix random)
         {
             if (random.Below(3) == 0)

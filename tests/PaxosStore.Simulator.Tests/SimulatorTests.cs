@@ -62,7 +62,7 @@ public class SimulatorTests
         return data;
     }
 
-    // Seeds that once failed, under the name of what was wrong.
+    // Regression seeds. Each test is named after the bug that its seeds found.
 
     [Theory]
     [InlineData(119)]
@@ -92,7 +92,7 @@ public class SimulatorTests
     [Fact]
     public void Who_asked_only_members_that_were_behind_too_never_caught_up() => Passes(13054);
 
-    // A fault of the simulator's: whom it left whole was no quorum any more.
+    // A simulator bug: the nodes that it left intact no longer formed a quorum.
     [Fact]
     public void Who_lost_its_journal_is_promoted_on_the_word_of_its_earlier_life() => Passes(54617);
 
@@ -148,12 +148,10 @@ public class SimulatorTests
     public void The_only_one_that_could_lead_was_overtaken_for_ever_by_those_whose_vote_was_to_go() =>
         Passes(1021967873);
 
-    // Faults of the simulator's: an addition that was chosen after the end had nobody to join, voters gone for good
-    // were counted, a founder that was admitted only after the members had changed was held to those that came later,
-    // an id was used again that had left before its node was started, a voter that had lost its journal was counted
-    // because nobody could tell it so, as were a candidate promoted after it had lost its own and a voter whose only
-    // snapshot was damaged, nodes far behind were given too little time, and somebody was to lead though a change had
-    // replaced all voters but one that was gone.
+    // These seeds found bugs in the simulator itself. It did not start a member that was added late, reused a removed
+    // node's ID, checked a late founding member against later members, and gave lagging nodes too little time. It also
+    // expected progress from voters that had stopped or had lost their journal or only snapshot, and after a change
+    // that replaced every running voter.
     [Theory]
     [InlineData(609077)]
     [InlineData(187262)]

@@ -3,7 +3,7 @@ using PaxosStore.Simulator.Whole;
 
 namespace PaxosStore.Simulator.Tests;
 
-/// <summary>Each promise of a watch, broken once by hand; and the same events brought as they should be.</summary>
+/// <summary>Violates each watch guarantee in turn, and verifies that correct deliveries pass.</summary>
 public class WatchJudgeTests
 {
     private readonly ModelBench _bench = new();

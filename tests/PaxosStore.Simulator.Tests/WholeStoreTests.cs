@@ -57,7 +57,7 @@ public class WholeStoreTests
         Assert.Contains("/nowhere/plan.json", x.Message);
     }
 
-    // Seeds that once failed, under the name of what was wrong.
+    // Regression seeds. Each test is named after the bug that its seeds found.
 
     [Fact]
     public void Refusal_of_a_request_of_the_process_before_was_taken_for_one_of_this() => Passes(200762);
@@ -80,7 +80,7 @@ public class WholeStoreTests
         var first = plan.Steps![17];
         var second = plan.Steps[60];
 
-        // Fails exactly when both steps are there and some node is hurt.
+        // Fails only if the plan has both steps and at least one fault.
         string? Fails(Plan p) =>
             p.Steps!.Contains(first) && p.Steps.Contains(second) && p.Faults.Count > 0 ? "both" : null;
         var shrinker = new Shrinker(plan, Fails);
@@ -96,7 +96,7 @@ public class WholeStoreTests
     {
         var plan = Plan.WholeFromSeed(3);
 
-        // Another failure shows as soon as little is left.
+        // A different invariant fails once fewer than 20 steps remain.
         string? Fails(Plan p) => p.Steps!.Count < 20 ? "another" : "the first";
 
         Assert.Equal(20, new Shrinker(plan, Fails).Shrink().Steps!.Count);

@@ -6,7 +6,9 @@ namespace PaxosStore.Simulator.Tests;
 
 public class ZnodeModelTests
 {
-    /// <summary>Simulated clients work for seconds only. Here they work on while containers end.</summary>
+    /// <summary>
+    /// Simulated clients run for only seconds. This test keeps sending requests while containers expire.
+    /// </summary>
     [Fact]
     public void Store_and_model_agree_over_hours_of_log_time_and_the_requests_meet_every_error()
     {

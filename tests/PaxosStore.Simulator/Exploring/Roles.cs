@@ -314,7 +314,7 @@ internal sealed class Roles
     private NodeId Sender(int letter) => new((ulong)_letters[letter].From + 1);
 
     /// <summary>
-    /// Returns an election timeout with its round of probes. Safety must not depend on their answers, so the
+    /// Runs an election timeout with its round of probes. Safety must not depend on their answers, so the
     /// exploration answers for all voters: they follow no leader and have seen no ballot.
     /// </summary>
     private Effects Elect(Proposer proposer, Instant now)
