@@ -27,10 +27,10 @@ public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration?
 /// <summary>A change to the acceptor's state that must survive a restart.</summary>
 public abstract record JournalRecord
 {
-    /// <summary>Rough size in bytes.</summary>
+    /// <summary>Approximate size in bytes.</summary>
     public virtual int Size => Overhead;
 
-    /// <summary>Rough size in bytes of a record or message without its values.</summary>
+    /// <summary>Approximate size in bytes of a record or message without its values.</summary>
     internal const int Overhead = 128;
 }
 

@@ -20,7 +20,7 @@ internal sealed class JournalQueue(SafetyRules rules)
     private ImmutableArray<JournalRecord> _underWay = [];
 
     /// <summary>
-    /// Rough size in bytes of the records that are not durable and of the messages that wait for them.
+    /// Approximate size in bytes of the records that are not durable and of the messages that wait for them.
     /// </summary>
     public long Bytes { get; private set; }
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Consensus;
 /// <summary>The state of a proposer.</summary>
 public enum ProposerPhase
 {
-    /// <summary>Follows a leader, or waits for its election time-out.</summary>
+    /// <summary>Follows a leader, or waits for its election timeout.</summary>
     Idle,
 
     /// <summary>Checks that a quorum has no live leader before starting a ballot (pre-vote).</summary>

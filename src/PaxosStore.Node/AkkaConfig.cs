@@ -74,8 +74,8 @@ internal static class AkkaConfig
         ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
 
     /// <summary>
-    /// The configuration does not contain the connection string, which may hold a password. Only nodes with a database
-    /// load its libraries.
+    /// Passes the connection string outside the HOCON configuration because it may contain a password. The method is
+    /// not inlined, so that only nodes with a database load the SQL assemblies.
     /// </summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static (Config Config, ActorSystemSetup Setup) WithDatabase(

@@ -6,24 +6,24 @@ using PaxosStore.Storage;
 namespace PaxosStore.Node;
 
 /// <summary>
-/// The node's directory with its snapshots and, unless a database keeps it, its journal. One process at a time holds
-/// it.
+/// The directory that holds a node's snapshots and, with file storage, its journal. A lock file restricts it to one
+/// process.
 /// </summary>
 internal sealed class DataDirectory : IDisposable
 {
-    /// <summary>The file that says whose directory this is.</summary>
+    /// <summary>The file that identifies the member that owns the directory.</summary>
     public const string IdentityName = "identity";
 
-    /// <summary>The copy of a backup that <c>paxosctl snapshot restore</c> leaves.</summary>
+    /// <summary>The copy of a backup written by <c>paxosctl snapshot restore</c>.</summary>
     public const string BackupName = "restore.snapshot";
 
-    /// <summary>The request of <c>paxosctl snapshot restore</c>, written after the backup.</summary>
+    /// <summary>The request file that <c>paxosctl snapshot restore</c> writes after the backup.</summary>
     public const string RestoreName = "restore.json";
 
-    /// <summary>The request of <c>paxosctl recover</c>.</summary>
+    /// <summary>The request file written by <c>paxosctl recover</c>.</summary>
     public const string RecoverName = "recover.json";
 
-    /// <summary>The request of <c>paxosctl auth-off</c>.</summary>
+    /// <summary>The request file written by <c>paxosctl auth-off</c>.</summary>
     public const string AuthOffName = "auth-off.json";
 
     private const string Journal = "journal";
@@ -43,21 +43,21 @@ internal sealed class DataDirectory : IDisposable
         _space = new DiskSpace(path, TimeProvider.System);
     }
 
-    /// <summary>The content of the identity file, once the start has read or written it.</summary>
+    /// <summary>Gets the content of the identity file. Available once startup has read or written it.</summary>
     public DirectoryIdentity Identity =>
         _identity ?? throw new InvalidOperationException("The directory has no identity yet.");
 
     /// <summary>The feature level that a program needs to read the directory.</summary>
     public int FeatureLevel => _identity?.FeatureLevel ?? 1;
 
-    /// <summary>Whether the directory holds something that <see cref="SetAside"/> moved.</summary>
+    /// <summary>Whether the directory contains files moved by <see cref="SetAside"/>.</summary>
     public bool HasSetAside => HasMatch($"*{Damaged}*") || HasMatch($"*{Replaced}*");
 
     public string Path { get; }
 
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
-    /// <summary>Bytes on disk of journal and snapshots.</summary>
+    /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
     public long Bytes => Size(JournalIn(Path)) + Size(SnapshotPath);
 
     /// <summary>The directory of the journal's files within a node's directory.</summary>
@@ -92,7 +92,7 @@ internal sealed class DataDirectory : IDisposable
     public bool HasRoom(long bytes) => _space.HasRoom(bytes);
 
     /// <summary>Reads the identity file. Returns null if it is missing or damaged.</summary>
-    /// <exception cref="FormatException">The checksum is right, but the content is not understood.</exception>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
     public DirectoryIdentity? ReadIdentity()
     {
         _identity = Has(IdentityName) ? IdentityFile.Decode(File.ReadAllText(PathOf(IdentityName))) : null;
@@ -115,7 +115,7 @@ internal sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Raises <see cref="FeatureLevel"/> durably. Any thread may call this; the level never falls.</summary>
+    /// <summary>Raises <see cref="FeatureLevel"/> durably. Thread-safe; the level never decreases.</summary>
     public void RequireFeatureLevel(int level)
     {
         if (level <= FeatureLevel)
@@ -129,7 +129,7 @@ internal sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Records durably what the journal must hold at the next start.</summary>
+    /// <summary>Durably records the extent that the journal must have at the next start.</summary>
     public void UpdateExtent(Func<JournalExtent, JournalExtent> update)
     {
         lock (_gate)
@@ -138,7 +138,7 @@ internal sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Records durably that the journal reaches a write.</summary>
+    /// <summary>Durably records that the journal contains the given write.</summary>
     public void RequireWrite(long number) =>
         UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
 
@@ -168,7 +168,7 @@ internal sealed class DataDirectory : IDisposable
         return target;
     }
 
-    /// <summary>Deletes fulfilled requests of <c>paxosctl</c> durably, so that none acts twice.</summary>
+    /// <summary>Durably deletes processed <c>paxosctl</c> request files, so that no request runs twice.</summary>
     public void DeleteRequests(params string[] names)
     {
         foreach (var name in names.Where(Has))
@@ -191,7 +191,8 @@ internal sealed class DataDirectory : IDisposable
         Directory.Exists(Path) && Directory.EnumerateFileSystemEntries(Path, pattern).Any();
 
     /// <summary>
-    /// Counts the files in one pass. <see cref="FileInfo.Length"/> would throw when a file disappears meanwhile.
+    /// Sums the file sizes during enumeration. <see cref="FileInfo.Length"/> would throw for a concurrently deleted
+    /// file.
     /// </summary>
     private static long Size(string directory) =>
         Directory.Exists(directory)

@@ -4,8 +4,8 @@ using Akka.Dispatch;
 namespace PaxosStore.Node;
 
 /// <summary>
-/// Runs actors that wait for the disk, one after another, on a thread of their own, so that they block no worker of the
-/// common pool. The thread sleeps while idle (Akka's own dedicated threads spin) and ends after a while.
+/// Runs actors that block on disk I/O on a dedicated thread, so that they do not block the thread pool. Unlike Akka's
+/// dedicated threads, it does not spin while idle.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>
 /// <param name="idleTimeout">The thread ends after this idle time.</param>
@@ -65,7 +65,7 @@ internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorServ
     }
 }
 
-/// <summary>Makes a <see cref="DiskThread"/> for dispatchers that name this type as their <c>executor</c>.</summary>
+/// <summary>Creates a <see cref="DiskThread"/> for dispatchers that name this type as their <c>executor</c>.</summary>
 internal sealed class DiskThreadConfigurator(Config config, IDispatcherPrerequisites prerequisites)
     : ExecutorServiceConfigurator(config, prerequisites)
 {

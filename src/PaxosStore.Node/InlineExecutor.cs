@@ -4,16 +4,15 @@ using Akka.Dispatch;
 namespace PaxosStore.Node;
 
 /// <summary>
-/// Runs actors on the thread that sends to them. The actors of Akka.Remote only pass messages on. Three of them stand
-/// between the node's actors and the socket in either direction, and waking a thread for each would cost more than
-/// their work.
+/// Runs actors on the sender's thread. Each message passes through three Akka.Remote actors that only forward it, and
+/// waking a thread for each would cost more than their work.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>
 internal sealed class InlineExecutor(string id) : ExecutorService(id)
 {
     /// <summary>
-    /// Maximum number of actors that may run within each other. An actor with more messages than its share schedules
-    /// itself again while it runs. Without this bound, a busy actor would fill the stack and hold up the sender.
+    /// The maximum nesting depth. An actor that exceeds its throughput limit reschedules itself while it runs, so
+    /// without this limit a busy actor could overflow the stack and block the sender.
     /// </summary>
     internal const int MaxNested = 8;
 
@@ -49,7 +48,7 @@ internal sealed class InlineExecutor(string id) : ExecutorService(id)
 }
 
 /// <summary>
-/// Makes an <see cref="InlineExecutor"/> for dispatchers that name this type as their <c>executor</c>.
+/// Creates an <see cref="InlineExecutor"/> for dispatchers that name this type as their <c>executor</c>.
 /// </summary>
 internal sealed class InlineExecutorConfigurator(Config config, IDispatcherPrerequisites prerequisites)
     : ExecutorServiceConfigurator(config, prerequisites)

@@ -7,11 +7,11 @@ namespace PaxosStore.Node;
 /// <summary>The identity of a node. The identity file and the journal both hold it.</summary>
 /// <param name="ClusterId">The id of the cluster.</param>
 /// <param name="Self">The id of the member.</param>
-/// <param name="Incarnation">Random number of the directory, drawn at its first start.</param>
+/// <param name="Incarnation">A random number generated at the directory's first start.</param>
 /// <param name="Forgetful">
-/// The journal has lost records. The other members must tell the node what it may have voted for before it votes again.
+/// Whether the journal has lost records. If so, the node votes only after all other voters have reported their state.
 /// </param>
-/// <param name="JournalId">Tells the journal from earlier and later ones of the same member.</param>
+/// <param name="JournalId">Distinguishes the journal from other journals of the same member.</param>
 internal sealed record NodeIdentity(
     ulong ClusterId,
     NodeId Self,
@@ -29,7 +29,7 @@ internal sealed record NodeIdentity(
     public static NodeIdentity From(IdentityRecord record) =>
         new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation, record.Forgetful, record.JournalId);
 
-    /// <summary>A random number that is unique and never 0.</summary>
+    /// <summary>Returns a random nonzero 64-bit ID.</summary>
     public static ulong Draw() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 
     /// <summary>The configuration that a new cluster starts with.</summary>

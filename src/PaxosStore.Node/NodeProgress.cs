@@ -23,9 +23,7 @@ internal sealed class NodeProgress(KvView initial)
         set => Volatile.Write(ref _leader, value);
     }
 
-    /// <summary>
-    /// The highest slot up to which all slots are known to be chosen. It does not fall while the node replays its log.
-    /// </summary>
+    /// <summary>Gets the highest known chosen watermark. It never decreases, even during log replay.</summary>
     public long ChosenSlot => Volatile.Read(ref _chosenSlot);
 
     /// <summary>Records that all slots up to this one are chosen.</summary>

@@ -8,10 +8,10 @@ using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node;
 
-/// <summary>The node can't start. The message gives the reason and the next step.</summary>
+/// <summary>The exception thrown when the node cannot start. The message gives the cause and the remedy.</summary>
 public sealed class NodeStartupException(string message) : Exception(message);
 
-/// <summary>What a node does when it starts without a journal.</summary>
+/// <summary>Specifies how a node without a journal starts.</summary>
 public enum ClusterState
 {
     /// <summary>The node forms a new cluster together with the other members.</summary>
@@ -32,12 +32,12 @@ public static class NodeDefaults
         ConfigurationFactory.FromResource<NodeSettings>("PaxosStore.Node.reference.conf");
 }
 
-/// <summary>A database that keeps the journal, through Akka.Persistence.Sql.</summary>
-/// <param name="Provider">The kind of database, by linq2db's name.</param>
+/// <summary>A database that stores the journal through Akka.Persistence.Sql.</summary>
+/// <param name="Provider">The linq2db provider name.</param>
 /// <param name="Connection">The connection string; may hold a password.</param>
 public sealed record SqlStorage(string Provider, string Connection);
 
-/// <summary>The checked settings of a node.</summary>
+/// <summary>The validated settings of a node.</summary>
 public sealed record NodeSettings
 {
     private const long DefaultQuotaBytes = 2L << 30;
@@ -64,20 +64,21 @@ public sealed record NodeSettings
     public required Uri AdvertisePeerUrl { get; init; }
 
     /// <summary>
-    /// Whether no option names <see cref="AdvertisePeerUrl"/>. A member with peers then keeps the address in its
-    /// directory.
+    /// Whether <see cref="AdvertisePeerUrl"/> was not set explicitly. A member with peers then uses the address stored
+    /// in its data directory.
     /// </summary>
     public bool AdvertisePeerUrlIsGuess { get; init; }
 
     /// <summary>
-    /// Whether no option names <see cref="ListenPeerUrl"/>. It then follows the address in the directory.
+    /// Whether <see cref="ListenPeerUrl"/> was not set explicitly. It then follows the address stored in the data
+    /// directory.
     /// </summary>
     public bool ListenPeerUrlIsDefault { get; init; }
 
-    /// <summary>Certificates for the peers' port if its URLs are https.</summary>
+    /// <summary>Certificates for the peer port if its URLs are https.</summary>
     public TlsSettings PeerTls { get; init; } = new() { Prefix = "peer-" };
 
-    /// <summary>All members with this one, by name, with their peer URLs.</summary>
+    /// <summary>The peer URLs of all members, including this one, by name.</summary>
     public required IReadOnlyDictionary<string, Uri> InitialCluster { get; init; }
 
     /// <summary>Distinguishes clusters that use the same addresses.</summary>
@@ -89,9 +90,7 @@ public sealed record NodeSettings
     /// <summary>Maximum number of non-voting members.</summary>
     public required int MaxNonVoting { get; init; }
 
-    /// <summary>
-    /// Maximum number of bytes of data; above it the store refuses writes that add data. 0 = no bound.
-    /// </summary>
+    /// <summary>The data size in bytes above which the store rejects writes that add data, or 0 for no limit.</summary>
     public required long QuotaBytes { get; init; }
 
     /// <summary>The highest feature level that this member understands.</summary>
@@ -100,29 +99,27 @@ public sealed record NodeSettings
     /// <summary>How much history this member asks the cluster to keep.</summary>
     public Retention Retention { get; init; }
 
-    /// <summary>
-    /// Log entries after which the node makes a snapshot, unless the state is much larger than the log.
-    /// </summary>
+    /// <summary>The number of log entries between snapshots, unless the state is much larger than the log.</summary>
     public required int SnapshotCount { get; init; }
 
-    /// <summary>Silence of the leader after which a node may try to lead.</summary>
+    /// <summary>The time without a heartbeat after which a node may start an election.</summary>
     public TimeSpan ElectionTimeout => Paxos.ElectionTimeout;
 
     /// <summary>Interval of the leader's heartbeats.</summary>
     public TimeSpan HeartbeatInterval => Paxos.HeartbeatInterval;
 
-    /// <summary>Longest time a request waits for a decision.</summary>
+    /// <summary>The maximum time that a request waits for consensus.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
     /// <summary>
-    /// Maximum number of writes, and of reads, that wait on this node. It refuses more as overloaded.
+    /// The maximum number of pending writes, and of pending reads. Further requests fail as overloaded.
     /// </summary>
     public required int MaxPendingRequests { get; init; }
 
     /// <summary>Settings of the protocol.</summary>
     public required PaxosOptions Paxos { get; init; }
 
-    /// <summary>The operator's HOCON. Its section <c>akka</c> overrides the node's own settings there.</summary>
+    /// <summary>User-supplied HOCON whose <c>akka</c> section overrides the node's Akka settings.</summary>
     public Config AkkaOverrides { get; init; } = Config.Empty;
 
     /// <summary>Id of this node: a digest of token and peer URL.</summary>
@@ -146,7 +143,7 @@ public sealed record NodeSettings
         return url.Scheme == Uri.UriSchemeHttps;
     }
 
-    /// <summary>The normal form of an address.</summary>
+    /// <summary>Formats a URL in canonical form: scheme and authority.</summary>
     public static string Text(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
@@ -234,7 +231,7 @@ public sealed record NodeSettings
         return settings;
     }
 
-    /// <summary>Names the node; contains no secrets.</summary>
+    /// <summary>Returns the node's name and IDs, without any secrets.</summary>
     public override string ToString() => $"{Name} ({MemberId:x}) of {ClusterId:x}";
 
     private static SqlStorage? Storage(bool usesSql, string provider, string connection) =>

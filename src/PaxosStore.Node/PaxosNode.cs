@@ -54,7 +54,7 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>The store that the APIs use.</summary>
     public IKvStore Store => _store;
 
-    /// <summary>Members, leadership and backups of the cluster.</summary>
+    /// <summary>Gets the operations for membership, leadership and backups.</summary>
     public IStoreAdmin Admin { get; }
 
     /// <summary>Completes when the node has served a first linearizable read.</summary>
@@ -89,8 +89,8 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Call before a planned stop: hands leadership to another voter if this node leads. Returns once another node
-    /// leads, or after an election time-out.
+    /// Transfers leadership to another voter before a planned stop, if this node is the leader. Returns when this node
+    /// no longer leads, or after an election timeout.
     /// </summary>
     public async Task HandOverAsync()
     {
@@ -115,7 +115,7 @@ public sealed class PaxosNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops the roles, flushes the journal and leaves the cluster's network.</summary>
+    /// <summary>Stops the actors, closes the peer connections and releases the data directory.</summary>
     public async ValueTask DisposeAsync()
     {
         // Both the host and the container call this.
@@ -177,7 +177,7 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fails the node when the ActorSystem ends unexpectedly. Anyone with a reference to it can end it.
+    /// Fails the node if the ActorSystem terminates unexpectedly, for example through the host application.
     /// </summary>
     private async Task WatchAsync(ActorSystem system)
     {
@@ -200,7 +200,7 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Records where the journal ends, so that the next start takes no damage there for a torn write.
+    /// Records the end of the journal, so that the next start does not mistake damage there for a torn write.
     /// </summary>
     private void RecordJournalEnd()
     {
@@ -218,8 +218,8 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Switches users and roles off if a marker in the data directory asks for it. Write access to the directory is
-    /// proof enough.
+    /// Disables authentication if the data directory contains a request file. Write access to the directory is
+    /// sufficient authorization.
     /// </summary>
     private async Task SwitchAuthOffAsync()
     {
@@ -235,7 +235,7 @@ public sealed class PaxosNode : IAsyncDisposable
         _log.AuthSwitchedOff();
     }
 
-    /// <summary>Makes the node ready, then keeps house until it stops.</summary>
+    /// <summary>Waits until the node is ready, then runs background maintenance until it stops.</summary>
     private async Task ServeAsync()
     {
         var housekeeper = new Housekeeper(_context, _store, _progress, _directory, _log);

@@ -27,7 +27,7 @@ public static class PaxosStoreHosting
         return services;
     }
 
-    /// <summary>Makes the host create the node at its start and stop it in time.</summary>
+    /// <summary>Starts and stops the node with the host.</summary>
     private sealed class NodeService(PaxosNode node) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -19,7 +19,7 @@ internal sealed record NodeFailure(string Reason);
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 {
-    // The actor writes only while this much space is free. No write is much larger.
+    // The minimum free disk space for a write, roughly the size of the largest write.
     private const int MinRoom = 2 << 20;
 
     private readonly NodeContext _node;
@@ -43,7 +43,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     public override string PersistenceId => _node.Identity.PersistenceId;
 
-    /// <summary>The start has read the journal. The actor needs only the number of its last write.</summary>
+    /// <summary>
+    /// Disables replay. Startup has already read the journal, so the actor needs only the last sequence number.
+    /// </summary>
     public override Recovery Recovery => Recovery.None;
 
     public ITimerScheduler Timers { get; set; } = null!;
@@ -121,8 +123,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     }
 
     /// <summary>
-    /// Whether the acceptor handles a message. From a non-member it takes only one that shows that the cluster went on
-    /// without this node.
+    /// Returns whether the acceptor handles a message. A message from a non-member is handled only if it shows that
+    /// this node missed a membership change.
     /// </summary>
     private bool Concerns(PeerMessage m) =>
         _node.Accepts(m)
@@ -188,7 +190,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         });
     }
 
-    /// <summary>Tells the supervisor once that the journal holds what the node starts from.</summary>
+    /// <summary>Notifies the supervisor, once, that the initial journal records are durable.</summary>
     private void SayBegun()
     {
         if (!_begun)

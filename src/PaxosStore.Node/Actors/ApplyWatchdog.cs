@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Tracks the batch that the learner is applying, so that other threads can name it if it hangs.</summary>
+/// <summary>Tracks the batch that the learner is applying, so that other threads can report a hang.</summary>
 internal sealed class ApplyWatchdog
 {
     private static readonly TimeSpan SlowAfter = TimeSpan.FromSeconds(1);
@@ -33,7 +33,9 @@ internal sealed class ApplyWatchdog
     private sealed record Running(LogBatch Batch, TimeSpan Since);
 }
 
-/// <summary>A log entry can't be decoded, or applying it threw. The message names the slot and the next step.</summary>
+/// <summary>
+/// The exception thrown when a log entry cannot be decoded or applied. The message gives the slot and the remedy.
+/// </summary>
 internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
     : Exception(
         $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} If a newer version wrote "
@@ -42,7 +44,7 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
         cause
     )
 {
-    /// <summary>Applies a batch and wraps any failure. The state must not be used after one.</summary>
+    /// <summary>Applies a batch and wraps any exception. The state must not be used after a failure.</summary>
     public static IReadOnlyList<AppliedCommand> Guard(KvStateMachine state, in LogBatch batch)
     {
         try

@@ -10,11 +10,11 @@ namespace PaxosStore.Node.Actors;
 /// <summary>The state machine has applied a batch of the log.</summary>
 internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands);
 
-/// <summary>A snapshot has replaced the state. Only the view shows the commands that it skipped.</summary>
+/// <summary>A snapshot has replaced the state. The commands that it covers are not reported individually.</summary>
 internal sealed record StateInstalled(KvView View);
 
 /// <summary>
-/// The learner has applied a configuration. It is void when another successor of the same configuration came first.
+/// The learner has applied a membership change. The change is void if an earlier slot already took its version.
 /// </summary>
 internal sealed record ConfigurationDecided(Configuration Configuration, bool Void);
 
@@ -40,8 +40,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private readonly ICancelable _watchdogTimer;
 
     /// <summary>
-    /// The first slot applied here. Its checksum is compared at once, because the nodes of a new cluster may have
-    /// started from different backups.
+    /// The first slot applied in this run. Its checksum is always compared, because the nodes of a new cluster may have
+    /// been restored from different backups.
     /// </summary>
     private readonly Slot _first;
     private ImmutableArray<Governing> _governing;
@@ -204,8 +204,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Updates the routes when other members govern. Routes to removed members stay, so that the node can tell them of
-    /// their removal.
+    /// Updates the routes after a membership change. Routes to removed members remain, so that they can be notified.
     /// </summary>
     private void Follow()
     {
@@ -225,7 +224,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Frees memory that compaction left behind, a bounded amount with each tick. So an idle store shrinks too.
+    /// Releases a bounded amount of compacted memory on each tick, so that an idle store also shrinks.
     /// </summary>
     private void GiveBack()
     {
@@ -256,7 +255,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         Dispatch(_replica.Install(received.Base, _node.Elapsed));
     }
 
-    /// <summary>Stops a member that joins with a version that is too old. Other members hold the level down.</summary>
+    /// <summary>
+    /// Stops a member that joined with a version too old for the cluster's feature level. The level never rises above
+    /// what existing members support.
+    /// </summary>
     private void RequireSupportedLevel(KvView view)
     {
         var level = view.Cluster.Settings.FeatureLevel;

@@ -1,18 +1,18 @@
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Decides when an idle leader moves log time on.</summary>
+/// <summary>Decides when an idle leader advances the log time.</summary>
 internal sealed class LogTimePace
 {
-    // While key leases exist, the leader writes log time to the log this often. A crash of all acceptors loses no more
-    // log time than that.
+    // While key leases exist, the leader records the log time at least this often. This limits the log time lost if all
+    // acceptors crash.
     private static readonly TimeSpan LongestQuiet = TimeSpan.FromSeconds(1);
 
     private TimeSpan _said;
 
     /// <summary>
-    /// Whether the leader must propose a batch without commands: a key lease has lapsed, or key leases exist and the
-    /// log has been quiet for too long. After such a batch the leader waits until it is applied; a leader that lags
-    /// behind its own log would otherwise add a batch with every tick.
+    /// Returns whether the leader must propose an empty batch, because a key lease is due to expire or because leases
+    /// exist and the log has been idle too long. The leader then waits for that batch to be applied; otherwise a leader
+    /// with an apply backlog would propose one on every tick.
     /// </summary>
     /// <param name="logTime">The log time of a batch proposed now; null when this node does not lead.</param>
     /// <param name="applied">The applied state.</param>

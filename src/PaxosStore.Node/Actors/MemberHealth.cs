@@ -3,9 +3,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>
-/// The health of the members as this node sees it. It serves probes only; quorums never depend on it.
-/// </summary>
+/// <summary>This node's view of the members' health. Only health checks use it; quorums never do.</summary>
 internal sealed class MemberHealth
 {
     private readonly ConcurrentDictionary<NodeId, bool> _unreachable = new();

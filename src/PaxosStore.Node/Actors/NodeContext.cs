@@ -8,13 +8,12 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// What the actors of one node share: its identity, its clock, its members, and the routes to every role of every
-/// member.
+/// Holds the state shared by a node's actors: identity, clock, membership and the routes to all members.
 /// </summary>
 internal sealed class NodeContext
 {
-    // The configurations known at the start count until the applied log is as new. A new member starts from a snapshot
-    // that may be older than its own membership.
+    // The configurations known at startup remain valid until the applied log catches up with them, because a new member
+    // may load a snapshot that predates its membership.
     private sealed record Members(
         ImmutableArray<Governing> Governing,
         ImmutableArray<Governing> Known,
@@ -49,7 +48,9 @@ internal sealed class NodeContext
     private bool _takesPart;
     private long _lastWrite;
 
-    /// <summary>Takes the identity from the settings; the start replaces it.</summary>
+    /// <summary>
+    /// Creates a context with a provisional identity from the settings. Startup replaces the identity.
+    /// </summary>
     public NodeContext(NodeSettings settings, TimeProvider time, IMeterFactory? meters = null)
     {
         Metrics = new NodeMetrics(meters);
@@ -79,14 +80,16 @@ internal sealed class NodeContext
     /// <summary>The newest applied configuration.</summary>
     public Configuration Newest => Governing[^1].Configuration;
 
-    /// <summary>Monotonic time since the node started. It goes on while the process is suspended.</summary>
+    /// <summary>
+    /// Gets the monotonic time since startup, including any time for which the process was suspended.
+    /// </summary>
     public TimeSpan Elapsed => _time.GetElapsedTime(_start);
 
     public Instant Now => new(Elapsed, _time.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>
-    /// Whether this node votes. A node whose journal lost records votes only after the other members have told it what
-    /// it must know; until then it only serves reads.
+    /// Whether this node is admitted to vote. A node that lost journal records serves reads, but votes only after the
+    /// other voters have reported their state.
     /// </summary>
     public bool TakesPart
     {
@@ -94,14 +97,14 @@ internal sealed class NodeContext
         set => Volatile.Write(ref _takesPart, value);
     }
 
-    /// <summary>Number of the journal's last durable write; 0 until the journal is open and has one.</summary>
+    /// <summary>The sequence number of the last durable journal write, or 0 if none is known yet.</summary>
     public long LastWrite
     {
         get => Volatile.Read(ref _lastWrite);
         set => Volatile.Write(ref _lastWrite, value);
     }
 
-    /// <summary>Takes the identity that the start has decided on.</summary>
+    /// <summary>Sets the identity determined at startup.</summary>
     public void Become(NodeIdentity identity) => Volatile.Write(ref _identity, identity);
 
     /// <summary>Lets the node send messages through this ActorSystem.</summary>
@@ -123,10 +126,9 @@ internal sealed class NodeContext
     }
 
     /// <summary>
-    /// Sets the configurations that govern, and adds routes to their members. Routes to former members stay, so that
-    /// the node can tell them of their removal. A route is a path without incarnation, so it also finds a restarted
-    /// process. Therefore an ActorSystem must never stop a role and create it again: the receiver caches what a path
-    /// resolved to.
+    /// Sets the governing configurations and adds routes to their members. Routes to removed members remain, so that
+    /// they can be notified. A route is an actor path without a UID, so it also reaches a restarted process. A role
+    /// actor must never be recreated within one ActorSystem, because the receiver caches the resolved path.
     /// </summary>
     public void Govern(ImmutableArray<Governing> governing)
     {
@@ -160,7 +162,7 @@ internal sealed class NodeContext
         };
 
     /// <summary>
-    /// Sends all messages, those to this node's own roles first: the roles work while the others go on the wire.
+    /// Sends the messages, local ones first, so that the local roles work while the rest are transmitted.
     /// </summary>
     public void Send(IReadOnlyList<Outgoing> messages)
     {
@@ -192,12 +194,12 @@ internal sealed class NodeContext
 
     public void Send(Outgoing message) => Target(message)?.Tell(Wrap(message.Message), ActorRefs.NoSender);
 
-    /// <summary>Passes a message on to another role of this node.</summary>
+    /// <summary>Forwards a message to another role of this node.</summary>
     public void HandOn(PeerMessage message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
-    /// Whether a message comes from a member of this cluster. A former member may still ask, so that it learns of its
-    /// removal.
+    /// Returns whether a message comes from a member of this cluster. Some messages from removed members are also
+    /// accepted, so that they can learn of their removal.
     /// </summary>
     public bool Accepts(PeerMessage message)
     {

@@ -1,6 +1,6 @@
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Why a node stops for good, with the operator's next step.</summary>
+/// <summary>Creates the messages for permanent node failures. Each includes the remedy.</summary>
 internal static class NodeFailures
 {
     public static NodeFailure JournalLost(NodeContext node) =>

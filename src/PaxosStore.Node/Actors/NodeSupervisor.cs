@@ -10,8 +10,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Starts the roles in order, journal and snapshots first, and stops the node when any role fails: a restarted role
-/// could hold a state that does not match its disk. Tells joining nodes their identity in this cluster.
+/// Starts the role actors after the journal and snapshot are loaded, and answers join requests. It stops the node when
+/// any actor fails, because a restarted actor's state might not match the disk.
 /// </summary>
 internal sealed class NodeSupervisor : UntypedActor
 {
@@ -119,7 +119,7 @@ internal sealed class NodeSupervisor : UntypedActor
         {
             _parts.Install(m.State);
 
-            // If no entry follows the snapshot, nothing else tells the facade that reads can be served.
+            // If no entry follows the snapshot, this is the facade's only notification that it can serve reads.
             _facade.Tell(new StateInstalled(_parts.Progress.View), ActorRefs.NoSender);
         }
 
@@ -151,7 +151,7 @@ internal sealed class NodeSupervisor : UntypedActor
     private void Register(Role role, Props props) =>
         _node.Register(role, Context.ActorOf(props, NodeContext.ActorName(role)));
 
-    /// <summary>Tells a joining node its identity, which follows from its peer URL.</summary>
+    /// <summary>Looks up a joining node by its peer URL and returns its identity or a rejection.</summary>
     private JoinAnswer Answer(JoinRequest request)
     {
         string? refusal = null;
@@ -187,7 +187,7 @@ internal sealed class NodeSupervisor : UntypedActor
             : new JoinAnswer(_node.ClusterId, 0, null, refusal);
     }
 
-    /// <summary>Raises the alarm CORRUPT, so that every member reports it, then stops the node.</summary>
+    /// <summary>Raises the cluster-wide CORRUPT alarm, then stops the node.</summary>
     private void RaiseCorrupt(long slot)
     {
         _differs = true;
@@ -210,7 +210,7 @@ internal sealed class NodeSupervisor : UntypedActor
 /// <summary>The acceptor's first records are durable.</summary>
 internal sealed record AcceptorBegun;
 
-/// <summary>What the supervisor needs to start the roles.</summary>
+/// <summary>The services that the supervisor passes to the role actors.</summary>
 internal sealed record NodeParts(
     KvStateMachine State,
     NodeProgress Progress,
@@ -222,7 +222,7 @@ internal sealed record NodeParts(
     CancellationToken Stopping
 )
 {
-    /// <summary>Serves a state loaded from disk, unless the node holds a newer one.</summary>
+    /// <summary>Installs a state loaded from disk, unless the current state is newer.</summary>
     public void Install(KvStateMachine loaded)
     {
         if (loaded.View.AppliedSlot >= State.View.AppliedSlot)

@@ -5,11 +5,12 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>The leader has changed, as far as this node knows; null = none.</summary>
+/// <summary>The known leader has changed. A null value means that there is no leader.</summary>
 internal sealed record LeaderChange(NodeId? Leader);
 
 /// <summary>
-/// Drives the proposer of a <see cref="Replica"/>. While it leads, it also moves log time on when a key lease is due.
+/// Drives the proposer of a <see cref="Replica"/>. On the leader, it also advances the log time so that key leases
+/// expire.
 /// </summary>
 internal sealed class ProposerActor : UntypedActor, IWithTimers
 {
@@ -22,7 +23,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private NodeId? _leader;
     private ProposerPhase _phase;
 
-    // Time of the extra tick requested last; it ends the gathering of commands.
+    // The batch deadline for which an extra tick is scheduled.
     private TimeSpan? _gathersUntil;
 
     public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
@@ -119,7 +120,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Requests an extra tick. Commands gather for a few milliseconds, and the actors' timers are coarser than that.
+    /// Schedules an extra tick, because Akka's timers are too coarse for a batch delay of a few milliseconds.
     /// </summary>
     private void TickAt(TimeSpan time)
     {

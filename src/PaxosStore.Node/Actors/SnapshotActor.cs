@@ -27,9 +27,8 @@ internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long
 internal sealed record SnapshotUseless(string Reason);
 
 /// <summary>
-/// Keeps this node's snapshots: writes them while the learner goes on, sends their pieces to peers, and stores pieces
-/// from peers. It keeps two snapshots and truncates the log only up to the older one, so a damaged snapshot costs
-/// nothing while the one before it is sound.
+/// Writes snapshots in the background and transfers them to and from peers. It keeps two snapshots and truncates the
+/// log only up to the older one, so the node can recover if the newer one is damaged.
 /// </summary>
 internal sealed class SnapshotActor : UntypedActor, IDisposable
 {
@@ -89,7 +88,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
     }
 
-    // Own snapshots.
+    // Local snapshots.
 
     private void Take(TakeSnapshot m)
     {
@@ -181,7 +180,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 TaskScheduler.Default
             );
 
-    // Peers.
+    // Snapshot transfers.
 
     private void Serve(ServePiece m)
     {

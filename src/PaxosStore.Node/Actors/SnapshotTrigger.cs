@@ -3,15 +3,13 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>
-/// Decides when the next snapshot is due: when the log since the last one is half as large as the state. Two snapshots
-/// with their logs then take about three times the state on disk, and the time of a restart grows with the state only.
+/// Requests a snapshot when the log since the last one reaches half the size of the state. Two snapshots and their logs
+/// then use about three times the state size on disk, and the restart time depends only on the state size.
 /// </summary>
-/// <param name="mostSlots">After this many slots, a log of an eighth of the state is enough.</param>
+/// <param name="mostSlots">The number of slots after which the threshold drops to an eighth of the state.</param>
 /// <param name="bytes">Size of the last snapshot.</param>
-/// <param name="leastLogBytes">
-/// Least size of the log, so that a small state is not written again after a few writes.
-/// </param>
-/// <param name="headStart">From 0 to 1: the share of the way to the first snapshot that counts as done.</param>
+/// <param name="leastLogBytes">The minimum log size, which prevents frequent snapshots of a small state.</param>
+/// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
 internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogBytes = 16 << 20, double headStart = 0)
 {
     private long _slots = (long)(headStart * mostSlots);
@@ -20,8 +18,8 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
     private bool _isFetched;
 
     /// <summary>
-    /// The head start of a node, different for each voter. All voters apply the same log and would otherwise write
-    /// their snapshots at the same moment. So they take turns, and the idle ones are a quorum.
+    /// Returns a different head start for each voter. All voters apply the same log and would otherwise write snapshots
+    /// simultaneously. Staggering them leaves a quorum unaffected.
     /// </summary>
     public static double HeadStart(Configuration members, NodeId node) =>
         Math.Max(0.0, members.Voters.IndexOf(node)) / members.Voters.Length;
@@ -33,9 +31,9 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
     }
 
     /// <summary>
-    /// A peer has asked for a piece of a snapshot. Two newer snapshots would replace that one and make the peer begin
-    /// anew, so the next waits until the log is as large as the last. Then a peer that fetches faster than the log
-    /// grows gets all pieces, and the log still has a bound.
+    /// Records that a peer is fetching a snapshot. Two newer snapshots would delete that one and restart the transfer,
+    /// so the next snapshot waits until the log is as large as the last snapshot. A transfer then completes if it is
+    /// faster than the log grows, and the log remains bounded.
     /// </summary>
     public void Serving(SnapshotRequest request) => _isFetched |= request.Index > 0;
 
@@ -51,7 +49,7 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
             && (_logBytes >= Math.Max(leastLogBytes, weight / 2) || (_slots >= mostSlots && _logBytes >= weight / 8));
     }
 
-    /// <summary>A snapshot of the current state has begun.</summary>
+    /// <summary>Records that a snapshot has started.</summary>
     public void Begun()
     {
         _running = true;
@@ -61,7 +59,8 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
     }
 
     /// <summary>
-    /// The snapshot is done. It has failed when <paramref name="size"/> is 0, and becomes due again as the log grows.
+    /// Records that a snapshot has finished. A <paramref name="size"/> of 0 means that it failed; the next attempt
+    /// follows once the log has grown again.
     /// </summary>
     public void Taken(long size)
     {

@@ -19,7 +19,7 @@ internal sealed class NodeMetrics
     {
         _meter = meters?.Create(new MeterOptions(MeterName)) ?? new Meter(MeterName);
 
-        // etcd writes to a log and later to a database. The journal stands for both.
+        // etcd has separate metrics for its WAL and its database. Journal writes are reported as both.
         const string JournalWrites = "Time until a write to the journal was durable.";
         _walFsync = Histogram("etcd_disk_wal_fsync_duration_seconds", JournalWrites, firstBucket: 0.001, buckets: 14);
         _backendCommit = Histogram(

@@ -3,16 +3,15 @@ using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Facade;
 
-/// <summary>The outcome of a change of the members.</summary>
+/// <summary>The outcome of a membership change.</summary>
 internal enum ChangeOutcome
 {
     /// <summary>The change is applied.</summary>
     Done,
 
     /// <summary>
-    /// This attempt failed: the configuration that it follows has another successor, or an earlier change is not in
-    /// force yet. If a snapshot brought this node up to date, the change may have happened all the same; the list of
-    /// members shows it.
+    /// Another change came first, or an earlier change is not in effect yet. If this node caught up from a snapshot,
+    /// the change may still have succeeded, so the caller must check the member list.
     /// </summary>
     Overtaken,
 
@@ -23,7 +22,7 @@ internal enum ChangeOutcome
     TooFewAlive,
 }
 
-/// <summary>A change of the members that waits for its outcome.</summary>
+/// <summary>A pending membership change.</summary>
 internal sealed class PendingChange(Configuration next) : Pending<ChangeOutcome>
 {
     public Configuration Next => next;
@@ -37,14 +36,13 @@ internal sealed class PendingChange(Configuration next) : Pending<ChangeOutcome>
 }
 
 /// <summary>
-/// Requests changes of the members from the leader, and repeats them when the leader changes. Repeats are harmless,
-/// because a change names the version it follows. Single-threaded; its only side effect is to complete tasks.
+/// Sends membership changes to the leader and retries them when the leader changes. Retries are safe because each
+/// change specifies its version. Single-threaded; its only side effect is to complete tasks.
 /// </summary>
 /// <param name="requestTimeout">A change fails after this time.</param>
 /// <param name="repeatAfter">A request without an answer is repeated after this time.</param>
 /// <param name="firstNumber">
-/// A number that no process of this node has used, so that a late answer to an earlier process matches no request of
-/// this one.
+/// A request number that no earlier run has used, so that delayed replies to an earlier run are ignored.
 /// </param>
 internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfter, long firstNumber)
 {
@@ -81,8 +79,8 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
 
         switch (m.Reason)
         {
-            // A refused repeat says nothing: an earlier attempt may stand in its way, or in the log of another leader.
-            // The applied configuration decides.
+            // The rejection of a retry is inconclusive, because an earlier attempt may already be in this or another
+            // leader's log. Wait for the applied configuration.
             case Rejection.NotNext or Rejection.NotCaughtUp or Rejection.TooFewAlive when change.Attempts > 1:
                 break;
             case Rejection.NotNext:
@@ -96,11 +94,11 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
                 break;
             default:
                 change.Attempts--;
-                break; // Not the leader, or no room: this attempt changed nothing. The next tick repeats it.
+                break; // NotLeader or Overloaded: this attempt had no effect, and a later tick retries.
         }
     }
 
-    /// <summary>This node has applied a configuration.</summary>
+    /// <summary>Completes the changes that an applied configuration fulfills or supersedes.</summary>
     public void Decided(ConfigurationDecided decided)
     {
         foreach (var change in _pending.ToArray())
@@ -116,11 +114,11 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         }
     }
 
-    /// <summary>Fails changes whose time is up, and repeats requests.</summary>
+    /// <summary>Fails timed-out changes and retries the others.</summary>
     /// <param name="now">Elapsed time.</param>
     /// <param name="newest">
-    /// The newest configuration of this node. A snapshot may have brought it, or this node may have applied it before
-    /// it took in a change that it overtakes.
+    /// The newest applied configuration. It is checked here because it may have come from a snapshot, or been applied
+    /// before the change that it supersedes was added.
     /// </param>
     public void Tick(TimeSpan now, Configuration newest)
     {

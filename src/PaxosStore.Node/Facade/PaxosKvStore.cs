@@ -12,7 +12,8 @@ internal sealed record Submitted
 }
 
 /// <summary>
-/// The store for the APIs in this process: bounded channels to the facade actor, and reads from immutable views.
+/// Implements the store for the APIs in this process. Requests reach the facade actor through bounded channels, and
+/// reads use immutable views.
 /// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
@@ -46,8 +47,8 @@ internal sealed class PaxosKvStore : IKvStore
     public ChannelReader<PendingChange> Changes => _changes.Reader;
 
     /// <summary>
-    /// The first linearizable read opens the store. A replayed journal is not enough: it does not tell whether its last
-    /// entries were chosen, and one of them may have enabled authentication.
+    /// Whether the first linearizable read has completed. Journal replay is not enough to serve clients: the last
+    /// entries may be chosen without being marked as such, and one of them may have enabled authentication.
     /// </summary>
     public bool HasState => _progress.HasCaughtUp;
 
@@ -89,14 +90,16 @@ internal sealed class PaxosKvStore : IKvStore
         }
     }
 
-    /// <summary>Connects the facade actor and wakes it for the requests that came before it.</summary>
+    /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
     public void Attach(IActorRef facade)
     {
         Volatile.Write(ref _facade, facade);
         facade.Tell(Submitted.Instance, ActorRefs.NoSender);
     }
 
-    /// <summary>The facade actor is about to empty the channels, so the next request must wake it again.</summary>
+    /// <summary>
+    /// Resets the signal before the facade actor drains the channels, so that the next request signals it again.
+    /// </summary>
     public void SignalSeen() => Volatile.Write(ref _signalled, 0);
 
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)

@@ -10,9 +10,7 @@ internal abstract class Pending<T>
 
     public TimeSpan Deadline { get; set; }
 
-    /// <summary>
-    /// Waits for the answer. Cancellation completes the request, so the tracker need not send it any more.
-    /// </summary>
+    /// <summary>Waits for the result. Cancellation completes the request, so the tracker stops sending it.</summary>
     public async ValueTask<T> AnswerAsync(CancellationToken cancellationToken)
     {
         await using var _ = cancellationToken
@@ -34,11 +32,11 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
     public ProposedBatch? Batch { get; set; }
 
     /// <summary>
-    /// How often the write went to a leader. After the first time, a failure leaves its outcome unknown.
+    /// The number of times the write was sent. Once it has been sent, a failure leaves its outcome unknown.
     /// </summary>
     public int Attempts { get; set; }
 
-    /// <summary>How often the write seemed lost on its way to the current leader.</summary>
+    /// <summary>The number of retries after a timeout under the current leader.</summary>
     public int Repeats { get; set; }
 }
 
@@ -56,19 +54,18 @@ internal sealed class ProposedBatch(long number, TimeSpan sentAt)
 
     public int Remaining { get; set; }
 
-    /// <summary>How often writes of this batch seemed lost before.</summary>
+    /// <summary>The highest retry count of the writes in this batch.</summary>
     public int Repeats { get; set; }
 }
 
 /// <summary>
-/// The client side of one node. It gives writes their client session and request number, sends them to the leader in
-/// batches, repeats them when a leader is lost, and fences reads with barriers. The session makes repeats harmless.
-/// Single-threaded; its only side effect is to complete tasks. A write is answered when this node has applied it, so a
-/// write without an answer is not applied here yet.
+/// Tracks a node's pending writes and linearizable reads. It numbers writes within a client session, sends them to the
+/// leader in batches and retries them; the session deduplicates retries. A write completes when this node applies it,
+/// and a read when this node reaches its read barrier. Single-threaded; its only side effect is to complete tasks.
 /// </summary>
 internal sealed class RequestTracker
 {
-    // Two messages may be under way to the leader; requests that arrive meanwhile share the next one.
+    // While two messages to the leader are in flight, new requests share the next one.
     private const int BatchesInFlight = 2;
     private const int BatchBytes = 512 << 10;
     private const int BarriersInFlight = 2;
@@ -92,7 +89,7 @@ internal sealed class RequestTracker
     private TimeSpan _sessionUsedAt;
     private long _lastNumber;
 
-    // No number below this one is pending. Each command tells it to the session.
+    // No lower request number is pending. Each command carries this number as an acknowledgment to the session.
     private long _firstPending = 1;
     private long _lastBatch;
     private long _lastBarrier;
@@ -107,13 +104,12 @@ internal sealed class RequestTracker
         _requestTimeout = requestTimeout;
         _repeatAfter = electionTimeout;
         _newClientId = newClientId;
-        // Random first numbers: a late answer to an earlier process of this node must match no request of this one. Its
-        // barrier would be too old.
+        // Start at a random number, so that a delayed reply to an earlier run cannot supply a stale read barrier.
         _lastBatch = _lastBarrier = (long)(newClientId() >> 2);
         _clientId = newClientId();
     }
 
-    /// <summary>Messages to the leader's proposer; the driver sends them and clears the list.</summary>
+    /// <summary>Messages to the leader's proposer. The caller sends them and clears the list.</summary>
     public List<Outgoing> Outbox { get; } = [];
 
     public int PendingWrites => _pending.Count + _unsent.Count;
@@ -134,7 +130,7 @@ internal sealed class RequestTracker
         PendingReads++;
     }
 
-    /// <summary>Sends all requests that may go out. Call it after every group of inputs.</summary>
+    /// <summary>Sends the requests that are ready. Call it after every group of inputs.</summary>
     public void Flush(TimeSpan now)
     {
         if (_leader is not { } leader || now < _pausedUntil)
@@ -217,14 +213,14 @@ internal sealed class RequestTracker
         }
     }
 
-    /// <summary>This node has applied a batch of the log.</summary>
+    /// <summary>Completes the requests that an applied batch satisfies.</summary>
     public void Applied(KvView view, IReadOnlyList<AppliedCommand> commands, TimeSpan now)
     {
         _view = view;
         _appliedAt = now;
         foreach (var command in commands)
         {
-            // The first copy was answered when this node applied it.
+            // Skip duplicates: the write completed when its first copy was applied.
             if (command.ClientId != _clientId || command.Repeat)
             {
                 continue;
@@ -241,8 +237,7 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// A snapshot has replaced part of the log. The session in it remembers the results of the requests applied there;
-    /// the others are still to come.
+    /// Completes the writes whose results are stored in an installed snapshot's session. The others remain pending.
     /// </summary>
     public void Installed(KvView view, TimeSpan now)
     {
@@ -293,7 +288,7 @@ internal sealed class RequestTracker
         Flush(now);
     }
 
-    /// <summary>The node stops: fails all requests that wait.</summary>
+    /// <summary>Fails all pending requests when the node stops.</summary>
     public void Stop()
     {
         foreach (var write in _pending.Values.Concat(_unsent).ToArray())
@@ -311,9 +306,7 @@ internal sealed class RequestTracker
         }
     }
 
-    /// <summary>
-    /// The supposed leader has refused, and another attempt at once would fail as well. A new leader ends the pause.
-    /// </summary>
+    /// <summary>Backs off after a rejection. A leader change ends the pause.</summary>
     private void Pause(TimeSpan now) => _pausedUntil = now + (_repeatAfter / 8);
 
     private void FlushWrites(NodeId leader, TimeSpan now)
@@ -380,9 +373,8 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// Whether the message or its leader got lost: this node has applied nothing for an election time-out, or other
-    /// batches but not this one for two. The wait doubles with each repeat, because on slow disks repeats of large
-    /// values would lengthen the log faster than the disks can follow.
+    /// Returns whether to retry a batch: after one election timeout if nothing was applied meanwhile, otherwise after
+    /// two. The delay doubles with each retry, because retries of large values could otherwise overwhelm slow disks.
     /// </summary>
     private bool SeemsLost(ProposedBatch batch, TimeSpan now)
     {
@@ -412,9 +404,7 @@ internal sealed class RequestTracker
         _sessionUsedAt = now;
     }
 
-    /// <summary>
-    /// Uses the session now and then: the state machine forgets a session after an idle hour of log time.
-    /// </summary>
+    /// <summary>Keeps the session alive. The state machine expires a session after one idle hour of log time.</summary>
     private void KeepSession(TimeSpan now)
     {
         if (!_sessionOpen || now - _sessionUsedAt < TimeSpan.FromMinutes(10))
@@ -445,8 +435,8 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// Repeats all pending writes under a new session. The old session is gone, so no copy sent in it can be applied
-    /// any more. None was applied before either: this node applies the whole log and would have answered it.
+    /// Retries all pending writes in a new session. No write is applied twice: copies sent in the expired session are
+    /// rejected, and a write applied earlier would already have completed on this node.
     /// </summary>
     private void RenewSession(TimeSpan now)
     {
@@ -497,7 +487,7 @@ internal sealed class RequestTracker
         }
 
         _batches.RemoveAt(index);
-        // The leader handles the messages of one sender in order, so an older batch without an answer got lost.
+        // The leader handles each sender's messages in order, so any older pending batch was lost.
         foreach (var older in _batches.Take(index).ToArray())
         {
             Requeue(older);
@@ -533,7 +523,7 @@ internal sealed class RequestTracker
             }
 
             _pending.Remove(write.Number);
-            // The leader refused this message as a whole, but an earlier copy may still be under way.
+            // The leader rejected this message, but an earlier copy of the write may still be in flight.
             write.Completion.TrySetException(new KvException(KvErrorCode.Overloaded, Outcome(write.Attempts > 1)));
         }
     }
@@ -575,8 +565,8 @@ internal sealed class RequestTracker
     }
 
     /// <summary>
-    /// Repeats barrier requests under the same number. Either answer will do, since all reads that wait for it began
-    /// before the first request. So reads succeed even where every answer takes longer than the repeat interval.
+    /// Resends barrier requests with the same number. Either reply is valid, because the reads started before the first
+    /// request. Reads therefore succeed even if the round trip exceeds the retry interval.
     /// </summary>
     private void RepeatBarriers(TimeSpan now)
     {

@@ -4,7 +4,7 @@ using PaxosStore.Node.Options;
 
 namespace PaxosStore.Node.Facade;
 
-/// <summary>Members, leadership and backups of the cluster.</summary>
+/// <summary>Implements membership changes, leadership transfer and backups.</summary>
 internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgress progress) : IStoreAdmin
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
@@ -38,8 +38,8 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                         throw new KvException(KvErrorCode.TooManyNonVoting);
                     }
 
-                    // A new id for each attempt: ids of removed members are never used again, and the member of an
-                    // earlier attempt may have been removed since.
+                    // Use a new ID for each attempt. A member added by an earlier attempt may have been removed since,
+                    // and IDs must never be reused.
                     added = new Member(
                         new NodeId(NodeIdentity.Draw() & long.MaxValue),
                         nonVoting ? MemberKind.NonVoting : MemberKind.Candidate,
@@ -145,8 +145,8 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
         }
     }
 
-    // Operators expect free space after compaction and defragmentation. So this waits, for a limited time, for a
-    // snapshot that still holds compacted data.
+    // Operators expect defragmentation to free space, so wait briefly for any running snapshot to release the compacted
+    // data.
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
         var deadline = node.Elapsed + SnapshotTimeout;
@@ -158,12 +158,10 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     public IStoreBackup OpenBackup() => new KvBackup(store.Pin());
 
-    /// <summary>
-    /// Replaces the newest configuration by a successor. When another change comes first, waits for it and tries again.
-    /// </summary>
+    /// <summary>Applies a membership change, retrying if a concurrent change comes first.</summary>
     /// <param name="change">
-    /// Returns the members after the change, or null when they are in place already. Its second argument tells whether
-    /// this is a repeat: an earlier attempt may have succeeded without this node knowing.
+    /// Returns the new members, or null if no change is needed. Its second argument is true on a retry, when an earlier
+    /// attempt may already have succeeded.
     /// </param>
     /// <param name="cancellationToken">Ends the wait; the change may still happen.</param>
     private async ValueTask ChangeAsync(

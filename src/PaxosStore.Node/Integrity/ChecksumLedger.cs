@@ -3,9 +3,9 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Node.Integrity;
 
 /// <summary>
-/// Compares the checksum of this node's state with those of the other members at the same slots. Equal logs give equal
-/// states, so a difference means that a state is damaged: the one that a majority of the voters contradicts. When no
-/// majority agrees, every state in doubt counts as damaged.
+/// Compares this node's state checksum with those of the other members at the same slots. Equal logs produce equal
+/// states, so a state is corrupt if a majority of the voters agree on a different checksum. If no checksum has a
+/// majority, all of the states are treated as corrupt.
 /// </summary>
 internal sealed class ChecksumLedger
 {
@@ -43,7 +43,7 @@ internal sealed class ChecksumLedger
     }
 
     /// <summary>
-    /// The first slot at which this node's state counts as damaged, or null. Forgets slots at which all agree.
+    /// Returns the first slot at which this node's state is corrupt, or null. Discards fully verified slots.
     /// </summary>
     public Slot? Judge(NodeId self, Configuration configuration)
     {

@@ -14,8 +14,7 @@ internal sealed class FileJournalSetup(DataDirectory directory) : Setup
 }
 
 /// <summary>
-/// An Akka.Persistence journal in the files of one directory, for the one acceptor of a node. It blocks while it
-/// writes, so its dispatcher must have a thread of its own.
+/// A file-based Akka.Persistence journal for a node's acceptor. Writes block, so it needs a dedicated thread.
 /// </summary>
 internal sealed class FileJournal(Config config) : AsyncWriteJournal
 {
@@ -41,7 +40,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         return Task.FromResult(_log.Last);
     }
 
-    /// <summary>The start reads the files itself, through <see cref="JournalContents.ReadFiles"/>.</summary>
+    /// <summary>Not supported. Startup reads the files through <see cref="JournalContents.ReadFiles"/>.</summary>
     public override Task ReplayMessagesAsync(
         IActorContext context,
         string persistenceId,
@@ -95,7 +94,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         var bytes = JournalCodec.Encode(batch);
         if (log.WouldBeginFile(bytes.Length))
         {
-            // Every file names its owner, so that a start notices a file from another journal.
+            // Every file records its owner, so that startup detects a file from another journal.
             bytes = JournalCodec.Encode(new JournalBatch([identity.Node.ToRecord(identity.Name), .. batch.Records]));
         }
 
@@ -105,7 +104,8 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             return;
         }
 
-        // The loss of the newest file leaves no gap, so the identity file must know of it before a vote leaves.
+        // Losing the newest file would leave no detectable gap, so record it in the identity file before sending a
+        // vote.
         _directory.UpdateExtent(extent =>
             extent with
             {

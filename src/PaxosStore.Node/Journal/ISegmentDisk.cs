@@ -9,7 +9,7 @@ internal interface ISegmentDisk
     /// <summary>Opens a file for reading and writing.</summary>
     ISegment Open(string name);
 
-    /// <summary>Creates a file of that many zero bytes. Its name and length are durable when this returns.</summary>
+    /// <summary>Creates a zero-filled file. Its name and length are durable when this returns.</summary>
     ISegment Create(string name, long bytes);
 
     /// <summary>Renames a file. The new name is durable when this returns.</summary>

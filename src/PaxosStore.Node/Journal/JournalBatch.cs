@@ -18,11 +18,9 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the member.</param>
 /// <param name="Name">Name of the member when it wrote the record.</param>
-/// <param name="Incarnation">Random number drawn when the node created the journal.</param>
-/// <param name="Forgetful">
-/// The journal replaces a damaged one. The node has voted before and may have forgotten votes.
-/// </param>
-/// <param name="JournalId">Tells the journal from earlier and later ones of the same member.</param>
+/// <param name="Incarnation">A random number generated when the node created the journal.</param>
+/// <param name="Forgetful">Whether the journal replaces a damaged one, so the node may have lost votes.</param>
+/// <param name="JournalId">Distinguishes the journal from other journals of the same member.</param>
 internal sealed record IdentityRecord(
     ulong ClusterId,
     ulong MemberId,
@@ -77,7 +75,7 @@ internal static class JournalCodec
     {
         try
         {
-            // A damaged tag could turn a whole record into an unknown field. So nothing unknown may stand outside the
+            // A damaged tag could turn a whole record into an unknown field, so reject unknown fields outside the
             // checksummed entries.
             var wire = Batches.ParseFrom(bytes);
             if (wire.CalculateSize() != bytes.Length)

@@ -3,25 +3,25 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Journal;
 
-/// <summary>What can be read of a journal.</summary>
+/// <summary>The readable contents of a journal.</summary>
 internal sealed record JournalContents
 {
     /// <summary>The writes before any damage, oldest first, without their identity records.</summary>
     public IReadOnlyList<JournalWrite> Writes { get; init; } = [];
 
-    /// <summary>The distinct identities in the journal. A sound journal has one.</summary>
+    /// <summary>The distinct identities in the journal. An intact journal has exactly one.</summary>
     public IReadOnlyList<NodeIdentity> Owners { get; init; } = [];
 
     /// <summary>Describes the first damage; null if the journal shows none.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>All readable records of a damaged journal, also those after the damage.</summary>
+    /// <summary>All readable records of a damaged journal, including those after the damage.</summary>
     public IReadOnlyList<JournalRecord>? Salvaged { get; init; }
 
     /// <summary>The length of each file, by the number of its first write.</summary>
     public IReadOnlyDictionary<long, long> Segments { get; init; } = ImmutableDictionary<long, long>.Empty;
 
-    /// <summary>Whether there is any trace of a journal.</summary>
+    /// <summary>Whether a journal exists, even a damaged one.</summary>
     public bool Exists => Writes.Count > 0 || Segments.Count > 0 || Damage is not null;
 
     /// <summary>All readable records, oldest first.</summary>
@@ -38,8 +38,8 @@ internal sealed record JournalContents
             Owners = OwnersOf(writes.SelectMany(write => write.Records)),
         };
 
-    /// <summary>Reads the journal in a directory of segment files. Changes nothing.</summary>
-    /// <exception cref="FormatException">A record has a right checksum, but its content is not understood.</exception>
+    /// <summary>Reads the journal in a directory of segment files. Modifies no file.</summary>
+    /// <exception cref="FormatException">A record has a valid checksum but an unsupported format.</exception>
     public static JournalContents ReadFiles(string path)
     {
         if (!Directory.Exists(path))
@@ -79,7 +79,7 @@ internal sealed record JournalContents
         }
         catch (JournalCorruptException e)
         {
-            // The segment's checksum has passed, so a program wrote exactly these bytes.
+            // The segment's checksum is valid, so this is an unknown format rather than damage.
             throw new FormatException(e.Message, e);
         }
     }

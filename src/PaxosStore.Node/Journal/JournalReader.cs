@@ -4,7 +4,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Journal;
 
-/// <summary>Reads a journal through Akka.Persistence and writes no event.</summary>
+/// <summary>Reads a journal through Akka.Persistence without modifying it.</summary>
 internal static class JournalReader
 {
     /// <summary>Reads the journal of a member.</summary>

@@ -18,7 +18,7 @@ internal readonly struct SegmentFormat(long first)
     /// <summary>Size of a record with that many bytes of content.</summary>
     public static int SizeOf(int content) => HeaderBytes + ((content + Alignment - 1) / Alignment * Alignment);
 
-    /// <summary>Reads length and number from a header. They are arbitrary if the bytes are no header.</summary>
+    /// <summary>Reads the length and the number from a header without validating them.</summary>
     public static (int Length, long Number) Header(ReadOnlySpan<byte> header) =>
         (BinaryPrimitives.ReadInt32LittleEndian(header), BinaryPrimitives.ReadInt64LittleEndian(header[8..]));
 

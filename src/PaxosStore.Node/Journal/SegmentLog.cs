@@ -3,9 +3,9 @@ using System.Globalization;
 namespace PaxosStore.Node.Journal;
 
 /// <summary>
-/// Numbered records in preallocated files. A record is durable when <see cref="Append"/> returns, and only then the
-/// next one is written. So anything after an unreadable record proves that the record was durable, and that it is
-/// damaged. Without such a proof, a crash cut the write off before anyone relied on it.
+/// Stores numbered records in preallocated files. <see cref="Append"/> makes each record durable before the next is
+/// written. An unreadable record followed by a valid record or mark was therefore durable, and is damaged. An
+/// unreadable record at the very end is a torn write that was never acknowledged.
 /// </summary>
 internal sealed class SegmentLog : IDisposable
 {
@@ -137,14 +137,14 @@ internal sealed class SegmentLog : IDisposable
         _end += size;
         Last = number;
 
-        // The mark proves that the record was durable. It needs no flush: while the machine runs, the system's memory
-        // keeps it. The next record overwrites it.
+        // The mark proves that the record was durable. It is not flushed, because the page cache survives a process
+        // crash. The next record overwrites it.
         var mark = _buffer.AsSpan(0, SegmentFormat.HeaderBytes);
         _format.Write(mark, number, []);
         _tail.Write(_end, mark);
     }
 
-    /// <summary>Deletes the files whose records all are at or below a number. Keeps one such file for reuse.</summary>
+    /// <summary>Deletes the files that contain no record after the given number. Keeps one of them for reuse.</summary>
     public void Truncate(long through)
     {
         while (_segments.Count > 1 && _segments[1] <= through + 1)
@@ -221,8 +221,8 @@ internal sealed class SegmentLog : IDisposable
     }
 
     /// <summary>
-    /// Writes the last record again. It may exist only in the system's memory, because the disk never got it or refused
-    /// it, but from here on it counts as durable.
+    /// Rewrites and flushes the last record. After a crash or a failed flush it may exist only in the page cache, but
+    /// from now on it is treated as durable.
     /// </summary>
     private void WriteAgain(long at)
     {

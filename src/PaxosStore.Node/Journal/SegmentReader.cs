@@ -15,10 +15,10 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
     /// <summary>Content of the last record; valid until the next read.</summary>
     public ReadOnlyMemory<byte> Record { get; private set; }
 
-    /// <summary>Reads the record at <see cref="Position"/> if it is sound and has this number.</summary>
+    /// <summary>Reads the record at <see cref="Position"/> if it is valid and has this number.</summary>
     public bool TryRead(long number) => Find(number) && Record.Length > 0 && Take();
 
-    /// <summary>Finds the next sound record or mark with at least this number, at any offset.</summary>
+    /// <summary>Finds the next valid record or mark with at least this number, at any offset.</summary>
     public bool FindNext(long least)
     {
         for (; Position + SegmentFormat.HeaderBytes <= file.Length; Position += 8)

@@ -1,8 +1,8 @@
 namespace PaxosStore.Node.Maintenance;
 
 /// <summary>
-/// Finds the revision up to which a retention lets the store compact. Revisions have no timestamps, so the schedule
-/// samples the newest one. History reaches up to one interval further back than the retention, never less.
+/// Computes the revision to compact to under a retention policy. Revisions have no timestamps, so the schedule samples
+/// the current revision periodically. It keeps at most one interval more history than required, never less.
 /// </summary>
 internal sealed class CompactionSchedule
 {

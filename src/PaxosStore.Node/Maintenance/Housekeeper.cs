@@ -5,13 +5,12 @@ using PaxosStore.Node.Actors;
 namespace PaxosStore.Node.Maintenance;
 
 /// <summary>
-/// Proposes the commands that a member sends on its own: it publishes the member, keeps the cluster's settings current
-/// and compacts history.
+/// Proposes background commands that publish this member, update the cluster settings and compact the history.
 /// </summary>
 /// <remarks>
-/// The feature level rises in two phases. A member first stores the level that all members support in its data
-/// directory, and the cluster then moves to the level that all members have stored. So an older program either starts
-/// and holds the level down, or refuses the directory.
+/// The feature level rises in two phases. Each member first records in its data directory the level that all members
+/// support. The cluster then moves to the level that all members have recorded. An older version therefore either
+/// starts and prevents the increase, or rejects the directory.
 /// </remarks>
 internal sealed partial class Housekeeper(
     NodeContext node,

@@ -11,8 +11,8 @@ public readonly record struct Given(object Value, string Source);
 /// <param name="Group">Heading in the help.</param>
 /// <param name="Name">Flag without dashes; also the key below <c>paxosstore</c> in a configuration file.</param>
 /// <param name="Placeholder">Placeholder for the value in the help.</param>
-/// <param name="Help">Meaning, and when to change it.</param>
-/// <param name="Expected">Description of a valid value, as the end of a sentence.</param>
+/// <param name="Help">The help text.</param>
+/// <param name="Expected">Describes valid values in error messages.</param>
 /// <param name="Read">Parses a text; returns null or throws a <see cref="FormatException"/> if it is invalid.</param>
 public record ConfigOption(
     string Group,
@@ -24,8 +24,8 @@ public record ConfigOption(
 )
 {
     /// <summary>
-    /// The default as text, for a node's options from <c>reference.conf</c>. Empty if there is none or it depends on
-    /// other options.
+    /// The default value as text. Node options read it from <c>reference.conf</c>. Empty if there is no default or it
+    /// depends on other options.
     /// </summary>
     public string Default
     {
@@ -33,16 +33,16 @@ public record ConfigOption(
         init;
     } = "";
 
-    /// <summary>Describes the value in force when <see cref="Default"/> is empty.</summary>
+    /// <summary>Describes the effective default when <see cref="Default"/> is empty.</summary>
     public string DerivedDefault { get; init; } = "";
 
     /// <summary>etcd's name for the option if it differs from <see cref="Name"/>. Both names work.</summary>
     public string? EtcdName { get; init; }
 
-    /// <summary>Quotation marks are part of the value, and an empty value counts as none.</summary>
+    /// <summary>Whether quotation marks are kept as part of the value and an empty value means unset.</summary>
     public bool IsVerbatim { get; init; }
 
-    /// <summary>The flag without a value means true.</summary>
+    /// <summary>Whether the flag may be given without a value, meaning true.</summary>
     public bool IsSwitch { get; init; }
 
     /// <summary>The flag with its dashes.</summary>
@@ -57,7 +57,7 @@ public record ConfigOption(
                 .OfType<ConfigOption>(),
         ];
 
-    /// <summary>Parses a text; returns null if it counts as no value.</summary>
+    /// <summary>Parses a value. Returns null if the text leaves the option unset.</summary>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>
     public Given? Parse(string text, string source)
     {

@@ -220,7 +220,7 @@ public static class NodeOptions
             + "who reaches the port as a peer."
     );
 
-    /// <summary>Years that certificates made by the node are valid, for peers and for clients.</summary>
+    /// <summary>The validity in years of self-signed peer and client certificates.</summary>
     public static readonly ConfigOption<int> SelfSignedYears = Number<int>(
         Tls,
         "self-signed-cert-validity",
@@ -257,7 +257,7 @@ public static class NodeOptions
         "How often a leader sends heartbeats. At least the round trip between the members; the same on every node."
     );
 
-    /// <summary>Silence of the leader after which a node may try to lead.</summary>
+    /// <summary>The time without a heartbeat after which a node may start an election.</summary>
     public static readonly ConfigOption<TimeSpan> ElectionTimeout = Duration(
         Times,
         "election-timeout",

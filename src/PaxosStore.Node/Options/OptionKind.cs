@@ -4,17 +4,17 @@ using System.Numerics;
 
 namespace PaxosStore.Node.Options;
 
-/// <summary>The kinds of options, with their parsers and error messages.</summary>
+/// <summary>Creates options of each value type, with their parsers and error messages.</summary>
 public static class OptionKind
 {
     private const string UsualDuration = "a duration such as 100ms, 2s, 1m30s or 500 (milliseconds)";
     private static readonly TimeSpan LongestDuration = TimeSpan.FromHours(24);
 
-    /// <summary>Any text, unchanged.</summary>
+    /// <summary>Creates an option that takes any text verbatim.</summary>
     public static ConfigOption<string> Text(string group, string name, string placeholder, string help) =>
         new(group, name, placeholder, help, "some text", text => text) { IsVerbatim = true };
 
-    /// <summary>Words separated by commas.</summary>
+    /// <summary>Creates an option that takes a comma-separated list.</summary>
     public static ConfigOption<string[]> Words(string group, string name, string placeholder, string help) =>
         new(group, name, placeholder, help, "some text", OptionValue.Split)
         {
@@ -22,11 +22,11 @@ public static class OptionKind
             IsVerbatim = true,
         };
 
-    /// <summary>A file, a directory, or another text without quotation marks.</summary>
+    /// <summary>Creates an option that takes a path or other text and strips enclosing quotation marks.</summary>
     public static ConfigOption<string> Path(string group, string name, string placeholder, string help) =>
         new(group, name, placeholder, help, "a path", text => text) { DerivedDefault = "none" };
 
-    /// <summary>True or false.</summary>
+    /// <summary>Creates a Boolean option.</summary>
     public static ConfigOption<bool> Switch(string group, string name, string help) =>
         new(group, name, "BOOL", help, "true or false", text => OptionValue.Switch(text))
         {
@@ -34,7 +34,7 @@ public static class OptionKind
             IsSwitch = true,
         };
 
-    /// <summary>One of a few words.</summary>
+    /// <summary>Creates an option that takes one of a fixed set of values.</summary>
     public static ConfigOption<T> Choice<T>(
         string group,
         string name,
@@ -48,7 +48,7 @@ public static class OptionKind
                 : choices.Where(choice => choice.Word == text).Select(choice => (object?)choice.Value).FirstOrDefault()
         );
 
-    /// <summary>A whole number.</summary>
+    /// <summary>Creates an integer option.</summary>
     public static ConfigOption<T> Number<T>(
         string group,
         string name,
@@ -72,7 +72,7 @@ public static class OptionKind
                     : null
         );
 
-    /// <summary>A duration. A bare number means milliseconds, as in etcd's flags.</summary>
+    /// <summary>Creates a duration option. A bare number means milliseconds, as in etcd's flags.</summary>
     public static ConfigOption<TimeSpan> Duration(string group, string name, string help, bool allowsZero = false) =>
         new(group, name, "TIME", help, UsualDuration, text => OptionValue.Duration(text) switch
             {
@@ -83,7 +83,9 @@ public static class OptionKind
                 _ => throw Unusable(text, "a duration from 1ms to 24h"),
             });
 
-    /// <summary>URLs, separated by commas. A URL to listen on needs an IP address or localhost.</summary>
+    /// <summary>
+    /// Creates an option that takes comma-separated URLs. Listen URLs need an IP address or localhost.
+    /// </summary>
     public static ConfigOption<Uri[]> Urls(string group, string name, string placeholder, string help, bool listens)
     {
         var expected = listens
@@ -96,7 +98,7 @@ public static class OptionKind
         );
     }
 
-    /// <summary>Members as <c>name=url,name=url</c>.</summary>
+    /// <summary>Creates an option that takes members as <c>name=url,name=url</c>.</summary>
     public static ConfigOption<(string Name, Uri Url)[]> Members(string group, string name, string help)
     {
         const string expected =

@@ -24,7 +24,7 @@ public static partial class OptionValue
     public static string[] Split(string text) =>
         text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
-    /// <summary>Parses a switch as Go's programs do; null if it is invalid.</summary>
+    /// <summary>Parses a Boolean like Go's <c>strconv.ParseBool</c>. Returns null if it is invalid.</summary>
     public static bool? Switch(string text) =>
         text switch
         {
@@ -55,7 +55,7 @@ public static partial class OptionValue
     public static Uri? Url(string text) =>
         UrlPattern().IsMatch(text) && Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Port > 0 ? url : null;
 
-    /// <summary>Whether an address means every interface.</summary>
+    /// <summary>Returns whether the host is 0.0.0.0 or [::].</summary>
     public static bool IsWildcard(Uri url) =>
         IPAddress.TryParse(url.DnsSafeHost, out var address)
         && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));

@@ -2,14 +2,14 @@ using Akka.Configuration.Hocon;
 
 namespace PaxosStore.Node.Options;
 
-/// <summary>The given values, by the names of their options.</summary>
+/// <summary>The configured values, keyed by option name.</summary>
 public sealed class OptionValues : Dictionary<string, Given>
 {
     /// <summary>Creates an empty set.</summary>
     public OptionValues()
         : base(StringComparer.Ordinal) { }
 
-    /// <summary>Merges layers, the weakest first.</summary>
+    /// <summary>Merges several sources. Later sources override earlier ones.</summary>
     public OptionValues(params IEnumerable<OptionValues> layers)
         : this()
     {
@@ -19,7 +19,7 @@ public sealed class OptionValues : Dictionary<string, Given>
         }
     }
 
-    /// <summary>The given value, or else the default.</summary>
+    /// <summary>Returns the configured value of an option, or its default.</summary>
     public T Get<T>(ConfigOption<T> option) =>
         (T)(TryGetValue(option.Name, out var given) ? given.Value : option.Read(option.Default))!;
 

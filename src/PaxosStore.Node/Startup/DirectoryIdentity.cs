@@ -10,14 +10,16 @@ internal enum JournalKind
     Sql,
 }
 
-/// <summary>What a journal must hold at least. It exposes losses at either end, which leave no gap.</summary>
-/// <param name="LastWrite">A write that was durable; 0 while the journal has not begun.</param>
+/// <summary>The minimum extent of a journal. It detects records lost at either end, where they leave no gap.</summary>
+/// <param name="LastWrite">The last write known to be durable, or 0 for a new journal.</param>
 /// <param name="DeletedThrough">The last write that the node may have deleted from the files.</param>
 /// <param name="Segment">The first write of the newest file.</param>
 /// <param name="SegmentBytes">The length of that file.</param>
 internal readonly record struct JournalExtent(long LastWrite, long DeletedThrough, long Segment, long SegmentBytes);
 
-/// <summary>The content of the identity file: whose directory this is, and which journal belongs to it.</summary>
+/// <summary>
+/// The content of the identity file, which names the member and the journal that own a data directory.
+/// </summary>
 /// <param name="Node">The cluster, the member and its journal.</param>
 /// <param name="Name">The member's name.</param>
 /// <param name="Start">The beginning of the log, unless the journal or a snapshot holds a later one.</param>
@@ -26,22 +28,22 @@ internal sealed record DirectoryIdentity(NodeIdentity Node, string Name, LogBase
     /// <summary>The feature level that a program needs to read the directory.</summary>
     public int FeatureLevel { get; init; } = 1;
 
-    /// <summary>Where the journal is.</summary>
+    /// <summary>The storage type of the journal.</summary>
     public JournalKind Storage { get; init; }
 
-    /// <summary>What the journal must hold.</summary>
+    /// <summary>The minimum extent of the journal.</summary>
     public JournalExtent Extent { get; init; }
 
     /// <summary>The cluster token of the first start.</summary>
     public string Token { get; init; } = "";
 
-    /// <summary>The members that the first start named.</summary>
+    /// <summary>The members configured at the first start.</summary>
     public IReadOnlyDictionary<string, Uri> InitialCluster { get; init; } = ImmutableDictionary<string, Uri>.Empty;
 
     /// <summary>Version of the configuration with which the member joined; null for a founder.</summary>
     public long? JoinedAt { get; init; }
 
-    /// <summary>Whether <c>paxosctl recover</c> made this member a cluster of its own.</summary>
+    /// <summary>Whether <c>paxosctl recover</c> created a new cluster from this member's data.</summary>
     public bool Recovered { get; init; }
 
     /// <summary>Whether the journal is known to have a durable write.</summary>

@@ -6,8 +6,8 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>Everything that a start reads. Reading changes no file.</summary>
-/// <param name="Facts">The input of the decision.</param>
+/// <summary>The result of a read-only inspection of the data directory at startup.</summary>
+/// <param name="Facts">The input to the startup decision.</param>
 /// <param name="Snapshots">The member's snapshots.</param>
 /// <param name="Backup">The state in the backup to restore, if any.</param>
 internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots, KvStateMachine? Backup = null)
@@ -76,7 +76,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             return inFiles;
         }
 
-        // The node's own ActorSystem depends on the decision, so a local one reads the database.
+        // The node's ActorSystem depends on the startup decision, so read the database with a temporary one.
         using var system = AkkaConfig.StartLocal(settings, settings.Sql);
         return JournalReader.ReadAsync(system, identity.Node).GetAwaiter().GetResult();
     }

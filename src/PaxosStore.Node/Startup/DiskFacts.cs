@@ -3,7 +3,7 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>Another store whose data a directory holds.</summary>
+/// <summary>Another product whose files were found in the data directory.</summary>
 internal enum ForeignStore
 {
     None,
@@ -15,19 +15,21 @@ internal enum ForeignStore
 /// <summary>The position of the state in a backup. It is equal on all members that restore that backup.</summary>
 internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision, ulong Term);
 
-/// <summary>What a node finds in its directory and its journal.</summary>
+/// <summary>The state of the data directory and the journal at startup.</summary>
 internal sealed record DiskFacts
 {
     /// <summary>The content of the identity file; null if the file is missing or damaged.</summary>
     public DirectoryIdentity? Identity { get; init; }
 
-    /// <summary>Whether there is an identity file, sound or not, or something that a start has set aside.</summary>
+    /// <summary>
+    /// Whether there is an identity file, even a damaged one, or files that an earlier start set aside.
+    /// </summary>
     public bool WasUsed { get; init; }
 
-    /// <summary>Describes a file with a right checksum whose content this program does not understand.</summary>
+    /// <summary>Describes a file that has a valid checksum but an unsupported format.</summary>
     public string? NotUnderstood { get; init; }
 
-    /// <summary>Another store that has data here.</summary>
+    /// <summary>The other product, if any, whose files are in the directory.</summary>
     public ForeignStore Foreign { get; init; }
 
     /// <summary>The journal.</summary>

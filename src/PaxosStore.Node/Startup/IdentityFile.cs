@@ -8,8 +8,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Startup;
 
 /// <summary>
-/// The text of the identity file: lines of <c>key=value</c>, the last with the CRC-32C of those before it.
-/// Every later format must keep that last line, so that this program can tell a newer file from a damaged one.
+/// Encodes the identity file as <c>key=value</c> lines. The last line holds the CRC-32C of the others. Future formats
+/// must keep that line, so that this version can distinguish a newer file from a damaged one.
 /// </summary>
 internal static class IdentityFile
 {
@@ -50,7 +50,7 @@ internal static class IdentityFile
     }
 
     /// <summary>Reads an identity. Returns null if the text fails its checksum.</summary>
-    /// <exception cref="FormatException">The checksum is right, but the content is not understood.</exception>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
     public static DirectoryIdentity? Decode(string text)
     {
         var end = text.LastIndexOf(ChecksumKey, StringComparison.Ordinal);

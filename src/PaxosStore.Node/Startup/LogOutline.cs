@@ -2,7 +2,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>What the records of a journal and a snapshot tell about the log. The records may have gaps.</summary>
+/// <summary>Summarizes the log from a snapshot and journal records, which may have gaps.</summary>
 internal sealed class LogOutline
 {
     private readonly Dictionary<Slot, Value> _values = [];
@@ -48,7 +48,7 @@ internal sealed class LogOutline
         }
     }
 
-    /// <summary>Where the journal's log begins.</summary>
+    /// <summary>The base at which the journal's log starts.</summary>
     public LogBase Base { get; }
 
     /// <summary>The last slot that the journal records as chosen.</summary>
@@ -57,13 +57,13 @@ internal sealed class LogOutline
     /// <summary>Whether no snapshot reaches the beginning of the log.</summary>
     public bool LacksState { get; }
 
-    /// <summary>Whether the member got its vote with this journal.</summary>
+    /// <summary>Whether the journal contains an admission record.</summary>
     public bool IsAdmitted { get; }
 
     /// <summary>The newest configuration known to be chosen.</summary>
     public Configuration Members { get; }
 
-    /// <summary>Whether the node has seen a change of the members, chosen or not.</summary>
+    /// <summary>Whether the node has seen a membership change, chosen or not.</summary>
     public bool MembersMayHaveChanged { get; }
 
     /// <summary>The first chosen slot that neither the snapshot nor the journal holds; null if there is none.</summary>
@@ -73,7 +73,7 @@ internal sealed class LogOutline
         return next <= Chosen ? next : null;
     }
 
-    /// <summary><see cref="Values"/> as the state machine takes them.</summary>
+    /// <summary>Returns <see cref="Values"/> as batches for the state machine.</summary>
     public IEnumerable<LogBatch> Batches()
     {
         foreach (var (slot, value) in Values())

@@ -7,15 +7,15 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>What the actors start from.</summary>
+/// <summary>The loaded state from which the actors start.</summary>
 /// <param name="Replica">The roles, built from the journal and the snapshot.</param>
-/// <param name="State">The state that the learner continues; null = none yet.</param>
+/// <param name="State">The initial state machine, or null if there is no usable snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
 internal sealed record Prepared(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots);
 
 /// <summary>
-/// Carries out a <see cref="StartPlan"/>. Writing the identity file commits it: after a crash before that write the
-/// next start decides the same again, and after a crash behind it the next start finishes the work.
+/// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the node crashes before that
+/// write, the next start makes the same decision. If it crashes afterward, the next start completes the plan.
 /// </summary>
 internal sealed class NodeStart
 {
@@ -25,8 +25,8 @@ internal sealed class NodeStart
     // Cleared by RunAsync, so that the journal's records and a replaced state do not stay in memory.
     private (StartPlan Plan, DirectorySurvey Survey)? _pending;
 
-    /// <summary>Reads the directory and decides. Changes no file.</summary>
-    /// <exception cref="NodeStartupException">The node can't start. The message gives the next step.</exception>
+    /// <summary>Reads the directory and creates the plan without modifying any file.</summary>
+    /// <exception cref="NodeStartupException">The node cannot start. The message gives the remedy.</exception>
     public NodeStart(NodeSettings settings, DataDirectory directory, ILogger log)
     {
         _directory = directory;
@@ -51,10 +51,10 @@ internal sealed class NodeStart
         Files = new SnapshotFiles(directory.SnapshotPath, log) { Owner = Identity.Incarnation };
     }
 
-    /// <summary>The node's identity. A node that joins learns the ids of cluster and member later.</summary>
+    /// <summary>The node's identity. A joining node receives its cluster ID and member ID later.</summary>
     public NodeIdentity Identity { get; }
 
-    /// <summary>The settings, with the directory's values in place of the flags of the first start.</summary>
+    /// <summary>The effective settings. Values stored in the directory override the bootstrap flags.</summary>
     public NodeSettings Settings { get; }
 
     /// <summary>The member's snapshots.</summary>
@@ -112,7 +112,8 @@ internal sealed class NodeStart
 
     private static StartFlags FlagsOf(NodeSettings settings)
     {
-        // A founder's journal id follows from the flags, so that a node without its directory finds it in a database.
+        // A founder's journal ID derives from the flags, so that a node that lost its directory still detects its old
+        // journal in a database.
         var node = new NodeIdentity(
             settings.ClusterId,
             new NodeId(settings.MemberId),
@@ -203,7 +204,7 @@ internal sealed class NodeStart
         }
     }
 
-    /// <summary>Moves what the node does not continue out of the reach of later truncation and clean-up.</summary>
+    /// <summary>Moves unused journal and snapshot files to names that truncation and cleanup never delete.</summary>
     private void SetAsideUnused(StartPlan plan, DiskFacts facts, SnapshotSurvey snapshots)
     {
         var beginsJournal = plan.Journal.Count == 0;
@@ -228,7 +229,9 @@ internal sealed class NodeStart
         }
     }
 
-    /// <summary>Joins a running cluster. The members know this node by its peer URL and tell it its identity.</summary>
+    /// <summary>
+    /// Joins a running cluster. A member looks this node up by its peer URL and returns its identity.
+    /// </summary>
     private async Task<DirectoryIdentity> JoinAsync(
         NodeContext node,
         DirectoryIdentity identity,

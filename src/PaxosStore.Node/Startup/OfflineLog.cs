@@ -31,11 +31,11 @@ public sealed class OfflineLog
     /// <summary>Describes damage that ends the log early; null if none was found.</summary>
     public string? Damage { get; }
 
-    /// <summary>Reads a data directory up to a slot. Changes no file.</summary>
+    /// <summary>Reads a data directory up to a slot. Modifies no file.</summary>
     /// <exception cref="NodeStartupException">
     /// The directory is in use, or has no state at or before the slot.
     /// </exception>
-    /// <exception cref="FormatException">A file has right checksums, but its content is not understood.</exception>
+    /// <exception cref="FormatException">A file has a valid checksum but an unsupported format.</exception>
     public static OfflineLog Read(string path, long through)
     {
         using var directory = DataDirectory.Open(path);

@@ -1,6 +1,6 @@
 namespace PaxosStore.Node.Startup;
 
-/// <summary>The reasons for which a node does not start. Each names the operator's next step.</summary>
+/// <summary>Creates the error messages for a refused start. Each includes the remedy.</summary>
 internal static class Refusals
 {
     private const string Replace =

@@ -15,8 +15,8 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     /// <summary>The snapshot that holds <see cref="State"/>.</summary>
     public SnapshotManifest? Newest => Usable.Count > 0 ? Usable[0] : null;
 
-    /// <summary>Loads the newest sound snapshot that an incarnation wrote. Changes nothing.</summary>
-    /// <exception cref="FormatException">A snapshot has right checksums, but its content is not understood.</exception>
+    /// <summary>Loads the newest valid snapshot that an incarnation wrote. Modifies no file.</summary>
+    /// <exception cref="FormatException">A snapshot has a valid checksum but an unsupported format.</exception>
     public static SnapshotSurvey Read(SnapshotFiles files, ulong owner, ILogger log, long maxSlot = long.MaxValue)
     {
         var usable = new List<SnapshotManifest>();

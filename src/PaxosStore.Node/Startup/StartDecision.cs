@@ -6,13 +6,13 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>Decides how a node starts. The decision is pure: it reads no file and draws no number.</summary>
+/// <summary>Decides how a node starts. The decision is a pure function without I/O or randomness.</summary>
 internal static class StartDecision
 {
-    // Far above the old versions, so that no old vote for a change of members can look like a successor.
+    // Large enough that no membership change from the old cluster can pass as the next version.
     private const int RecoveredVersionJump = 1_000;
 
-    /// <summary>Maps what is on disk and the flags to a plan or a refusal.</summary>
+    /// <summary>Returns a plan or a refusal for the given disk state and flags.</summary>
     public static StartOutcome Decide(DiskFacts disk, StartFlags flags)
     {
         var identity = disk.Identity;
@@ -133,7 +133,9 @@ internal static class StartDecision
         return new StartPlan(StartAction.Found, founder, flags.PeerUrl);
     }
 
-    /// <summary>Continues a start that ended between the identity file and the first write of the journal.</summary>
+    /// <summary>
+    /// Resumes a start that was interrupted after writing the identity file but before the first journal write.
+    /// </summary>
     private static StartOutcome Finish(DirectoryIdentity identity, DiskFacts disk, StartFlags flags)
     {
         var replacesJournal = identity.Node.Forgetful || identity.Recovered;
@@ -167,7 +169,9 @@ internal static class StartDecision
         return log.FindMissingSlot() is { } slot ? $"the chosen slot {slot.Number} is missing" : null;
     }
 
-    /// <summary>Compares a journal that looks sound with what the identity file knows of it.</summary>
+    /// <summary>
+    /// Checks an apparently intact journal against its recorded extent. Returns a description of any loss.
+    /// </summary>
     public static string? FindLoss(JournalContents journal, DirectoryIdentity identity)
     {
         var extent = identity.Extent;
@@ -205,7 +209,7 @@ internal static class StartDecision
             return Refusals.DatabaseDamaged(flags, damage);
         }
 
-        // The new journal knows only the members at its beginning, so one of those must be a peer too.
+        // The new journal starts with the configuration at its base, so that configuration also needs another voter.
         var firstMembers = (disk.Snapshot ?? log.Base).Configurations[^1].Configuration;
         if (!HasOtherVoter(log.Members) || !HasOtherVoter(firstMembers))
         {
@@ -224,7 +228,9 @@ internal static class StartDecision
         bool HasOtherVoter(Configuration members) => members.Voters.Any(voter => voter != identity.Node.Self);
     }
 
-    /// <summary>Checks that an existing member can run, and settles where flags and directory disagree.</summary>
+    /// <summary>
+    /// Checks that an existing member can run, and resolves conflicts between the flags and the directory.
+    /// </summary>
     private static StartOutcome Reconcile(StartPlan plan, LogOutline log, StartFlags flags)
     {
         var identity = plan.Identity;
@@ -279,7 +285,7 @@ internal static class StartDecision
 
     private static StartPlan Import(BackupPosition backup, StartFlags flags)
     {
-        // Members that restore the same backup with the same flags must arrive at the same id without talking.
+        // Members that restore the same backup with the same flags must derive the same cluster ID independently.
         var founder = flags.Founder;
         var clusterId = DeriveId($"{founder.Node.ClusterId} {backup.Slot.Number} {backup.Revision} {backup.Term}");
         var members = founder.Start.Configurations[^1].Configuration;
@@ -325,7 +331,7 @@ internal static class StartDecision
             }
         }
 
-        // The new state takes a slot of its own, so that its snapshot replaces no old one.
+        // Use a new slot, so that the new snapshot does not overwrite an old one.
         through = through.Next;
         var self = new Member(new NodeId(DeriveId($"member {flags.RandomId}")), MemberKind.Voter, flags.PeerUrl);
         var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.UsualAlpha, [self]);

@@ -2,9 +2,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>What the operator asks of a start, and the random numbers that it may need.</summary>
+/// <summary>The flags and random numbers that the startup decision uses.</summary>
 /// <param name="Directory">The data directory, for messages.</param>
-/// <param name="Founder">The identity that the flags give a founder, with a new random incarnation.</param>
+/// <param name="Founder">The identity to use if the node founds a cluster, with a new random incarnation.</param>
 /// <param name="RandomId">A new random number, from which a new journal or cluster takes its id.</param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, ulong RandomId)
 {
@@ -17,7 +17,7 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     /// <summary>The peer URL that follows from the flags.</summary>
     public string PeerUrl { get; init; } = "";
 
-    /// <summary>Whether the operator named <see cref="PeerUrl"/>.</summary>
+    /// <summary>Whether <see cref="PeerUrl"/> was set explicitly.</summary>
     public bool PeerUrlIsGiven { get; init; }
 }
 
@@ -33,7 +33,7 @@ internal enum StartAction
     /// <summary>Continues from the journal and the newest usable snapshot.</summary>
     Resume,
 
-    /// <summary>Sets the journal aside, and votes only after the peers have told what it may have held.</summary>
+    /// <summary>Sets a damaged journal aside. The node votes again after it has caught up from its peers.</summary>
     Repair,
 
     /// <summary>Forms a new cluster from a backup.</summary>
@@ -46,26 +46,26 @@ internal enum StartAction
 /// <summary>The result of <see cref="StartDecision.Decide"/>.</summary>
 internal abstract record StartOutcome;
 
-/// <summary>The node must not start, and must change no file.</summary>
-/// <param name="Reason">What is wrong, and the operator's next step.</param>
+/// <summary>The node must not start or modify any file.</summary>
+/// <param name="Reason">The cause and the remedy.</param>
 internal sealed record StartRefusal(string Reason) : StartOutcome;
 
-/// <summary>The node starts.</summary>
-/// <param name="Action">How it starts.</param>
-/// <param name="Identity">What the identity file must hold before the node writes to its journal.</param>
+/// <summary>Describes how the node starts.</summary>
+/// <param name="Action">The kind of start.</param>
+/// <param name="Identity">The content to write to the identity file before the first journal write.</param>
 /// <param name="PeerUrl">The address at which peers reach the node.</param>
 internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity, string PeerUrl) : StartOutcome
 {
-    /// <summary>The writes that the node continues. Without any, it begins a new journal.</summary>
+    /// <summary>The journal writes to resume from. If empty, the node starts a new journal.</summary>
     public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
 
-    /// <summary>The damage that a repair makes up for.</summary>
+    /// <summary>Describes the damage being repaired.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>Tells the operator where the flags and the directory disagree.</summary>
+    /// <summary>A warning about a conflict between the flags and the directory.</summary>
     public string? Warning { get; init; }
 
-    /// <summary>Returns what the replica starts from.</summary>
+    /// <summary>Returns the initial state of the replica.</summary>
     public ReplicaStart ToReplicaStart(LogBase? snapshot) =>
         new(Identity.Node.Self, Identity.Start, Identity.Node.Incarnation)
         {

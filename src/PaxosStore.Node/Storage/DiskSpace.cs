@@ -1,8 +1,7 @@
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Free space on the disk of a directory, looked up a few times a second. A node that stops writing before the disk is
-/// full needs no repair.
+/// Tracks the free disk space with a short-lived cache, so that the node stops writing before a write can fail.
 /// </summary>
 internal sealed class DiskSpace(TimeProvider time, Func<long> available)
 {

@@ -3,17 +3,16 @@ using System.Diagnostics;
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Slows background work down: it rests as long as it has worked, so that requests have the disk and a core to
-/// themselves half of the time.
+/// Throttles background work to a 50% duty cycle, leaving the disk and the CPU to requests half of the time.
 /// </summary>
 internal sealed class DutyCycle
 {
-    // Timers are no finer than a millisecond, so short stretches of work add up first.
+    // Timers have millisecond resolution, so shorter periods of work accumulate before a pause.
     private static readonly TimeSpan Stretch = TimeSpan.FromMilliseconds(2);
 
     private long _began = Stopwatch.GetTimestamp();
 
-    /// <summary>Call after each piece of the work.</summary>
+    /// <summary>Pauses for as long as the work since the last pause took. Call it after each unit of work.</summary>
     public async ValueTask RestAsync(CancellationToken cancellation)
     {
         var worked = Stopwatch.GetElapsedTime(_began);

@@ -15,7 +15,7 @@ namespace PaxosStore.Node.Storage;
 /// </summary>
 internal sealed class SnapshotFiles(string directory, ILogger log)
 {
-    /// <summary>Bytes of one piece, small enough not to delay a heartbeat behind it on the same connection.</summary>
+    /// <summary>The size of one piece, small enough not to delay heartbeats on the same connection.</summary>
     public const int PieceBytes = 512 << 10;
 
     private const int FooterBytes = 8;
@@ -25,18 +25,18 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     /// <summary>The <see cref="SnapshotManifest.Owner"/> of new snapshots.</summary>
     public ulong Owner { get; init; }
 
-    /// <summary>Returns the snapshots with a sound manifest, newest first. Changes nothing.</summary>
+    /// <summary>Returns the snapshots with a valid manifest, newest first. Modifies no file.</summary>
     /// <exception cref="FormatException">
-    /// A manifest has a right checksum, but its content is not understood.
+    /// A manifest has a valid checksum but an unsupported format.
     /// </exception>
     public IReadOnlyList<SnapshotManifest> List() =>
         [.. Paths(Suffix).Select(TryReadManifest).OfType<SnapshotManifest>().OrderByDescending(m => m.Slot)];
 
-    /// <summary>Returns the paths of all snapshot files, sound or not, except those of some snapshots.</summary>
+    /// <summary>Returns the paths of all snapshot files, including damaged ones, except the given snapshots.</summary>
     public IReadOnlyList<string> PathsExcept(IEnumerable<SnapshotManifest> snapshots) =>
         [.. Paths(Suffix).Except(snapshots.Select(snapshot => Name(snapshot.Slot)))];
 
-    /// <summary>Deletes the files of interrupted writes. The log still holds what they were to replace.</summary>
+    /// <summary>Deletes partially written snapshots. The log still contains their entries.</summary>
     public void DeleteUnfinished()
     {
         foreach (var file in Paths(Suffix + Part))
@@ -150,7 +150,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     }
 }
 
-/// <summary>Writes one snapshot file. Without <see cref="Complete"/> nothing of it remains.</summary>
+/// <summary>Writes one snapshot file. Disposing it before <see cref="Complete"/> deletes the file.</summary>
 internal sealed class SnapshotWriter : IDisposable
 {
     private readonly string _part;
@@ -203,7 +203,7 @@ internal sealed class SnapshotWriter : IDisposable
     /// The view that was written, to decode the file against; null if the caller has decoded the content.
     /// </param>
     /// <exception cref="FormatException">The content would not load.</exception>
-    /// <exception cref="SnapshotCorruptException">The file does not read as it was written.</exception>
+    /// <exception cref="SnapshotCorruptException">The file differs from the data written.</exception>
     public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256, KvView? source = null)
     {
         if (_inPiece > 0)

@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace PaxosStore.Node.Tls;
 
-/// <summary>The role of the other side, for which its certificate must be made.</summary>
+/// <summary>The extended key usage that the remote certificate must allow.</summary>
 public enum CertificateUse
 {
     /// <summary>The other side opened the connection.</summary>
@@ -13,15 +13,13 @@ public enum CertificateUse
     Server,
 }
 
-/// <summary>
-/// Checks the other side's certificate. The machine's own authorities count only if the operator names no others.
-/// </summary>
+/// <summary>Validates remote certificates. The system trust store is used only if no CA file is configured.</summary>
 public static class CertificateCheck
 {
     private const string ClientUse = "1.3.6.1.5.5.7.3.2";
     private const string ServerUse = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>The reason to refuse the certificate; null if it is acceptable.</summary>
+    /// <summary>Returns the reason to reject the certificate, or null if it is valid.</summary>
     public static string? Refusal(
         TlsSettings settings,
         TlsMaterial material,
@@ -58,7 +56,7 @@ public static class CertificateCheck
         return WrongName(settings, certificate);
     }
 
-    /// <summary>The rules for certificate chains. The check downloads nothing.</summary>
+    /// <summary>Creates the chain validation policy, which never uses the network.</summary>
     public static X509ChainPolicy Policy(TlsMaterial material, X509Certificate2Collection? shown, CertificateUse use)
     {
         ArgumentNullException.ThrowIfNull(material);
@@ -101,7 +99,7 @@ public static class CertificateCheck
             : null;
     }
 
-    /// <summary>A certificate named by the operator is an authority even if another authority has signed it.</summary>
+    /// <summary>Returns whether the chain ends at a configured CA, which may be an intermediate CA.</summary>
     private static bool EndsAtAuthority(X509Chain chain, TlsMaterial material) =>
         material.Authorities is { } authorities
         && chain.ChainStatus.All(s => s.Status == X509ChainStatusFlags.PartialChain)

@@ -1,6 +1,6 @@
 namespace PaxosStore.Node.Tls;
 
-/// <summary>Suppresses repeated log messages: a refused client or peer comes back at once.</summary>
+/// <summary>Suppresses repeated log messages, such as those caused by a rejected client that keeps retrying.</summary>
 public sealed class LogThrottle(TimeProvider time)
 {
     private const int MaxRemembered = 200;
@@ -8,7 +8,7 @@ public sealed class LogThrottle(TimeProvider time)
     private readonly Lock _gate = new();
     private readonly Dictionary<string, long> _told = new(StringComparer.Ordinal);
 
-    /// <summary>Whether the text is worth logging: true once, then false for half a minute.</summary>
+    /// <summary>Returns true at most once every 30 seconds for each text.</summary>
     public bool ShouldLog(string text)
     {
         lock (_gate)
@@ -18,7 +18,7 @@ public sealed class LogThrottle(TimeProvider time)
                 return false;
             }
 
-            // Strangers choose these texts. They must neither fill the memory nor silence others for long.
+            // Untrusted clients influence these texts. Clearing bounds the memory without suppressing new messages.
             if (_told.Count >= MaxRemembered)
             {
                 _told.Clear();

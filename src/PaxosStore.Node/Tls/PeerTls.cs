@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// TLS between peers. Every handshake uses the current files, so certificates, authorities and revocation lists can be
+/// Provides TLS between peers. Each handshake uses the latest files, so certificates, CAs and revocation lists can be
 /// replaced without a restart.
 /// </summary>
 internal sealed class PeerTls
@@ -26,7 +26,7 @@ internal sealed class PeerTls
     }
 
     /// <summary>Reads the files. Returns null if peers connect without TLS.</summary>
-    /// <exception cref="NodeStartupException">A file is missing or is not what its flag requires.</exception>
+    /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
     public static PeerTls? Open(NodeSettings settings, ILogger log, TimeProvider time)
     {
         if (!NodeSettings.IsTls(settings.ListenPeerUrl))
@@ -79,7 +79,7 @@ internal sealed class PeerTls
     /// <summary>Whether the node accepts the peer's certificate. Logs the reason if not.</summary>
     /// <param name="certificate">Null if the peer sends none.</param>
     /// <param name="chain">The certificates that the peer sent with it.</param>
-    /// <param name="peer">The host that this node called, or the caller's address.</param>
+    /// <param name="peer">The target host of an outbound connection, or the source address of an inbound one.</param>
     /// <param name="use">The peer's role in this connection.</param>
     internal bool Accepts(X509Certificate2? certificate, X509Chain? chain, string peer, CertificateUse use)
     {

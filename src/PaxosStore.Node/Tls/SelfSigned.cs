@@ -6,16 +6,15 @@ using PaxosStore.Storage;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// Certificates that the node makes itself, for encrypted connections between parties that do not verify each other.
-/// They are kept in the data directory, so that clients that remember a certificate see the same one after a restart.
+/// Generates self-signed certificates for encryption without authentication. They are stored in the data directory, so
+/// that clients that pin a certificate see the same one after a restart.
 /// </summary>
 public static class SelfSigned
 {
     private static readonly TimeSpan Skew = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// Returns the settings with a certificate for <paramref name="hosts"/>. Makes one if there is none that is still
-    /// valid.
+    /// Returns the settings with a certificate for <paramref name="hosts"/>, generating one if no valid one exists.
     /// </summary>
     /// <exception cref="NodeStartupException">The certificate can't be written.</exception>
     public static TlsSettings Provide(
@@ -68,7 +67,7 @@ public static class SelfSigned
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {
-            // A crash may have cut the write short. Make a new certificate.
+            // A crash may have left a partial file. Generate a new certificate.
             return false;
         }
     }

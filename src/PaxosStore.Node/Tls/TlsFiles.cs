@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// The TLS files of the client ports or the peers' port. A handshake reads them again if their content has changed, so
-/// certificates can be replaced without a restart. If the new content is unusable, the last good one stays in force.
+/// Loads the TLS files of the client ports or the peer port, and reloads them during a handshake if they have changed.
+/// If the new content is invalid, the last valid content remains in use.
 /// </summary>
 public sealed class TlsFiles
 {
@@ -33,7 +33,7 @@ public sealed class TlsFiles
     /// <summary>The operator's settings.</summary>
     public TlsSettings Settings { get; }
 
-    /// <summary>The current content. Looks for changed files at most once a second.</summary>
+    /// <summary>Gets the current certificates. Checks for changed files at most once per second.</summary>
     public TlsMaterial Current
     {
         get
@@ -55,7 +55,7 @@ public sealed class TlsFiles
     }
 
     /// <summary>Reads the files.</summary>
-    /// <exception cref="NodeStartupException">A file is missing or is not what its flag requires.</exception>
+    /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
     public static TlsFiles Open(TlsSettings settings, ILogger log, TimeProvider time)
     {
         ArgumentNullException.ThrowIfNull(settings);

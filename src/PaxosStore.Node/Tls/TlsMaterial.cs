@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace PaxosStore.Node.Tls;
 
-/// <summary>The parsed TLS files of the client ports or the peers' port, all read at the same time.</summary>
+/// <summary>The parsed TLS files of the client ports or the peer port, all read at the same time.</summary>
 public sealed class TlsMaterial
 {
     private TlsMaterial(
@@ -27,17 +27,17 @@ public sealed class TlsMaterial
     /// <summary>The certificate with its intermediates, as handshakes send it.</summary>
     public SslStreamCertificateContext Context { get; }
 
-    /// <summary>The certificates between this node's certificate and its authority.</summary>
+    /// <summary>The intermediate certificates of this node's chain.</summary>
     internal X509Certificate2Collection Intermediates { get; }
 
-    /// <summary>The authorities whose certificates are accepted; null if the operator names none.</summary>
+    /// <summary>The trusted CAs, or null if none are configured.</summary>
     internal X509Certificate2Collection? Authorities { get; }
 
     /// <summary>Revoked certificates.</summary>
     internal RevocationList Revoked { get; }
 
     /// <summary>Parses the files.</summary>
-    /// <exception cref="NodeStartupException">A file is not what its flag requires.</exception>
+    /// <exception cref="NodeStartupException">A file is invalid.</exception>
     internal static TlsMaterial Parse(TlsSettings settings, TlsContents contents)
     {
         var chain = Certificates(settings.Flag("cert-file"), settings.CertFile, contents.Certificate);

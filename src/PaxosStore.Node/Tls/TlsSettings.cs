@@ -1,6 +1,6 @@
 namespace PaxosStore.Node.Tls;
 
-/// <summary>The operator's TLS settings for the client ports or the peers' port.</summary>
+/// <summary>The TLS settings of the client ports or the peer port.</summary>
 public sealed record TlsSettings
 {
     /// <summary>Prefix of the flags' names, for messages: empty for clients, <c>peer-</c> for peers.</summary>
@@ -12,36 +12,34 @@ public sealed record TlsSettings
     /// <summary>File with the private key.</summary>
     public string KeyFile { get; init; } = "";
 
-    /// <summary>File with the authorities of the other side's certificates.</summary>
+    /// <summary>File with the CAs trusted for remote certificates.</summary>
     public string TrustedCaFile { get; init; } = "";
 
     /// <summary>File with revocation lists.</summary>
     public string CrlFile { get; init; } = "";
 
-    /// <summary>The other side must send a certificate.</summary>
+    /// <summary>Whether the connecting side must present a certificate.</summary>
     public bool ClientCertAuth { get; init; }
 
-    /// <summary>The node makes a certificate if none is given. Nobody can verify it.</summary>
+    /// <summary>Whether to generate a self-signed certificate if none is configured.</summary>
     public bool Auto { get; init; }
 
-    /// <summary>Common names, one of which the other side's certificate must have; empty = any.</summary>
+    /// <summary>The common names allowed in a remote certificate. Empty allows any.</summary>
     public IReadOnlyList<string> AllowedNames { get; init; } = [];
 
-    /// <summary>Host names, one of which the other side's certificate must contain; empty = any.</summary>
+    /// <summary>The host names allowed in a remote certificate. Empty allows any.</summary>
     public IReadOnlyList<string> AllowedHosts { get; init; } = [];
 
-    /// <summary>Years that a certificate made by the node is valid.</summary>
+    /// <summary>The validity of a self-signed certificate in years.</summary>
     public int SelfSignedYears { get; init; } = 1;
 
-    /// <summary>
-    /// Whether the other side must send a certificate. As in etcd, naming an authority requires it too.
-    /// </summary>
+    /// <summary>Whether mutual TLS is required. As in etcd, configuring a trusted CA implies it.</summary>
     public bool IsMutual => ClientCertAuth || TrustedCaFile.Length > 0;
 
-    /// <summary>The operator gives a certificate or a key.</summary>
+    /// <summary>Whether a certificate or key file is configured.</summary>
     public bool HasFiles => CertFile.Length > 0 || KeyFile.Length > 0;
 
-    /// <summary>The node makes the certificate. As in etcd, given files take precedence.</summary>
+    /// <summary>Whether the node generates its certificate. As in etcd, configured files take precedence.</summary>
     public bool IsSelfSigned => Auto && !HasFiles;
 
     /// <summary>The full flag for a name without prefix.</summary>

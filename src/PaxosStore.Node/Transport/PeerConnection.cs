@@ -7,22 +7,22 @@ using Google.Protobuf;
 namespace PaxosStore.Node.Transport;
 
 /// <summary>
-/// One connection. The sending thread writes to the socket itself; messages that other threads send meanwhile go with
-/// its next write. A dedicated thread reads, so that a message wakes one thread instead of two.
+/// A framed connection to a peer. The sending thread writes to the socket directly, and its next write includes
+/// messages that other threads queued meanwhile. A dedicated thread reads, so each message wakes only one thread.
 /// </summary>
 internal sealed class PeerConnection : AssociationHandle
 {
-    /// <summary>Longest frame in bytes.</summary>
+    /// <summary>The maximum frame size in bytes.</summary>
     public const int MaxFrameBytes = 8 << 20;
 
     private const int LengthBytes = 4;
 
-    // Maximum number of bytes that wait for a peer that does not read. Akka.Remote keeps further messages for a moment,
-    // then drops them.
+    // The maximum number of bytes queued for a slow peer. Akka.Remote buffers further messages briefly, then drops
+    // them.
     private const int MaxWaitingBytes = 16 << 20;
 
-    // A socket reports free space when at least a third of its buffer is free. A write of AtOnceBytes fits into that
-    // and returns at once, whatever the peer does.
+    // A socket polls as writable when at least a third of its buffer is free. A write of AtOnceBytes fits in that
+    // space, so it never blocks.
     private const int SocketBufferBytes = 4 << 20;
     private const int AtOnceBytes = 64 << 10;
 
@@ -65,7 +65,7 @@ internal sealed class PeerConnection : AssociationHandle
         );
     }
 
-    /// <summary>Sends a message. Returns false if too much waits already, or the connection has ended.</summary>
+    /// <summary>Sends a message. Returns false if the queue is full or the connection is closed.</summary>
     public override bool Write(ByteString payload)
     {
         lock (_gate)
@@ -153,7 +153,8 @@ internal sealed class PeerConnection : AssociationHandle
     }
 
     /// <summary>
-    /// Takes all waiting bytes, valid until the next call. If there are none, the next sender writes again.
+    /// Takes all queued bytes, which stay valid until the next call. If there are none, the next sender becomes the
+    /// writer.
     /// </summary>
     private ReadOnlyMemory<byte> Take()
     {
@@ -193,7 +194,7 @@ internal sealed class PeerConnection : AssociationHandle
         }
         catch (Exception e) when (IsEnd(e))
         {
-            // Akka.Remote learns of the end below, whatever its cause.
+            // The code below reports the disconnect to Akka.Remote.
         }
 
         Close();
@@ -201,7 +202,7 @@ internal sealed class PeerConnection : AssociationHandle
     }
 
     /// <summary>
-    /// Passes complete frames on. Returns how many bytes they took, and how many the next frame needs.
+    /// Delivers the complete frames. Returns the number of bytes consumed and the size that the next frame needs.
     /// </summary>
     private static int HandOver(ReadOnlySpan<byte> bytes, IHandleEventListener listener, out int needed)
     {

@@ -117,7 +117,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             }
             catch (SocketException e)
             {
-                // The caller hung up, or no file descriptor is left. Later callers may succeed.
+                // The peer disconnected or the process is out of file descriptors. Later connections may succeed.
                 if (_logThrottle.ShouldLog(e.Message))
                 {
                     _log.NotAccepted(e.Message);

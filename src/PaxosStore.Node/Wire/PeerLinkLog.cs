@@ -17,7 +17,7 @@ internal sealed class PeerLinkLog : ReceiveActor
 
     public PeerLinkLog(ILogger log, LogThrottle logThrottle)
     {
-        // This node sends on its own connections only. Inbound ones say nothing about the way to the peer.
+        // This node sends only on outbound connections, so inbound ones do not show that a peer is reachable.
         Receive<AssociatedEvent>(
             e => !e.IsInbound && _connected.Add(e.RemoteAddress),
             e => log.PeerConnected(At(e.RemoteAddress))
@@ -37,7 +37,9 @@ internal sealed class PeerLinkLog : ReceiveActor
         });
     }
 
-    /// <summary>Excludes Akka.Remote's own reports, among them those about invalid data from strangers.</summary>
+    /// <summary>
+    /// Filters out Akka.Remote's own connection errors, including those caused by invalid inbound data.
+    /// </summary>
     public static LogFilterBuilder Hide(LogFilterBuilder filters) =>
         filters
             .ExcludeMessageContaining("No response from remote")

@@ -31,6 +31,6 @@ internal sealed record JoinRequest(string Token, string PeerUrl, ulong Incarnati
 /// <summary>Answer to <see cref="JoinRequest"/>.</summary>
 /// <param name="ClusterId">Id of the cluster.</param>
 /// <param name="MemberId">Id of the joining node; 0 if refused.</param>
-/// <param name="Base">The configurations that govern. The log itself comes later.</param>
+/// <param name="Base">The current configurations. The node fetches the log separately.</param>
 /// <param name="Refusal">Reason for the operator; empty if the node may join.</param>
 internal sealed record JoinAnswer(ulong ClusterId, ulong MemberId, LogBase? Base, string Refusal);

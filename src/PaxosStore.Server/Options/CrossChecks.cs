@@ -65,7 +65,7 @@ internal static class CrossChecks
             }
         }
 
-        // These options do not apply to the peers' port.
+        // These options do not apply to the peer port.
         if (
             NodeSettings.IsTls(options.Node.ListenPeerUrl)
             && (options.ClientTls.CipherSuites.Count > 0 || options.ClientTls.Protocols == SslProtocols.Tls13)
