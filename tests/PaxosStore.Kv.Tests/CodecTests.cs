@@ -146,7 +146,6 @@ public class CodecTests
                 (command, position, value, kind) =>
                 {
                     Feed(Mutate(CommandCodec.Encode(1, 2, 3, command), position, value, kind));
-                    Feed(Mutate(FacadeCodec.Encode(new FacadeExecute(1, command)), position, value, kind));
                 },
                 iter: 20_000,
                 threads: 2
@@ -188,8 +187,6 @@ public class CodecTests
             result => CommandCodec.Encode(result.Write),
             bytes
         );
-        Try(() => FacadeCodec.DecodeRequest(bytes), FacadeCodec.Encode, bytes);
-        Try(() => FacadeCodec.DecodeReply(bytes), FacadeCodec.Encode, bytes);
     }
 
     private static void Try<T>(Func<T> decode, Func<T, byte[]> encode, byte[] bytes)

@@ -1,4 +1,5 @@
 using Akka.Dispatch;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Tests;
 

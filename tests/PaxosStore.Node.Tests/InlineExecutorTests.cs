@@ -1,6 +1,7 @@
 using Akka.Actor;
 using Akka.Dispatch;
 using Akka.TestKit.Xunit2;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Tests;
 
@@ -14,7 +15,7 @@ public sealed class InlineExecutorTests()
         inline {
           type = Dispatcher
           throughput = 2
-          executor = "PaxosStore.Node.InlineExecutorConfigurator, PaxosStore.Node"
+          executor = "PaxosStore.Node.Hosting.InlineExecutorConfigurator, PaxosStore.Node"
         }
         """
     )

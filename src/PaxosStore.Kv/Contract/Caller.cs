@@ -14,7 +14,6 @@ public readonly record struct Caller(string User, long AuthRevision)
 {
     /// <summary>
     /// The store's own nodes, which may do everything. An API never makes this caller from anything that a client sent.
-    /// Other nodes of the Akka cluster are trusted peers and may claim to be it.
     /// </summary>
     public static Caller Node { get; } = new("", 0);
 

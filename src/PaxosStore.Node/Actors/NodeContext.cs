@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Diagnostics;
+using PaxosStore.Node.Messages;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
 

@@ -3,7 +3,9 @@ using Akka.Actor;
 using Akka.Serialization;
 using Google.Protobuf;
 using PaxosStore.Node.Diagnostics;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Messages;
 
 namespace PaxosStore.Node.Wire;
 
@@ -24,8 +26,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
         {
             PeerMessage => PeerManifest,
             JournalBatch => JournalManifest,
-            FacadeRequest => AkkaNames.RequestManifest,
-            FacadeReply => AkkaNames.ReplyManifest,
             JoinRequest => JoinRequestManifest,
             JoinAnswer => JoinAnswerManifest,
             _ => throw new ArgumentException($"no manifest for {o.GetType()}", nameof(o)),
@@ -36,8 +36,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
         {
             PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
             JournalBatch b => JournalCodec.Encode(b),
-            FacadeRequest r => FacadeCodec.Encode(r),
-            FacadeReply r => FacadeCodec.Encode(r),
             JoinRequest r => WireCodec.ToWire(r).ToByteArray(),
             JoinAnswer r => WireCodec.ToWire(r).ToByteArray(),
             _ => throw new ArgumentException($"cannot serialize {obj.GetType()}", nameof(obj)),
@@ -50,8 +48,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
                 WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))
             ),
             JournalManifest => JournalCodec.Decode(bytes),
-            AkkaNames.RequestManifest => FacadeCodec.DecodeRequest(bytes),
-            AkkaNames.ReplyManifest => FacadeCodec.DecodeReply(bytes),
             JoinRequestManifest => WireCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
             JoinAnswerManifest => WireCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
             _ => throw new ArgumentException(

@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Messages;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Wire;
 

@@ -1,11 +1,9 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Akka.Actor;
-using Akka.Cluster;
 using Akka.Configuration;
 using Akka.Remote;
 using Akka.Remote.Transport;
-using PaxosStore.AkkaNet;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.Node.Tests.MultiNode;
@@ -22,7 +20,6 @@ public sealed class TestConductor : IAsyncDisposable
     private readonly Dictionary<RoleName, int> _ports;
     private readonly ConcurrentDictionary<RoleName, PaxosNode> _nodes = new();
     private readonly ConcurrentDictionary<RoleName, Journalist> _logs = new();
-    private readonly ConcurrentDictionary<RoleName, ActorSystem> _clients = new();
     private readonly ConcurrentDictionary<string, Barrier> _barriers = new();
     private readonly ConcurrentDictionary<string, Lazy<Task<RoleName>>> _leaders = new();
     private readonly CancellationTokenSource _end = new();
@@ -36,8 +33,6 @@ public sealed class TestConductor : IAsyncDisposable
     /// <summary>Cancelled when the scenario has ended or failed.</summary>
     public CancellationToken End => _end.Token;
 
-    private IEnumerable<RoleName> Roles => _config.Members.Concat(_config.Clients);
-
     /// <summary>
     /// Runs the scenario once every member votes, because a founder that has not met all others can't replace one that
     /// is cut off. The first failure of a role fails the scenario.
@@ -50,18 +45,13 @@ public sealed class TestConductor : IAsyncDisposable
             conductor.StartMember(role);
         }
 
-        foreach (var role in config.Clients)
-        {
-            conductor.StartClient(role);
-        }
-
         conductor._end.CancelAfter(TimeSpan.FromSeconds(limitSeconds));
         var everyMemberVotes = conductor.EventuallyAsync("every member votes", () =>
             conductor._nodes.Values.All(n => !n.Store.Status.LacksVote)
         );
         var failures = new ConcurrentQueue<Exception>();
         await Task.WhenAll(
-            conductor.Roles.Select(role =>
+            config.Members.Select(role =>
                 Task.Run(async () =>
                 {
                     try
@@ -87,7 +77,7 @@ public sealed class TestConductor : IAsyncDisposable
     public PaxosNode Node(RoleName role) => _nodes[role];
 
     /// <summary>The ActorSystem of a role.</summary>
-    public ActorSystem System(RoleName role) => _nodes.TryGetValue(role, out var node) ? node.System : _clients[role];
+    public ActorSystem System(RoleName role) => _nodes[role].System;
 
     /// <summary>
     /// Waits until all running members agree on a leader. Every role gets the same answer for the same label.
@@ -144,31 +134,16 @@ public sealed class TestConductor : IAsyncDisposable
         {
             await node.DisposeAsync();
         }
-
-        if (_clients.TryRemove(role, out var client))
-        {
-            await client.Terminate();
-        }
     }
 
     /// <summary>Starts a role again with its old address and directory.</summary>
-    public void StartNewSystem(RoleName role)
-    {
-        if (_config.Members.Contains(role))
-        {
-            StartMember(role);
-        }
-        else
-        {
-            StartClient(role);
-        }
-    }
+    public void StartNewSystem(RoleName role) => StartMember(role);
 
     /// <summary>Waits until all roles have reached this point.</summary>
     public async Task EnterBarrierAsync(string name)
     {
         var barrier = _barriers.GetOrAdd(name, _ => new Barrier());
-        if (Interlocked.Increment(ref barrier.Arrived) == Roles.Count())
+        if (Interlocked.Increment(ref barrier.Arrived) == _config.Members.Count)
         {
             barrier.Open.SetResult();
         }
@@ -179,9 +154,7 @@ public sealed class TestConductor : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _end.CancelAsync();
-        await Task.WhenAll(
-            _clients.Values.Select(s => s.Terminate()).Concat(_nodes.Values.Select(n => n.DisposeAsync().AsTask()))
-        );
+        await Task.WhenAll(_nodes.Values.Select(n => n.DisposeAsync().AsTask()));
         _end.Dispose();
         Directory.Delete(_root, recursive: true);
     }
@@ -213,35 +186,6 @@ public sealed class TestConductor : IAsyncDisposable
             )
         );
         _nodes[role] = PaxosNode.Start(settings, _logs.GetOrAdd(role, _ => new Journalist()), throttler: true);
-    }
-
-    private void StartClient(RoleName role)
-    {
-        var own = ConfigurationFactory.ParseString(
-            """
-            akka {
-              loglevel = OFF
-              stdout-loglevel = OFF
-              log-dead-letters = off
-              coordinated-shutdown.run-by-actor-system-terminate = off
-              remote.dot-netty.tcp {
-                hostname = "127.0.0.1"
-                port = 0
-                applied-adapters = ["trttl"]
-              }
-              cluster {
-                roles = ["application"]
-                downing-provider-class = ""
-                log-info = off
-                seed-node-timeout = 1s
-                retry-unsuccessful-join-after = 1s
-              }
-            }
-            """
-        );
-        var system = ActorSystem.Create(PaxosStoreClient.SystemName, PaxosStoreClient.Config.WithFallback(own));
-        _clients[role] = system;
-        Cluster.Get(system).JoinSeedNodes([.. _nodes.Values.Select(n => MultiNodeConfig.AddressOf(n.System))]);
     }
 
     /// <summary>Sets the mode at both ends, because either may have opened the connection.</summary>

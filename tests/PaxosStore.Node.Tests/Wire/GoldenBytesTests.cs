@@ -1,7 +1,6 @@
 using Akka.Actor;
 using Akka.TestKit.Xunit2;
 using Google.Protobuf;
-using PaxosStore.AkkaNet;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -52,14 +51,6 @@ public sealed class GoldenBytesTests : TestKit
             + "461880D095FFBC312202010222010315C4A7BC860A1F0A181A1608091A12080310461880D095FFBC3122020102220103"
             + "15553F86240A090A022008151FCC33040A230A1C2A1A09AB0000000000000011CD000000000000001A066E6F64652D31"
             + "15F54A3BA0",
-        ["FacadeExecute"] = "01020001010201070208090000",
-        ["FacadeRead"] = "010400020101010700000000000000000000",
-        ["FacadeWatch"] = "0106000301070201090802",
-        ["FacadeWatchNext"] = "01060004",
-        ["FacadeWatchCancel"] = "01060005",
-        ["FacadeResult"] = "010201010602020101070208090406040A",
-        ["FacadeFailure"] = "010402070116",
-        ["FacadeEvents"] = "0106030406010001070208090406040A00",
 
         // Since 0.2.
         ["Truncated"] = "09AB0000000000000011CD00000000000000EA010408081009",
@@ -122,10 +113,6 @@ public sealed class GoldenBytesTests : TestKit
             "0A630A5C325A0A47080810461A410805123D080410401A150922110000000000001A0A687474703A2F2F613A311A1709"
             + "443300000000000010021A0A687474703A2F2F623A32217700000000000000120B080411443300000000000018092807"
             + "15FFA976C0",
-
-        // With users and roles.
-        ["FacadeExecute+Node"] = "0102000121040A",
-        ["FacadeRead+Node"] = "010401020101010700000000000000000000",
     };
 
     private readonly PaxosSerializer _serializer;
@@ -156,7 +143,7 @@ public sealed class GoldenBytesTests : TestKit
     {
         Assert.Equal(Golden.Keys.Order(), Samples.All.Select(s => s.Name).Order());
         Assert.Equal(
-            ["J", "JQ", "JR", "P", "Q", "R"],
+            ["J", "JQ", "JR", "P"],
             Samples.All.Select(s => _serializer.Manifest(s.Message)).Distinct().Order()
         );
         Assert.Equal(4710, _serializer.Identifier);
@@ -164,7 +151,7 @@ public sealed class GoldenBytesTests : TestKit
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void Fields_of_a_later_version_are_ignored_but_not_between_journal_records_and_at_the_facade(string name)
+    public void Fields_of_a_later_version_are_ignored_but_not_between_journal_records(string name)
     {
         // Field 2000, wire type 0, value 1.
         byte[] later = [.. Convert.FromHexString(Golden[name]), 0x80, 0x7D, 0x01];
@@ -173,37 +160,9 @@ public sealed class GoldenBytesTests : TestKit
             case "J":
                 Assert.Throws<JournalCorruptException>(() => Read(later, name));
                 break;
-            case "Q" or "R":
-                Assert.Throws<FormatException>(() => Read(later, name));
-                break;
             default:
                 Assert.Equal(Golden[name], Hex(Read(later, name)));
                 break;
-        }
-    }
-
-    /// <summary>Clients have their own serializer, which knows none of the members' other messages.</summary>
-    [Theory]
-    [MemberData(nameof(Names))]
-    public void A_client_writes_and_reads_what_members_do(string name)
-    {
-        var client = new FacadeSerializer((ExtendedActorSystem)Sys);
-        Assert.Equal(_serializer.Identifier, client.Identifier);
-        var sample = Sample(name);
-        var manifest = _serializer.Manifest(Sample(name));
-        if (sample is FacadeRequest or FacadeReply)
-        {
-            Assert.Equal(
-                (manifest, Golden[name]),
-                (client.Manifest(sample), Convert.ToHexString(client.ToBinary(sample)))
-            );
-            Assert.Equal(Golden[name], Hex(client.FromBinary(Convert.FromHexString(Golden[name]), manifest)));
-        }
-        else
-        {
-            Assert.Throws<ArgumentException>(() => client.Manifest(sample));
-            Assert.Throws<ArgumentException>(() => client.ToBinary(sample));
-            Assert.Throws<ArgumentException>(() => client.FromBinary([], manifest));
         }
     }
 

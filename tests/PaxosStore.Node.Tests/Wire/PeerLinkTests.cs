@@ -5,6 +5,8 @@ using Akka.Actor;
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Messages;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;

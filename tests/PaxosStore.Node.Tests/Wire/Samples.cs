@@ -15,7 +15,6 @@ internal static class Samples
         1_700_000_000_000,
         [new byte[] { 1, 2 }, new byte[] { 3 }]
     );
-    private static readonly KeyValue Kv = new(new byte[] { 7 }, new byte[] { 8, 9 }, 2, 3, 2, 5);
 
     private static readonly Configuration Configuration = new(
         4,
@@ -45,8 +44,6 @@ internal static class Samples
                     .Select(r => (r.Item1, (object)new JournalBatch([r.Item2])))
             )
             .Append(("JournalBatch", new JournalBatch([.. FirstRecords])))
-            .Concat(Requests)
-            .Concat(Replies)
             .Concat(Joining);
 
     public static IEnumerable<JournalRecord> Records => FirstRecords.Concat(LaterRecords.Select(r => r.Record));
@@ -138,32 +135,5 @@ internal static class Samples
             ("JoinRequest", new JoinRequest("token", "http://b:2", 0xEF)),
             ("JoinAnswer", new JoinAnswer(0xAB, 0x3344, Base, "")),
             ("JoinAnswer+Refusal", new JoinAnswer(0xAB, 0, null, "no")),
-        ];
-
-    private static IEnumerable<(string, object)> Requests =>
-        [
-            ("FacadeExecute", new FacadeExecute(1, new WriteCommand(new PutOp(Kv.Key, Kv.Value)))),
-            ("FacadeRead", new FacadeRead(2, new RangeOp(KeyRange.SingleKey(Kv.Key)), ReadConsistency.Serializable)),
-            (
-                "FacadeWatch",
-                new FacadeWatch(3, new WatchSpec(new KeyRange(Kv.Key, new byte[] { 9 }), 4, IncludePuts: false))
-            ),
-            ("FacadeExecute+Node", new FacadeExecute(1, new LeaseRevokeCommand(5) { Caller = Caller.Node })),
-            (
-                "FacadeRead+Node",
-                new FacadeRead(2, new RangeOp(KeyRange.SingleKey(Kv.Key)), ReadConsistency.Serializable)
-                {
-                    AsNode = true,
-                }
-            ),
-            ("FacadeWatchNext", new FacadeWatchNext(3)),
-            ("FacadeWatchCancel", new FacadeWatchCancel(3)),
-        ];
-
-    private static IEnumerable<(string, object)> Replies =>
-        [
-            ("FacadeResult", new FacadeResult(1, new WriteResult(new PutResult(Kv)) { Revision = 3, Term = 2 })),
-            ("FacadeFailure", new FacadeFailure(2, KvErrorCode.Compacted, KvOutcome.Unknown, 11)),
-            ("FacadeEvents", new FacadeEvents(3, 2, 3, [new KvEvent(false, Kv, null)])),
         ];
 }

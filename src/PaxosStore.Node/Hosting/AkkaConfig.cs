@@ -10,11 +10,12 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Messages;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
 
-namespace PaxosStore.Node;
+namespace PaxosStore.Node.Hosting;
 
 /// <summary>Builds the ActorSystem's configuration from the node's settings.</summary>
 internal static class AkkaConfig
@@ -121,8 +122,6 @@ internal static class AkkaConfig
                   "PaxosStore.Node.Wire.JoinRequest, PaxosStore.Node" = paxosstore
                   "PaxosStore.Node.Wire.JoinAnswer, PaxosStore.Node" = paxosstore
                   "PaxosStore.Node.Journal.JournalBatch, PaxosStore.Node" = paxosstore
-                  "PaxosStore.Kv.FacadeRequest, PaxosStore.Kv" = paxosstore
-                  "PaxosStore.Kv.FacadeReply, PaxosStore.Kv" = paxosstore
                 }
               }
               remote {
@@ -131,8 +130,8 @@ internal static class AkkaConfig
                 # Akka.Remote (1.5.74) then forgets the node's own connection without closing it. The peer takes it for the newest one and listens to it for ever,
                 # while the node writes on the other one. With this setting the node opens another connection, and the peer moves on to it.
                 use-passive-connections = off
-                default-remote-dispatcher.executor = "PaxosStore.Node.InlineExecutorConfigurator, PaxosStore.Node"
-                backoff-remote-dispatcher.executor = "PaxosStore.Node.InlineExecutorConfigurator, PaxosStore.Node"
+                default-remote-dispatcher.executor = "PaxosStore.Node.Hosting.InlineExecutorConfigurator, PaxosStore.Node"
+                backoff-remote-dispatcher.executor = "PaxosStore.Node.Hosting.InlineExecutorConfigurator, PaxosStore.Node"
                 log-remote-lifecycle-events = off
                 enabled-transports = ["akka.remote.peers"]
                 peers {
@@ -145,14 +144,13 @@ internal static class AkkaConfig
                 }
               }
               cluster {
-                roles = ["{{AkkaNames.MemberRole}}"]
                 seed-nodes = [{{seeds}}]
                 downing-provider-class = ""
                 log-info = off
                 min-nr-of-members = 1
               }
               # For a journal that blocks while it writes.
-              journal-thread = { type = Dispatcher, executor = "PaxosStore.Node.DiskThreadConfigurator, PaxosStore.Node" }
+              journal-thread = { type = Dispatcher, executor = "PaxosStore.Node.Hosting.DiskThreadConfigurator, PaxosStore.Node" }
               persistence {
                 # Akka's dedicated thread pools spin while they wait, which starves small machines. The common pool does not spin.
                 dispatchers {

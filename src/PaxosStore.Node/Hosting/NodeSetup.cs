@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Tls;
 
-namespace PaxosStore.Node;
+namespace PaxosStore.Node.Hosting;
 
 /// <summary>The node's services for the plug-ins that Akka creates by name: transport, serializer and logger.</summary>
 internal sealed class NodeSetup(PeerTls? tls, ILogger log, NodeMetrics? metrics) : Setup

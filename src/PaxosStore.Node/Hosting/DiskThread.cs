@@ -1,7 +1,7 @@
 using Akka.Configuration;
 using Akka.Dispatch;
 
-namespace PaxosStore.Node;
+namespace PaxosStore.Node.Hosting;
 
 /// <summary>
 /// Runs actors that block on disk I/O on a dedicated thread, so that they do not block the thread pool. Unlike Akka's

@@ -1,7 +1,7 @@
 using Akka.Configuration;
 using Akka.Dispatch;
 
-namespace PaxosStore.Node;
+namespace PaxosStore.Node.Hosting;
 
 /// <summary>
 /// Runs actors on the sender's thread. Each message passes through three Akka.Remote actors that only forward it, and
