@@ -1,0 +1,191 @@
+using Authpb;
+using Etcdserverpb;
+using PaxosStore.Client.Transport;
+
+namespace PaxosStore.Client.Administration;
+
+/// <summary>What a role may do with a range of keys.</summary>
+public enum KeyAccess
+{
+    /// <summary>Read and watch.</summary>
+    Read,
+
+    /// <summary>Put and delete.</summary>
+    Write,
+
+    /// <summary>Both.</summary>
+    ReadWrite,
+}
+
+/// <summary>Manages users and roles. While authentication is enabled, this needs the role <c>root</c>.</summary>
+public sealed class AuthClient
+{
+    private readonly Connection _connection;
+
+    internal AuthClient(Connection connection) => _connection = connection;
+
+    /// <summary>Returns whether authentication is enabled.</summary>
+    public async Task<bool> IsEnabledAsync(CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new AuthStatusRequest(),
+                static (member, request, options) => member.Auth.AuthStatusAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return reply.Enabled;
+    }
+
+    /// <summary>Lists the names of all users.</summary>
+    public async Task<IReadOnlyList<string>> ListUsersAsync(CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new AuthUserListRequest(),
+                static (member, request, options) => member.Auth.UserListAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return [.. reply.Users];
+    }
+
+    /// <summary>Lists the names of all roles.</summary>
+    public async Task<IReadOnlyList<string>> ListRolesAsync(CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new AuthRoleListRequest(),
+                static (member, request, options) => member.Auth.RoleListAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return [.. reply.Roles];
+    }
+
+    /// <summary>Enables authentication. The user <c>root</c> must exist and have the role <c>root</c>.</summary>
+    public Task EnableAsync(CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthEnableRequest(),
+            static (member, request, options) => member.Auth.AuthEnableAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Disables authentication.</summary>
+    public Task DisableAsync(CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthDisableRequest(),
+            static (member, request, options) => member.Auth.AuthDisableAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Adds a user. A user without a password signs in by certificate only.</summary>
+    public Task AddUserAsync(string user, string? password, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthUserAddRequest
+            {
+                Name = user,
+                Password = password ?? "",
+                Options = new UserAddOptions { NoPassword = password is null },
+            },
+            static (member, request, options) => member.Auth.UserAddAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Changes a user's password.</summary>
+    public Task ChangePasswordAsync(string user, string password, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthUserChangePasswordRequest { Name = user, Password = password },
+            static (member, request, options) => member.Auth.UserChangePasswordAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Deletes a user.</summary>
+    public Task DeleteUserAsync(string user, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthUserDeleteRequest { Name = user },
+            static (member, request, options) => member.Auth.UserDeleteAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Adds a role without permissions.</summary>
+    public Task AddRoleAsync(string role, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthRoleAddRequest { Name = role },
+            static (member, request, options) => member.Auth.RoleAddAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Deletes a role.</summary>
+    public Task DeleteRoleAsync(string role, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthRoleDeleteRequest { Role = role },
+            static (member, request, options) => member.Auth.RoleDeleteAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Gives a role to a user.</summary>
+    public Task GrantRoleAsync(string user, string role, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthUserGrantRoleRequest { User = user, Role = role },
+            static (member, request, options) => member.Auth.UserGrantRoleAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Takes a role from a user.</summary>
+    public Task RevokeRoleAsync(string user, string role, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthUserRevokeRoleRequest { Name = user, Role = role },
+            static (member, request, options) => member.Auth.UserRevokeRoleAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Gives a role access to a range of keys.</summary>
+    public Task GrantPermissionAsync(
+        string role,
+        KeyRange range,
+        KeyAccess access,
+        CancellationToken cancellationToken = default
+    ) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = role,
+                Perm = new Permission
+                {
+                    Key = ToWire.Wrap(range.Start),
+                    RangeEnd = ToWire.Wrap(range.End),
+                    PermType = (Permission.Types.Type)access,
+                },
+            },
+            static (member, request, options) => member.Auth.RoleGrantPermissionAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Takes a permission from a role. The range must be the granted one.</summary>
+    public Task RevokePermissionAsync(string role, KeyRange range, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new AuthRoleRevokePermissionRequest
+            {
+                Role = role,
+                Key = ToWire.Wrap(range.Start),
+                RangeEnd = ToWire.Wrap(range.End),
+            },
+            static (member, request, options) => member.Auth.RoleRevokePermissionAsync(request, options),
+            cancellationToken
+        );
+}

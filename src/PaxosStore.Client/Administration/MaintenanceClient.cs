@@ -1,0 +1,164 @@
+using Etcdserverpb;
+using Grpc.Core;
+using PaxosStore.Client.Transport;
+
+namespace PaxosStore.Client.Administration;
+
+/// <summary>
+/// Status, alarms, compaction and backups. To address one particular member, create a client with only its endpoint.
+/// </summary>
+public sealed class MaintenanceClient
+{
+    private readonly Connection _connection;
+
+    internal MaintenanceClient(Connection connection) => _connection = connection;
+
+    /// <summary>Returns the status of the member that answers.</summary>
+    public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new StatusRequest(),
+                static (member, request, options) => member.Maintenance.StatusAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return new MemberStatus
+        {
+            ClusterId = reply.Header.ClusterId,
+            MemberId = reply.Header.MemberId,
+            LeaderId = reply.Leader,
+            Version = reply.Version,
+            Revision = reply.Header.Revision,
+            AppliedSlot = reply.RaftAppliedIndex,
+            SizeBytes = reply.DbSize,
+            QuotaBytes = reply.DbSizeQuota,
+            IsVoting = !reply.IsLearner,
+            Errors = [.. reply.Errors],
+        };
+    }
+
+    /// <summary>
+    /// Returns the answering member's checksum of the keys up to a revision; 0 means the current one.
+    /// </summary>
+    public async Task<KeyHash> HashAsync(long revision = 0, CancellationToken cancellationToken = default)
+    {
+        var request = new HashKVRequest { Revision = revision };
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                request,
+                static (member, request, options) => member.Maintenance.HashKVAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return new KeyHash(reply.Hash, reply.CompactRevision);
+    }
+
+    /// <summary>Lists the active alarms.</summary>
+    public async Task<IReadOnlyList<Alarm>> ListAlarmsAsync(CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                new AlarmRequest(),
+                static (member, request, options) => member.Maintenance.AlarmAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return [.. reply.Alarms.Select(alarm => new Alarm(alarm.MemberID, (AlarmKind)alarm.Alarm))];
+    }
+
+    /// <summary>Clears an alarm.</summary>
+    public Task DisarmAsync(Alarm alarm, CancellationToken cancellationToken = default)
+    {
+        var request = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Deactivate,
+            MemberID = alarm.MemberId,
+            Alarm = (AlarmType)alarm.Kind,
+        };
+        return _connection.CallAsync(
+            CallKind.Write,
+            request,
+            static (member, request, options) => member.Maintenance.AlarmAsync(request, options),
+            cancellationToken
+        );
+    }
+
+    /// <summary>Removes the history before a revision.</summary>
+    public Task CompactAsync(long revision, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new CompactionRequest { Revision = revision },
+            static (member, request, options) => member.Kv.CompactAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Makes the answering member free the space of compacted history.</summary>
+    public Task DefragmentAsync(CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new DefragmentRequest(),
+            static (member, request, options) => member.Maintenance.DefragmentAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>Makes a member the leader. The current leader must be among the client's endpoints.</summary>
+    public Task MoveLeaderAsync(ulong memberId, CancellationToken cancellationToken = default) =>
+        _connection.CallAsync(
+            CallKind.Write,
+            new MoveLeaderRequest { TargetID = memberId },
+            static (member, request, options) => member.Maintenance.MoveLeaderAsync(request, options),
+            cancellationToken
+        );
+
+    /// <summary>
+    /// Writes a backup in etcd's snapshot format. The request timeout covers only the start of the transfer.
+    /// </summary>
+    /// <exception cref="PaxosStoreException">The transfer failed. Discard what was written.</exception>
+    public async Task SaveSnapshotAsync(Stream destination, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        var (member, call) = await _connection
+            .RunAsync("Snapshot", CallKind.Read, StartSnapshotAsync, cancellationToken)
+            .ConfigureAwait(false);
+        try
+        {
+            do
+            {
+                await destination
+                    .WriteAsync(call.ResponseStream.Current.Blob.Memory, cancellationToken)
+                    .ConfigureAwait(false);
+            } while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false));
+        }
+        catch (RpcException e)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new Failure(e, member.Address).ToException("Snapshot", Outcome.DidNotHappen);
+        }
+        finally
+        {
+            call.Dispose();
+        }
+    }
+
+    private static async Task<(Endpoint, AsyncServerStreamingCall<SnapshotResponse>)> StartSnapshotAsync(
+        Endpoint member,
+        CallOptions options
+    )
+    {
+        var call = member.Maintenance.Snapshot(new SnapshotRequest(), new CallOptions(options.Headers));
+        try
+        {
+            await call.ResponseStream.ReadAsync(options.CancellationToken).ConfigureAwait(false);
+            return (member, call);
+        }
+        catch
+        {
+            call.Dispose();
+            throw;
+        }
+    }
+}

@@ -1,0 +1,19 @@
+namespace PaxosStore.Client;
+
+/// <summary>A key with its value at one revision.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Value">The value.</param>
+public sealed record Entry(Bytes Key, Bytes Value)
+{
+    /// <summary>The revision that created the key.</summary>
+    public long CreateRevision { get; init; }
+
+    /// <summary>The revision that last changed the key.</summary>
+    public long ModRevision { get; init; }
+
+    /// <summary>The number of puts since the key was created, starting at 1.</summary>
+    public long Version { get; init; }
+
+    /// <summary>The lease whose end deletes the key; 0 for none.</summary>
+    public long LeaseId { get; init; }
+}

@@ -1,0 +1,158 @@
+using System.Runtime.CompilerServices;
+
+namespace PaxosStore.Client;
+
+/// <summary>Short forms for reading, writing and watching keys.</summary>
+public static class KeyValueExtensions
+{
+    private const int PageSize = 500;
+
+    /// <summary>Returns the entry of a key, or null if the key does not exist.</summary>
+    public static async Task<Entry?> GetAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var result = await store.RangeAsync(new RangeOperation(key), cancellationToken).ConfigureAwait(false);
+        return result.Entries.SingleOrDefault();
+    }
+
+    /// <summary>Returns the value of a key as text, or null if the key does not exist.</summary>
+    public static async Task<string?> GetStringAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var entry = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
+        return entry?.Value.ToString();
+    }
+
+    /// <summary>
+    /// Deserializes the value of a key from JSON. Returns the type's default if the key does not exist.
+    /// </summary>
+    public static async Task<T?> GetJsonAsync<T>(
+        this IPaxosStoreClient store,
+        Bytes key,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var entry = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
+        return entry is null ? default : entry.Value.ReadJson<T>();
+    }
+
+    /// <summary>Sets the value of a key.</summary>
+    public static Task<PutResult> PutAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        Bytes value,
+        CancellationToken cancellationToken = default
+    ) => store.PutAsync(new PutOperation(key, value), cancellationToken);
+
+    /// <summary>Sets the value of a key that lives as long as a lease.</summary>
+    public static Task<PutResult> PutAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        Bytes value,
+        StoreLease lease,
+        CancellationToken cancellationToken = default
+    ) => store.PutAsync(Operation.Put(key, value, lease.Id), cancellationToken);
+
+    /// <summary>Sets the value of a key to an object's JSON.</summary>
+    public static Task<PutResult> PutJsonAsync<T>(
+        this IPaxosStoreClient store,
+        Bytes key,
+        T value,
+        CancellationToken cancellationToken = default
+    ) => store.PutAsync(key, Bytes.Json(value), cancellationToken);
+
+    /// <summary>Deletes a key or a range of keys.</summary>
+    public static Task<DeleteResult> DeleteAsync(
+        this IPaxosStoreClient store,
+        KeyRange range,
+        CancellationToken cancellationToken = default
+    ) => store.DeleteAsync(new DeleteOperation(range), cancellationToken);
+
+    /// <summary>
+    /// Sets a key if its <see cref="Entry.ModRevision"/> is the expected one. Revision 0 expects that the key does not
+    /// exist.
+    /// </summary>
+    public static async Task<CompareAndSetResult> CompareAndSetAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        long expectedRevision,
+        Bytes value,
+        CancellationToken cancellationToken = default
+    )
+    {
+        // The reply to a success omits the value, so that the store can remember the reply for a retry.
+        var transaction = Transaction
+            .If(Condition.ModRevision(key, expectedRevision))
+            .Then(Operation.Put(key, value), new RangeOperation(key) { KeysOnly = true })
+            .Else(Operation.Get(key));
+        var result = await store.CommitAsync(transaction, cancellationToken).ConfigureAwait(false);
+        var current = ((RangeResult)result.Results[^1]).Entries.SingleOrDefault();
+        if (result.Succeeded)
+        {
+            current = current! with { Value = value };
+        }
+
+        return new CompareAndSetResult(result.Revision, result.Succeeded, current);
+    }
+
+    /// <summary>
+    /// Lists a range of any size in key order. All pages are read at one revision: the given one, or else the current
+    /// one.
+    /// </summary>
+    public static async IAsyncEnumerable<Entry> ListAsync(
+        this IPaxosStoreClient store,
+        KeyRange range,
+        long revision = 0,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
+    {
+        while (true)
+        {
+            var request = new RangeOperation(range) { Limit = PageSize, Revision = revision };
+            var page = await store.RangeAsync(request, cancellationToken).ConfigureAwait(false);
+            foreach (var entry in page.Entries)
+            {
+                yield return entry;
+            }
+
+            if (!page.HasMore)
+            {
+                yield break;
+            }
+
+            byte[] nextKey = [.. page.Entries[^1].Key.Memory.Span, 0];
+            range = range with { Start = nextKey };
+            revision = revision > 0 ? revision : page.Revision;
+        }
+    }
+
+    /// <summary>
+    /// Reports each change of a key or range once and in order, from the given revision or else from the start of the
+    /// enumeration.
+    /// </summary>
+    /// <exception cref="PaxosStoreException">
+    /// <see cref="StoreError.Compacted"/> if compaction removed changes before the watch reported them.
+    /// </exception>
+    public static async IAsyncEnumerable<WatchEvent> WatchAsync(
+        this IPaxosStoreClient store,
+        KeyRange range,
+        long fromRevision = 0,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
+    {
+        var request = new WatchRequest(range) { FromRevision = fromRevision };
+        await foreach (var batch in store.WatchAsync(request, cancellationToken).ConfigureAwait(false))
+        {
+            foreach (var change in batch.Events)
+            {
+                yield return change;
+            }
+        }
+    }
+}

@@ -1,0 +1,175 @@
+using Grpc.Core;
+using PaxosStore.Client.Administration;
+using PaxosStore.Client.Transport;
+using Wire = Etcdserverpb;
+
+namespace PaxosStore.Client;
+
+/// <summary>
+/// A client for PaxosStore or etcd over gRPC. It connects on first use and is thread-safe: create one and share it.
+/// </summary>
+public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
+{
+    /// <summary>The name of the <c>ActivitySource</c> that traces requests.</summary>
+    public const string ActivitySourceName = "PaxosStore.Client";
+
+    private readonly Connection _connection;
+
+    /// <summary>Creates a client for the members at these URLs.</summary>
+    public PaxosStoreClient(params string[] endpoints)
+        : this(new PaxosStoreClientOptions { Endpoints = endpoints }) { }
+
+    /// <summary>Creates a client.</summary>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
+    public PaxosStoreClient(PaxosStoreClientOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        _connection = new Connection(options);
+        Members = new MemberClient(_connection);
+        Maintenance = new MaintenanceClient(_connection);
+        Auth = new AuthClient(_connection);
+    }
+
+    /// <summary>Lists and changes the cluster's members.</summary>
+    public MemberClient Members { get; }
+
+    /// <summary>Status, alarms, compaction and backups.</summary>
+    public MaintenanceClient Maintenance { get; }
+
+    /// <summary>Manages users and roles.</summary>
+    public AuthClient Auth { get; }
+
+    /// <inheritdoc/>
+    public async Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Read,
+                ToWire.Range(operation),
+                static (member, request, options) => member.Kv.RangeAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return FromWire.Range(reply, reply.Header.Revision);
+    }
+
+    /// <inheritdoc/>
+    public async Task<PutResult> PutAsync(PutOperation operation, CancellationToken cancellationToken = default)
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.NumberedWrite,
+                ToWire.Put(operation),
+                static (member, request, options) => member.Kv.PutAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return FromWire.Put(reply, reply.Header.Revision);
+    }
+
+    /// <inheritdoc/>
+    public async Task<DeleteResult> DeleteAsync(
+        DeleteOperation operation,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var reply = await _connection
+            .CallAsync(
+                CallKind.NumberedWrite,
+                ToWire.Delete(operation),
+                static (member, request, options) => member.Kv.DeleteRangeAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return FromWire.Delete(reply, reply.Header.Revision);
+    }
+
+    /// <inheritdoc/>
+    public async Task<TransactionResult> CommitAsync(
+        Transaction transaction,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var kind = transaction.IsReadOnly ? CallKind.Read : CallKind.NumberedWrite;
+        var reply = await _connection
+            .CallAsync(
+                kind,
+                ToWire.Transaction(transaction),
+                static (member, request, options) => member.Kv.TxnAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return FromWire.Transaction(reply);
+    }
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<WatchBatch> WatchAsync(WatchRequest request, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(request.FromRevision);
+        return ResumingWatch.RunAsync(_connection, request, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public async Task<LeaseGrant> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
+
+        // A repeated grant can leave a spare lease behind. It has no keys and expires.
+        var request = new Wire.LeaseGrantRequest { TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
+        var reply = await _connection
+            .CallAsync(
+                CallKind.Idempotent,
+                request,
+                static (member, request, options) => member.Lease.LeaseGrantAsync(request, options),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return new LeaseGrant(reply.ID, TimeSpan.FromSeconds(reply.TTL));
+    }
+
+    /// <inheritdoc/>
+    public Task<bool> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
+    {
+        return _connection.RunAsync("LeaseKeepAlive", CallKind.Idempotent, RenewAsync, cancellationToken);
+
+        async Task<bool> RenewAsync(Endpoint member, CallOptions options)
+        {
+            using var call = member.Lease.LeaseKeepAlive(options);
+            var reply = await call.ExchangeAsync(
+                    new Wire.LeaseKeepAliveRequest { ID = leaseId },
+                    options.CancellationToken
+                )
+                .ConfigureAwait(false);
+
+            // Servers count a stream that is reset as a failed call.
+            await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+            await call.ResponseStream.MoveNext(options.CancellationToken).ConfigureAwait(false);
+            return reply.TTL > 0;
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            await _connection
+                .CallAsync(
+                    CallKind.Idempotent,
+                    new Wire.LeaseRevokeRequest { ID = leaseId },
+                    static (member, request, options) => member.Lease.LeaseRevokeAsync(request, options),
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
+        }
+        catch (PaxosStoreException e) when (e.Error == StoreError.LeaseNotFound)
+        {
+            // The lease has ended, which is what the caller asked for.
+        }
+    }
+
+    /// <summary>
+    /// Closes the connections. Open requests and watches end with an <see cref="ObjectDisposedException"/>.
+    /// </summary>
+    public void Dispose() => _connection.Dispose();
+}

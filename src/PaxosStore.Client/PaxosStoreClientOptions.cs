@@ -1,0 +1,40 @@
+namespace PaxosStore.Client;
+
+/// <summary>Options for a <see cref="PaxosStoreClient"/>. They can be bound from configuration.</summary>
+public sealed class PaxosStoreClientOptions
+{
+    /// <summary>
+    /// The client URLs of one cluster's members, such as <c>http://localhost:2379</c>. The client starts with the first
+    /// and moves on when a member fails.
+    /// </summary>
+    public IList<string> Endpoints { get; set; } = [];
+
+    /// <summary>The user to sign in as; null for none.</summary>
+    public string? User { get; set; }
+
+    /// <summary>The user's password.</summary>
+    public string? Password { get; set; }
+
+    /// <summary>A PEM file with the certificate authorities to trust; null for those of the system.</summary>
+    public string? CaFile { get; set; }
+
+    /// <summary>A PEM file with the client's certificate, followed by any intermediate certificates.</summary>
+    public string? CertificateFile { get; set; }
+
+    /// <summary>
+    /// A PEM file with the certificate's private key; null if <see cref="CertificateFile"/> contains it.
+    /// </summary>
+    public string? KeyFile { get; set; }
+
+    /// <summary>The time limit for a request with all its retries. The default is 15 seconds.</summary>
+    public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>
+    /// How long the client waits for a silent member before it tries the next, if the request is safe to repeat. The
+    /// time doubles after each timeout. The default is 2 seconds.
+    /// </summary>
+    public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Adjusts the HTTP handler, for example to use a proxy or certificates from another source.</summary>
+    public Action<SocketsHttpHandler>? ConfigureHandler { get; set; }
+}

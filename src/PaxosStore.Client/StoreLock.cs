@@ -1,0 +1,175 @@
+namespace PaxosStore.Client;
+
+/// <summary>A held lock, or the leadership of an election. Disposing it lets the next waiter in.</summary>
+/// <remarks>
+/// Each contender puts the key <c>name/lease ID in hex</c>, and the oldest key wins, as in <c>etcdctl lock</c> and
+/// <c>etcdctl elect</c>.
+/// </remarks>
+public sealed class StoreLock : IAsyncDisposable
+{
+    private readonly IPaxosStoreClient _store;
+    private readonly string _name;
+    private Task _monitoring = Task.CompletedTask;
+
+    private StoreLock(IPaxosStoreClient store, string name, StoreLease lease)
+    {
+        _store = store;
+        _name = name;
+        Lease = lease;
+        Key = $"{name}/{lease.Id:x}";
+    }
+
+    /// <summary>The holder's key.</summary>
+    public string Key { get; }
+
+    /// <summary>The lease of the key. Other keys that are attached to it end with the lock.</summary>
+    public StoreLease Lease { get; }
+
+    /// <summary>
+    /// A number that is greater for each later holder. A resource that rejects tokens below the greatest one it has
+    /// seen is safe from a holder that was paused.
+    /// </summary>
+    public long FencingToken { get; private set; }
+
+    /// <summary>Canceled before the lease can expire, when somebody has deleted the key, and on disposal.</summary>
+    public CancellationToken Lost => Lease.Lost;
+
+    /// <inheritdoc cref="StoreLease.IsHeld"/>
+    public bool IsHeld => Lease.IsHeld;
+
+    /// <summary>A condition that lets a transaction succeed only while this holder has the lock.</summary>
+    public Condition StillHeld => Condition.CreateRevision(Key, FencingToken);
+
+    /// <summary>Changes the value that observers of the election see.</summary>
+    /// <exception cref="PaxosStoreException"><see cref="StoreError.LeaseNotFound"/> if the lock is lost.</exception>
+    public async Task ProclaimAsync(Bytes value, CancellationToken cancellationToken = default)
+    {
+        var transaction = Transaction.If(StillHeld).Then(Operation.Put(Key, value, Lease.Id));
+        var result = await _store.CommitAsync(transaction, cancellationToken).ConfigureAwait(false);
+        if (!result.Succeeded)
+        {
+            throw LostError();
+        }
+    }
+
+    /// <summary>Releases the lock. If the store is unavailable, the lock ends when its lease expires.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await Lease.DisposeAsync().ConfigureAwait(false);
+        await _monitoring.ConfigureAwait(false);
+    }
+
+    internal static KeyRange Contenders(string name)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        return KeyRange.Prefix(name + "/");
+    }
+
+    /// <summary>Returns null if the lock is taken and <paramref name="wait"/> is false.</summary>
+    internal static async Task<StoreLock?> AcquireAsync(
+        IPaxosStoreClient store,
+        string name,
+        Bytes value,
+        bool wait,
+        LeaseOptions? options,
+        CancellationToken cancellationToken
+    )
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        var lease = await store.CreateLeaseAsync(options, cancellationToken).ConfigureAwait(false);
+        var contender = new StoreLock(store, name, lease);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost);
+        var isAcquired = false;
+        try
+        {
+            await contender.EnqueueAsync(value, stop.Token).ConfigureAwait(false);
+            isAcquired = await contender.ReachFrontAsync(wait, stop.Token).ConfigureAwait(false);
+            return isAcquired ? contender : null;
+        }
+        catch (OperationCanceledException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw contender.LostError();
+        }
+        finally
+        {
+            if (!isAcquired)
+            {
+                await contender.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task EnqueueAsync(Bytes value, CancellationToken cancellationToken)
+    {
+        var create = Transaction
+            .If(Condition.Missing(Key))
+            .Then(Operation.Put(Key, value, Lease.Id))
+            .Else(Operation.Get(Key));
+        var result = await CommitAsync(create, cancellationToken).ConfigureAwait(false);
+        FencingToken = result.Results[0] is RangeResult existing ? existing.Entries[0].CreateRevision : result.Revision;
+        _monitoring = Lease.HoldWhileAsync(() => WaitForDeletionAsync(result.Revision));
+    }
+
+    // Each waiter watches only its predecessor, so a release wakes one waiter.
+    private async Task<bool> ReachFrontAsync(bool wait, CancellationToken cancellationToken)
+    {
+        var findPredecessor = new RangeOperation(Contenders(_name))
+        {
+            MaxCreateRevision = FencingToken - 1,
+            SortBy = SortBy.CreateRevision,
+            Descending = true,
+            Limit = 1,
+            KeysOnly = true,
+        };
+        var check = Transaction.If(StillHeld).Then(findPredecessor);
+        while (true)
+        {
+            var result = await CommitAsync(check, cancellationToken).ConfigureAwait(false);
+            if (!result.Succeeded || !IsHeld)
+            {
+                throw LostError();
+            }
+
+            if (result.Results[0] is not RangeResult { Entries: [var predecessor] })
+            {
+                return true;
+            }
+
+            if (!wait)
+            {
+                return false;
+            }
+
+            await _store.WaitForChangeAsync(predecessor.Key, result.Revision, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task WaitForDeletionAsync(long revision)
+    {
+        // etcd may answer a transaction of conditions alone from a stale member. The read makes it linearizable.
+        var check = Transaction.If(StillHeld).Then(new RangeOperation(Key) { CountOnly = true });
+        while (true)
+        {
+            await _store.WaitForChangeAsync(Key, revision, Lost).ConfigureAwait(false);
+            var result = await CommitAsync(check, Lost).ConfigureAwait(false);
+            if (!result.Succeeded)
+            {
+                return;
+            }
+
+            revision = result.Revision;
+        }
+    }
+
+    private Task<TransactionResult> CommitAsync(Transaction idempotent, CancellationToken cancellationToken) =>
+        Outages.RetryAsync(() => _store.CommitAsync(idempotent, cancellationToken), cancellationToken);
+
+    private PaxosStoreException LostError() =>
+        new(
+            StoreError.LeaseNotFound,
+            Outcome.DidNotHappen,
+            $"The key '{Key}' was deleted or its lease was lost. Acquire the lock again.",
+            Lease.Failure
+        );
+}

@@ -1,0 +1,100 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Grpc.Core;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>The endpoints of a cluster, and the one that requests currently go to.</summary>
+internal sealed class Connection : IDisposable
+{
+    private static readonly ActivitySource Tracing = new(PaxosStoreClient.ActivitySourceName);
+    private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
+
+    private readonly HttpClient _http;
+    private readonly Endpoint[] _endpoints;
+    private Endpoint _current;
+    private volatile bool _isDisposed;
+
+    internal Connection(PaxosStoreClientOptions options)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.RequestTimeout, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.RequestTimeout, MaxTimeout);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.AttemptTimeout, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.AttemptTimeout, MaxTimeout);
+        RequestTimeout = options.RequestTimeout;
+        AttemptTimeout = options.AttemptTimeout;
+        Identity = new Identity(options.User, options.Password);
+        var addresses = HttpSetup.ParseEndpoints(options);
+        _http = HttpSetup.CreateClient(options);
+        _endpoints = [.. addresses.Select(address => new Endpoint(address, _http))];
+        _current = _endpoints[0];
+    }
+
+    internal TimeSpan RequestTimeout { get; }
+
+    internal TimeSpan AttemptTimeout { get; }
+
+    internal Identity Identity { get; }
+
+    internal Endpoint Current => Volatile.Read(ref _current);
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        foreach (var endpoint in _endpoints)
+        {
+            endpoint.Dispose();
+        }
+
+        _http.Dispose();
+    }
+
+    internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_isDisposed, typeof(PaxosStoreClient));
+
+    /// <summary>Moves to the next endpoint, unless another request has already left the failed one.</summary>
+    internal void FailOver(Endpoint failed)
+    {
+        var next = _endpoints[(Array.IndexOf(_endpoints, failed) + 1) % _endpoints.Length];
+        Interlocked.CompareExchange(ref _current, next, failed);
+    }
+
+    /// <summary>Runs a unary call with retries.</summary>
+    internal Task<TReply> CallAsync<TRequest, TReply>(
+        CallKind kind,
+        TRequest request,
+        Func<Endpoint, TRequest, CallOptions, AsyncUnaryCall<TReply>> send,
+        CancellationToken cancellationToken
+    )
+        where TRequest : IMessage
+    {
+        var name = request.Descriptor.Name[..^"Request".Length];
+        return RunAsync(
+            name,
+            kind,
+            (member, options) => send(member, request, options).ResponseAsync,
+            cancellationToken
+        );
+    }
+
+    /// <summary>Runs any call with retries, in one span.</summary>
+    internal async Task<T> RunAsync<T>(
+        string name,
+        CallKind kind,
+        Func<Endpoint, CallOptions, Task<T>> send,
+        CancellationToken cancellationToken
+    )
+    {
+        using var activity = Tracing.StartActivity(name, ActivityKind.Client);
+        activity?.SetTag("db.system.name", "paxosstore").SetTag("db.operation.name", name);
+        using var call = new RetryingCall<T>(this, name, kind, send);
+        try
+        {
+            return await call.RunAsync(activity, cancellationToken).ConfigureAwait(false);
+        }
+        catch (PaxosStoreException e)
+        {
+            activity?.SetStatus(ActivityStatusCode.Error, e.Message).SetTag("error.type", e.Error.ToString());
+            throw;
+        }
+    }
+}

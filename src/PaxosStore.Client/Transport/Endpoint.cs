@@ -1,0 +1,32 @@
+using Etcdserverpb;
+using Grpc.Net.Client;
+using Paxosstorepb;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>The gRPC services of one member.</summary>
+internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
+{
+    private readonly GrpcChannel _channel = GrpcChannel.ForAddress(
+        address,
+        new GrpcChannelOptions { HttpClient = http, MaxReceiveMessageSize = null }
+    );
+
+    internal Uri Address => address;
+
+    internal KV.KVClient Kv => new(_channel);
+
+    internal Watch.WatchClient Watch => new(_channel);
+
+    internal Lease.LeaseClient Lease => new(_channel);
+
+    internal Cluster.ClusterClient Cluster => new(_channel);
+
+    internal Maintenance.MaintenanceClient Maintenance => new(_channel);
+
+    internal Auth.AuthClient Auth => new(_channel);
+
+    internal Retry.RetryClient Retry => new(_channel);
+
+    public void Dispose() => _channel.Dispose();
+}

@@ -1,0 +1,104 @@
+using Grpc.Core;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>The meaning of one failed attempt. etcd's errors are told apart by their text.</summary>
+internal sealed class Failure(RpcException cause, Uri address)
+{
+    private string Text => cause.Status.Detail.Replace("etcdserver: ", "", StringComparison.Ordinal);
+
+    /// <summary>Whether signing in again can help.</summary>
+    internal bool NeedsNewToken =>
+        Text is "invalid auth token" or "revision of auth store is old" or "user name is empty";
+
+    /// <summary>Whether the store no longer knows the client's ID or the result of the request.</summary>
+    internal bool IsForgotten => Text == "request is no longer remembered";
+
+    /// <summary>
+    /// Whether only applying the request can produce the error, so that it is the request's one result.
+    /// </summary>
+    internal bool IsResult => Error is StoreError.LeaseNotFound or StoreError.Compacted or StoreError.FutureRevision;
+
+    internal StoreError Error =>
+        Text switch
+        {
+            "requested lease not found" => StoreError.LeaseNotFound,
+            "mvcc: required revision has been compacted" => StoreError.Compacted,
+            "mvcc: required revision is a future revision" => StoreError.FutureRevision,
+            "mvcc: database space exceeded" => StoreError.NoSpace,
+            "permission denied" => StoreError.PermissionDenied,
+            "unhealthy cluster" or "re-configuration failed due to not enough started members" =>
+                StoreError.FailedPrecondition,
+            "context deadline exceeded" or "raft proposal dropped" => StoreError.Unavailable,
+            _ when NeedsNewToken || Text.Contains("authentication failed", StringComparison.Ordinal) =>
+                StoreError.Unauthenticated,
+            _ when WasTurnedAway || cause.Status.DebugException is not null => StoreError.Unavailable,
+            _ => FromStatusCode(cause.StatusCode),
+        };
+
+    private bool WasTurnedAway =>
+        IsForgotten || Text is "no leader" or "not leader" or "too many requests" or "rpc not supported for learner";
+
+    private bool WasNotSent =>
+        cause.Status.DebugException switch
+        {
+            HttpRequestException http => http.HttpRequestError
+                is HttpRequestError.ConnectionError
+                    or HttpRequestError.NameResolutionError
+                    or HttpRequestError.SecureConnectionError,
+
+            // The handler's ConnectTimeout has elapsed.
+            OperationCanceledException { InnerException: TimeoutException } => true,
+            _ => false,
+        };
+
+    private string Advice =>
+        Error switch
+        {
+            StoreError.Unavailable => " Check the endpoints, their TLS settings, and that a majority of members runs.",
+            StoreError.Unauthenticated => " Check the options User and Password.",
+            StoreError.PermissionDenied => " Grant the user a role that allows the request.",
+            StoreError.NoSpace => " Delete keys and compact, or raise the quota.",
+            StoreError.Compacted => " Read again at the current revision.",
+            StoreError.LeaseNotFound => " Create a new lease.",
+            _ => "",
+        };
+
+    /// <summary>Whether the attempt may have changed the store.</summary>
+    internal bool IsAmbiguous(bool isPaxosStore) =>
+        Error switch
+        {
+            StoreError.Unavailable => !WasTurnedAway && !WasNotSent,
+            StoreError.ServerError => true,
+
+            // etcd can apply the write that exceeds its quota and still report the error.
+            StoreError.NoSpace => !isPaxosStore,
+            _ => false,
+        };
+
+    internal PaxosStoreException ToException(string operation, Outcome outcome)
+    {
+        var timedOut = cause.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded;
+        var detail = cause.Status.DebugException?.GetBaseException().Message ?? Text;
+        var reason = timedOut ? "no reply in time" : detail.TrimEnd('.');
+        return new PaxosStoreException(
+            Error,
+            outcome,
+            $"{operation} failed at {address.Authority}: {reason}.{Advice}",
+            cause
+        );
+    }
+
+    private static StoreError FromStatusCode(StatusCode code) =>
+        code switch
+        {
+            StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => StoreError.Unavailable,
+            StatusCode.InvalidArgument or StatusCode.OutOfRange or StatusCode.ResourceExhausted =>
+                StoreError.InvalidRequest,
+            StatusCode.Unauthenticated => StoreError.Unauthenticated,
+            StatusCode.PermissionDenied => StoreError.PermissionDenied,
+            StatusCode.FailedPrecondition or StatusCode.NotFound or StatusCode.Unimplemented =>
+                StoreError.FailedPrecondition,
+            _ => StoreError.ServerError,
+        };
+}

@@ -1,0 +1,48 @@
+using Etcdserverpb;
+using Mvccpb;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>Translates etcd's messages to results.</summary>
+internal static class FromWire
+{
+    internal static RangeResult Range(RangeResponse reply, long revision) =>
+        new(revision, [.. reply.Kvs.Select(Entry)], reply.Count, reply.More);
+
+    internal static PutResult Put(PutResponse reply, long revision) => new(revision, OptionalEntry(reply.PrevKv));
+
+    internal static DeleteResult Delete(DeleteRangeResponse reply, long revision) =>
+        new(revision, reply.Deleted, [.. reply.PrevKvs.Select(Entry)]);
+
+    internal static TransactionResult Transaction(TxnResponse reply)
+    {
+        var revision = reply.Header.Revision;
+        return new TransactionResult(
+            revision,
+            reply.Succeeded,
+            [.. reply.Responses.Select(step => Step(step, revision))]
+        );
+    }
+
+    internal static WatchEvent Event(Event change) =>
+        new((WatchEventKind)change.Type, Entry(change.Kv), OptionalEntry(change.PrevKv));
+
+    private static OperationResult Step(ResponseOp step, long revision) =>
+        step.ResponseCase switch
+        {
+            ResponseOp.ResponseOneofCase.ResponseRange => Range(step.ResponseRange, revision),
+            ResponseOp.ResponseOneofCase.ResponsePut => Put(step.ResponsePut, revision),
+            _ => Delete(step.ResponseDeleteRange, revision),
+        };
+
+    private static Entry? OptionalEntry(KeyValue? pair) => pair is null ? null : Entry(pair);
+
+    private static Entry Entry(KeyValue pair) =>
+        new(pair.Key.Memory, pair.Value.Memory)
+        {
+            CreateRevision = pair.CreateRevision,
+            ModRevision = pair.ModRevision,
+            Version = pair.Version,
+            LeaseId = pair.Lease,
+        };
+}

@@ -1,0 +1,100 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>Turns the client's options into addresses and an HTTP client.</summary>
+internal static class HttpSetup
+{
+    internal static Uri[] ParseEndpoints(PaxosStoreClientOptions options)
+    {
+        if (options.Endpoints.Count == 0)
+        {
+            throw new ArgumentException("Set Endpoints to at least one URL, such as http://localhost:2379.");
+        }
+
+        var needsTls = options.CaFile is not null || options.CertificateFile is not null;
+        return [.. options.Endpoints.Select(endpoint => Parse(endpoint, needsTls))];
+    }
+
+    internal static HttpClient CreateClient(PaxosStoreClientOptions options)
+    {
+        if (options.KeyFile is not null && options.CertificateFile is null)
+        {
+            throw new ArgumentException("KeyFile is set without a certificate. Set CertificateFile too.");
+        }
+
+        var handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            AllowAutoRedirect = false,
+            EnableMultipleHttp2Connections = true,
+            ConnectTimeout = TimeSpan.FromSeconds(5),
+
+            // Pings detect a silent member under a watch. etcd drops clients that ping often or while idle.
+            KeepAlivePingDelay = TimeSpan.FromSeconds(10),
+            KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+        };
+        if (options.CaFile is not null)
+        {
+            handler.SslOptions.CertificateChainPolicy = LoadAuthorities(options.CaFile);
+        }
+
+        if (options.CertificateFile is not null)
+        {
+            handler.SslOptions.ClientCertificateContext = LoadCertificate(options.CertificateFile, options.KeyFile);
+        }
+
+        options.ConfigureHandler?.Invoke(handler);
+        return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+    }
+
+    private static Uri Parse(string endpoint, bool needsTls)
+    {
+        var scheme = needsTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        var url = endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}";
+        if (
+            !Uri.TryCreate(url, UriKind.Absolute, out var address)
+            || address is not { Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "" }
+        )
+        {
+            throw new ArgumentException($"The endpoint '{endpoint}' is invalid. Use the form {scheme}://host:2379.");
+        }
+
+        if (needsTls && address.Scheme != scheme)
+        {
+            throw new ArgumentException($"The endpoint '{endpoint}' would ignore the certificates. Use https://.");
+        }
+
+        return address;
+    }
+
+    private static X509ChainPolicy LoadAuthorities(string file)
+    {
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
+        policy.CustomTrustStore.ImportFromPemFile(file);
+        return policy.CustomTrustStore.Count > 0
+            ? policy
+            : throw new ArgumentException($"'{file}' contains no certificate. Set CaFile to a PEM file.");
+    }
+
+    private static SslStreamCertificateContext LoadCertificate(string file, string? keyFile)
+    {
+        var chain = new X509Certificate2Collection();
+        chain.ImportFromPemFile(file);
+
+        // The TLS stack of Windows can't use a key that was loaded from PEM.
+        using var pem = X509Certificate2.CreateFromPemFile(file, keyFile);
+#if NET9_0_OR_GREATER
+        var certificate = X509CertificateLoader.LoadPkcs12(pem.Export(X509ContentType.Pkcs12), password: null);
+#else
+        var certificate = new X509Certificate2(pem.Export(X509ContentType.Pkcs12));
+#endif
+        return SslStreamCertificateContext.Create(certificate, chain, offline: true);
+    }
+}

@@ -1,0 +1,76 @@
+using Etcdserverpb;
+using Grpc.Core;
+using Paxosstorepb;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>The token and the client ID by which all members know this client.</summary>
+internal sealed class Identity
+{
+    private readonly AuthenticateRequest? _login;
+    private readonly SharedValue<string> _token = new();
+    private readonly SharedValue<Registration> _registration = new();
+    private volatile bool _isEtcd;
+
+    internal Identity(string? user, string? password)
+    {
+        if (string.IsNullOrEmpty(user) != string.IsNullOrEmpty(password))
+        {
+            throw new ArgumentException("Set both User and Password, or neither.");
+        }
+
+        _login = string.IsNullOrEmpty(user) ? null : new AuthenticateRequest { Name = user, Password = password };
+    }
+
+    internal bool HasPassword => _login is not null;
+
+    /// <summary>Returns null without a user, and an empty token while authentication is disabled.</summary>
+    internal ValueTask<string?> GetTokenAsync(Endpoint member, CallOptions options) =>
+        HasPassword ? _token.GetAsync(() => SignInAsync(member, options), options.CancellationToken) : default;
+
+    /// <summary>Returns null if the store does not recognize repeated writes.</summary>
+    internal ValueTask<Registration?> GetRegistrationAsync(Endpoint member, CallOptions options) =>
+        _isEtcd ? default : _registration.GetAsync(() => RegisterAsync(member, options), options.CancellationToken);
+
+    internal void Invalidate(string? token) => _token.Invalidate(token);
+
+    internal void Invalidate(Registration? registration) => _registration.Invalidate(registration);
+
+    private async Task<string?> SignInAsync(Endpoint member, CallOptions options)
+    {
+        try
+        {
+            var reply = await member.Auth.AuthenticateAsync(_login, options).ConfigureAwait(false);
+            return reply.Token;
+        }
+        catch (RpcException e) when (e.Status.Detail == "etcdserver: authentication is not enabled")
+        {
+            return "";
+        }
+    }
+
+    private async Task<Registration?> RegisterAsync(Endpoint member, CallOptions options)
+    {
+        // Another request found out while this one waited for its turn.
+        if (_isEtcd)
+        {
+            return null;
+        }
+
+        try
+        {
+            var reply = await member.Retry.RegisterAsync(new RegisterRequest(), options).ConfigureAwait(false);
+            return new Registration(reply.ClientId);
+        }
+        catch (RpcException e) when (e.StatusCode == StatusCode.Unimplemented)
+        {
+            _isEtcd = true;
+            return null;
+        }
+        catch (RpcException e) when (e.Status.Detail == "etcdserver: not capable")
+        {
+            // The cluster has not reached the feature level yet.
+            return null;
+        }
+    }
+}

@@ -1,0 +1,104 @@
+using System.Runtime.CompilerServices;
+using Grpc.Core;
+using Wire = Etcdserverpb;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>
+/// A watch that reopens its stream after the last revision it reported. Each watch has its own stream, so HTTP/2 flow
+/// control bounds what a slow consumer buffers.
+/// </summary>
+internal sealed class ResumingWatch(Connection connection, WatchRequest request) : IDisposable
+{
+    private static readonly TimeSpan ReopenDelay = TimeSpan.FromMilliseconds(50);
+
+    private AsyncDuplexStreamingCall<Wire.WatchRequest, Wire.WatchResponse>? _call;
+    private long _nextRevision = request.FromRevision;
+
+    public void Dispose() => _call?.Dispose();
+
+    internal static async IAsyncEnumerable<WatchBatch> RunAsync(
+        Connection connection,
+        WatchRequest request,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        using var watch = new ResumingWatch(connection, request);
+        yield return await watch.OpenAsync(cancellationToken).ConfigureAwait(false);
+        while (true)
+        {
+            while (await watch.TryReadAsync(cancellationToken).ConfigureAwait(false) is { } batch)
+            {
+                yield return batch;
+            }
+
+            await Task.Delay(ReopenDelay, cancellationToken).ConfigureAwait(false);
+            await Outages.RetryAsync(() => watch.OpenAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private static void ThrowIfCanceled(Wire.WatchResponse reply)
+    {
+        if (reply.CompactRevision > 0)
+        {
+            var message =
+                $"Compaction to revision {reply.CompactRevision} overtook the watch. "
+                + "Read the keys again and watch from that read's revision.";
+            throw new PaxosStoreException(StoreError.Compacted, Outcome.DidNotHappen, message)
+            {
+                CompactRevision = reply.CompactRevision,
+            };
+        }
+
+        if (reply.Canceled)
+        {
+            // The reason can have the form "rpc error: code = ... desc = ...".
+            var parts = reply.CancelReason.Split(" desc = ");
+            var isOutage = parts[0].EndsWith("Unavailable", StringComparison.Ordinal);
+            throw new RpcException(
+                new Status(isOutage ? StatusCode.Unavailable : StatusCode.InvalidArgument, parts[^1])
+            );
+        }
+    }
+
+    private Task<WatchBatch> OpenAsync(CancellationToken cancellationToken) =>
+        connection.RunAsync("Watch", CallKind.Read, CreateAsync, cancellationToken);
+
+    private async Task<WatchBatch> CreateAsync(Endpoint member, CallOptions options)
+    {
+        _call?.Dispose();
+        options.Headers!.RequireLeader();
+
+        // The attempt's time limit covers only the first reply.
+        _call = member.Watch.Watch(new CallOptions(options.Headers));
+        var create = ToWire.Watch(request with { FromRevision = _nextRevision });
+        var reply = await _call.ExchangeAsync(create, options.CancellationToken).ConfigureAwait(false);
+        ThrowIfCanceled(reply);
+        if (_nextRevision == 0)
+        {
+            _nextRevision = reply.Header.Revision + 1;
+        }
+
+        return new WatchBatch(_nextRevision - 1, []);
+    }
+
+    /// <summary>Returns null if the stream broke. If the cause is permanent, reopening reports it.</summary>
+    private async Task<WatchBatch?> TryReadAsync(CancellationToken cancellationToken)
+    {
+        Wire.WatchResponse reply;
+        try
+        {
+            reply = await _call!.ResponseStream.ReadAsync(cancellationToken).ConfigureAwait(false);
+            ThrowIfCanceled(reply);
+        }
+        catch (RpcException)
+        {
+            return null;
+        }
+
+        // While a watch catches up, the header's revision is ahead of the events.
+        var revision = reply.Events.Count > 0 ? reply.Events[^1].Kv.ModRevision : reply.Header.Revision;
+        _nextRevision = Math.Max(_nextRevision, revision + 1);
+        return new WatchBatch(_nextRevision - 1, [.. reply.Events.Select(FromWire.Event)]);
+    }
+}

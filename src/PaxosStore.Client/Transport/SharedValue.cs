@@ -1,0 +1,34 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace PaxosStore.Client.Transport;
+
+/// <summary>A value that all requests share. One request fetches it while the others wait.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
+internal sealed class SharedValue<T>
+    where T : class
+{
+    private readonly SemaphoreSlim _fetching = new(1);
+    private T? _value;
+
+    /// <summary>Returns the value. If the fetch returns null, the next request fetches again.</summary>
+    internal async ValueTask<T?> GetAsync(Func<Task<T?>> fetch, CancellationToken cancellationToken)
+    {
+        if (Volatile.Read(ref _value) is { } known)
+        {
+            return known;
+        }
+
+        await _fetching.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            return _value ??= await fetch().ConfigureAwait(false);
+        }
+        finally
+        {
+            _fetching.Release();
+        }
+    }
+
+    /// <summary>Drops the value, unless another request has already replaced it.</summary>
+    internal void Invalidate(T? stale) => Interlocked.CompareExchange(ref _value, null, stale);
+}
