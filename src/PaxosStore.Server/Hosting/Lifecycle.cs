@@ -125,7 +125,6 @@ internal static class Lifecycle
             logger.CannotStart(reason);
             return Failure;
         }
-# Top-level handler: log any exception, then exit.
 #pragma warning disable CA1031 // The outermost frame: log any exception, then end the process.
         catch (Exception e)
 #pragma warning restore CA1031
@@ -267,7 +266,6 @@ internal static class Lifecycle
         {
             logger.StoppedHard(watch.ElapsedMilliseconds);
         }
-# Top-level handler: log any exception, then exit.
 #pragma warning disable CA1031 // The outermost frame: log any exception, then end the process.
         catch (Exception e)
 #pragma warning restore CA1031
