@@ -1,3 +1,8 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
 namespace PaxosStore.Kv;
 
 /// <summary>
@@ -23,7 +28,7 @@ public sealed class KvStateMachine
 
     /// <summary>Creates an empty state: revision 1, nothing compacted, slot 0.</summary>
     public KvStateMachine()
-        : this(new KvState()) { }
+        : this(new KvState(LeaseEndings.End)) { }
 
     internal KvStateMachine(KvState state)
     {

@@ -1,4 +1,4 @@
-using System.Collections.Immutable;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Kv;
 
@@ -54,20 +54,3 @@ public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber,
 /// <param name="AcknowledgedBelow">The client will not ask again for requests below this number.</param>
 /// <param name="Command">The command.</param>
 public sealed record CommandEnvelope(ulong ClientId, long RequestNumber, long AcknowledgedBelow, KvCommand Command);
-
-/// <summary>What a member publishes about itself.</summary>
-/// <param name="Name">Its human-readable name.</param>
-/// <param name="ClientUrls">The URLs for its clients.</param>
-/// <param name="Incarnation">The first incarnation other than 0 that it published; 0 when there is none.</param>
-public sealed record MemberAttributes(string Name, ImmutableArray<string> ClientUrls, ulong Incarnation = 0)
-{
-    /// <summary>Compares by content.</summary>
-    public bool Equals(MemberAttributes? other) =>
-        other is not null
-        && Name == other.Name
-        && Incarnation == other.Incarnation
-        && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
-
-    /// <summary>Computed from the content, the same in every process.</summary>
-    public override int GetHashCode() => (Name.Length * 31) + (ClientUrls.IsDefault ? 0 : ClientUrls.Length);
-}

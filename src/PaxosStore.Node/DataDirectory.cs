@@ -1,7 +1,8 @@
 using System.IO.Enumeration;
+using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
-using PaxosStore.Storage;
 
 namespace PaxosStore.Node;
 

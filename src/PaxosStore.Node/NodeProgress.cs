@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Machine;
+
 namespace PaxosStore.Node;
 
 /// <summary>The progress of the node. Its actors write it; any thread may read it.</summary>

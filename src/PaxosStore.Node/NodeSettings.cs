@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Akka.Configuration;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Options;
 using PaxosStore.Node.Tls;
 

@@ -3,6 +3,7 @@ using System.Text.Json;
 using Etcdserverpb;
 using Google.Protobuf;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;

@@ -1,5 +1,6 @@
 using Etcdserverpb;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;

@@ -1,6 +1,11 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Kv.DigestProbe;
 

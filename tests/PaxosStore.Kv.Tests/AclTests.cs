@@ -1,3 +1,9 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>Tokens and policies of Consul's API as users and roles.</summary>

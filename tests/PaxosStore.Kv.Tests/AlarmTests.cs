@@ -1,3 +1,7 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Kv.Tests;
 
 public class AlarmTests

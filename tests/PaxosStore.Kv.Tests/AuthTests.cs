@@ -1,5 +1,11 @@
 using System.Collections.Immutable;
 using CsCheck;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Kv.Tests;
 

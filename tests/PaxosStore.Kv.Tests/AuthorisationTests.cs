@@ -1,3 +1,9 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>Checks each operation for a user that may read under r/, write under w/ and do both under b/.</summary>

@@ -1,5 +1,12 @@
 using System.Collections.Immutable;
 using CsCheck;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -1,3 +1,10 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Watch;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
 namespace PaxosStore.Kv.Tests;

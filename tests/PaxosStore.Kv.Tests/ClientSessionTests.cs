@@ -1,4 +1,7 @@
 using CsCheck;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 

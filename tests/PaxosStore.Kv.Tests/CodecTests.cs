@@ -1,4 +1,8 @@
 using CsCheck;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -57,13 +61,13 @@ public class CodecTests
             MinCreateRevision = 5,
             MaxCreateRevision = 6,
         };
-        var read = (RangeOp)CommandCodec.Decode(CommandCodec.Encode(range.Write), CommandTable.ReadOp);
+        var read = (RangeOp)ByteCodec.Decode(ByteCodec.Encode(range.Write), OperationTable.ReadOp);
         Assert.Equal(range with { Range = default }, read with { Range = default });
         Assert.Equal("b", Bytes.Text(read.Range.End!.Value));
         foreach (var end in new ReadOnlyMemory<byte>?[] { null, ReadOnlyMemory<byte>.Empty })
         {
             var sent = new DeleteRangeOp(new KeyRange(Bytes.Of("a"), end)) { PreviousKvs = true };
-            var delete = (DeleteRangeOp)CommandCodec.Decode(CommandCodec.Encode(sent.Write), CommandTable.ReadOp);
+            var delete = (DeleteRangeOp)ByteCodec.Decode(ByteCodec.Encode(sent.Write), OperationTable.ReadOp);
             Assert.Equal(
                 (end is null, end?.Length, true),
                 (delete.Range.End is null, delete.Range.End?.Length, delete.PreviousKvs)
@@ -71,15 +75,15 @@ public class CodecTests
         }
 
         var put = (PutOp)
-            CommandCodec.Decode(
-                CommandCodec.Encode(new PutOp(Bytes.Of("k"), Bytes.Of("v")) { Lease = 7, IgnoreLease = true }.Write),
-                CommandTable.ReadOp
+            ByteCodec.Decode(
+                ByteCodec.Encode(new PutOp(Bytes.Of("k"), Bytes.Of("v")) { Lease = 7, IgnoreLease = true }.Write),
+                OperationTable.ReadOp
             );
         Assert.Equal(("k", "v", 7L), (Bytes.Text(put.Key), Bytes.Text(put.Value), put.Lease));
         Assert.Equal((false, false, true), (put.PreviousKv, put.IgnoreValue, put.IgnoreLease));
         var txn = (TxnOp)
-            CommandCodec.Decode(
-                CommandCodec.Encode(
+            ByteCodec.Decode(
+                ByteCodec.Encode(
                     new TxnOp(
                         [
                             new Comparison(
@@ -94,7 +98,7 @@ public class CodecTests
                         []
                     ).Write
                 ),
-                CommandTable.ReadOp
+                OperationTable.ReadOp
             );
         var condition = txn.Compare[0];
         Assert.Equal((CompareTarget.Lease, CompareResult.NotEqual), (condition.Target, condition.Result));
@@ -116,8 +120,8 @@ public class CodecTests
         Gens.AnyCommand.Sample(
             command =>
             {
-                var bytes = CommandCodec.Encode(machine.Run(command).Write);
-                Assert.Equal(bytes, CommandCodec.Encode(CommandCodec.Decode(bytes, CommandTable.ReadResult).Write));
+                var bytes = ByteCodec.Encode(machine.Run(command).Write);
+                Assert.Equal(bytes, ByteCodec.Encode(ByteCodec.Decode(bytes, CommandTable.ReadResult).Write));
             },
             iter: 2_000,
             threads: 1
@@ -130,7 +134,7 @@ public class CodecTests
         Assert.Equal(
             Bytes.Hex(events),
             Bytes.Hex(
-                CommandCodec.Decode(Convert.FromHexString(Bytes.Hex(events)), static (ref reader) =>
+                ByteCodec.Decode(Convert.FromHexString(Bytes.Hex(events)), static (ref reader) =>
                     reader.List(KvEvent.Read)
                 )
             )
@@ -183,8 +187,8 @@ public class CodecTests
             bytes
         );
         Try(
-            () => CommandCodec.Decode(bytes, CommandTable.ReadOpResult),
-            result => CommandCodec.Encode(result.Write),
+            () => ByteCodec.Decode(bytes, OperationTable.ReadOpResult),
+            result => ByteCodec.Encode(result.Write),
             bytes
         );
     }
@@ -227,18 +231,18 @@ public class CodecTests
         TxnOp Around(KvOp? op) =>
             new([], op is not null && success ? [op] : [], op is not null && !success ? [op] : []);
         KvOp op = Around(null);
-        for (var i = 1; i < CommandCodec.MaxNesting; i++)
+        for (var i = 1; i < ByteCodec.MaxNesting; i++)
         {
             op = Around(op);
         }
 
-        var deepest = CommandCodec.Encode(op.Write);
-        Assert.IsType<TxnOp>(CommandCodec.Decode(deepest, CommandTable.ReadOp));
-        Assert.Throws<ArgumentException>(() => CommandCodec.Encode(Around(op).Write));
+        var deepest = ByteCodec.Encode(op.Write);
+        Assert.IsType<TxnOp>(ByteCodec.Decode(deepest, OperationTable.ReadOp));
+        Assert.Throws<ArgumentException>(() => ByteCodec.Encode(Around(op).Write));
         byte[] deeper = success ? [deepest[0], 4, 0, 1, .. deepest[1..], 0] : [deepest[0], 4, 0, 0, 1, .. deepest[1..]];
         Assert.Contains(
             "nest",
-            Assert.Throws<FormatException>(() => CommandCodec.Decode(deeper, CommandTable.ReadOp)).Message,
+            Assert.Throws<FormatException>(() => ByteCodec.Decode(deeper, OperationTable.ReadOp)).Message,
             StringComparison.Ordinal
         );
         var bytes = new byte[100_000];
@@ -249,26 +253,26 @@ public class CodecTests
             bytes[i + 2] = 1;
         }
 
-        bytes[0] = CommandCodec.FormatVersion;
-        Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes, CommandTable.ReadOp));
+        bytes[0] = ByteCodec.FormatVersion;
+        Assert.Throws<FormatException>(() => ByteCodec.Decode(bytes, OperationTable.ReadOp));
     }
 
     [Fact]
     public void Deep_nesting_of_results_is_refused_on_both_sides()
     {
         KvOpResult result = new TxnResult(true, []);
-        for (var i = 1; i < CommandCodec.MaxNesting; i++)
+        for (var i = 1; i < ByteCodec.MaxNesting; i++)
         {
             result = new TxnResult(true, [result]);
         }
 
-        var deepest = CommandCodec.Encode(result.Write);
-        Assert.IsType<TxnResult>(CommandCodec.Decode(deepest, CommandTable.ReadOpResult));
-        Assert.Throws<ArgumentException>(() => CommandCodec.Encode(new TxnResult(true, [result]).Write));
+        var deepest = ByteCodec.Encode(result.Write);
+        Assert.IsType<TxnResult>(ByteCodec.Decode(deepest, OperationTable.ReadOpResult));
+        Assert.Throws<ArgumentException>(() => ByteCodec.Encode(new TxnResult(true, [result]).Write));
         byte[] deeper = [deepest[0], 4, 1, 1, .. deepest[1..]];
         Assert.Contains(
             "nest",
-            Assert.Throws<FormatException>(() => CommandCodec.Decode(deeper, CommandTable.ReadOpResult)).Message,
+            Assert.Throws<FormatException>(() => ByteCodec.Decode(deeper, OperationTable.ReadOpResult)).Message,
             StringComparison.Ordinal
         );
     }

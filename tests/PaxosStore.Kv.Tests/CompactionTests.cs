@@ -1,3 +1,9 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
 namespace PaxosStore.Kv.Tests;
 
 public class CompactionTests

@@ -1,5 +1,8 @@
 using System.Diagnostics;
 using PaxosStore.Kv.DigestProbe;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -101,7 +103,7 @@ public class EtcdLogTests
                 Protobuf.Bytes(writer, 4, request);
             }
         });
-        return [.. Frame(4, 0, []), .. Frame(kind, EtcdLog.Checksum(0, content), content)];
+        return [.. Frame(4, 0, []), .. Frame(kind, Crc32C.Compute(content, 0), content)];
     }
 
     private static byte[] Frame(int kind, uint checksum, byte[] content)

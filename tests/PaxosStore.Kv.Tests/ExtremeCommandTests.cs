@@ -1,4 +1,9 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using static PaxosStore.Kv.Tests.ReadBackPropertyTests;
 
 namespace PaxosStore.Kv.Tests;

@@ -1,4 +1,11 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -250,7 +257,7 @@ public class GoldenBytesTests
         foreach (var (hex, result) in Results)
         {
             Assert.Equal("01" + hex, Bytes.Hex(result));
-            var read = CommandCodec.Decode(Convert.FromHexString("01" + hex), CommandTable.ReadResult);
+            var read = ByteCodec.Decode(Convert.FromHexString("01" + hex), CommandTable.ReadResult);
             Assert.Equal((result.GetType(), "01" + hex), (read.GetType(), Bytes.Hex(read)));
         }
 

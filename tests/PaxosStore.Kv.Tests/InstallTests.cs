@@ -1,4 +1,8 @@
 using CsCheck;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;
 

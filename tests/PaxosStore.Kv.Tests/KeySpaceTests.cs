@@ -1,3 +1,10 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>

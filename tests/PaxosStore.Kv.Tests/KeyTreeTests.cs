@@ -1,4 +1,6 @@
 using CsCheck;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 

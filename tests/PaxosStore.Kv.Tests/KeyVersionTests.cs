@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Tests;
 

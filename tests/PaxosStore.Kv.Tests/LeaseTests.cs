@@ -1,3 +1,8 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
 namespace PaxosStore.Kv.Tests;
 
 public class LeaseTests

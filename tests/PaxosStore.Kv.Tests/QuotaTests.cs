@@ -1,3 +1,9 @@
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>The state machine enforces the replicated quota, and a full store recovers by itself.</summary>

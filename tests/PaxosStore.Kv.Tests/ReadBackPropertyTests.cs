@@ -1,4 +1,12 @@
 using System.Globalization;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -127,12 +135,12 @@ public class ReadBackPropertyTests
 
         foreach (var user in view.Auth.Users.Values)
         {
-            yield return "user " + Bytes.Text(CommandCodec.Encode(writer => AuthRecord.Write(writer, user)));
+            yield return "user " + Bytes.Text(ByteCodec.Encode(writer => AuthRecord.Write(writer, user)));
         }
 
         foreach (var role in view.Auth.Roles.Values)
         {
-            yield return "role " + Bytes.Text(CommandCodec.Encode(writer => AuthRecord.Write(writer, role)));
+            yield return "role " + Bytes.Text(ByteCodec.Encode(writer => AuthRecord.Write(writer, role)));
         }
     }
 }

@@ -1,3 +1,9 @@
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>Unusual states that commands or imports reach survive a snapshot and a backup.</summary>

@@ -1,3 +1,10 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Users;
 using static PaxosStore.Kv.Tests.SnapshotDraft;
 
 namespace PaxosStore.Kv.Tests;

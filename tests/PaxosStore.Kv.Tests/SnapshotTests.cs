@@ -1,5 +1,10 @@
 using System.Security.Cryptography;
 using CsCheck;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -1,3 +1,7 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>Callers can wait for events and for a revision.</summary>

@@ -1,3 +1,7 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
+
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>

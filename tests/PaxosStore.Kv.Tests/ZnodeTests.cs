@@ -1,4 +1,8 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 

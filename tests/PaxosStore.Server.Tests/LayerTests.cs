@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Server.Tests;
 

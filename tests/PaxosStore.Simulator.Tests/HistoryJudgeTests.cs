@@ -1,4 +1,10 @@
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using PaxosStore.Simulator.Whole;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 

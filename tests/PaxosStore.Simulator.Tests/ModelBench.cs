@@ -1,5 +1,9 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Simulator.Whole;
 
 namespace PaxosStore.Simulator.Tests;

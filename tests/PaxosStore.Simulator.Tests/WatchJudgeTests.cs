@@ -1,4 +1,5 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Simulator.Whole;
 
 namespace PaxosStore.Simulator.Tests;

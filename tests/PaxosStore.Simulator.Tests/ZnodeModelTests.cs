@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Znodes;
 using PaxosStore.Simulator.Whole;
 
 namespace PaxosStore.Simulator.Tests;

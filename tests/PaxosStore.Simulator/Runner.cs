@@ -34,7 +34,7 @@ internal static class Runner
                         or KeyNotFoundException
                         or FormatException
                         or NullReferenceException
-                        or Kv.KvException
+                        or Kv.Primitives.KvException
             )
         {
             // A node may not throw any of these: outside the simulator it would end the process.

@@ -1,4 +1,8 @@
+using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Options;
 
 namespace PaxosStore.Testing;

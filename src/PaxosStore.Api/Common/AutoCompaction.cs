@@ -1,5 +1,5 @@
 using System.Globalization;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Common;
 

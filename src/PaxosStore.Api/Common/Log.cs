@@ -1,6 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Hosting;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 

@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul;
 

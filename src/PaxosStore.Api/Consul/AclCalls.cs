@@ -1,6 +1,10 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul;
 

@@ -1,4 +1,5 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul;
 

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul;
 

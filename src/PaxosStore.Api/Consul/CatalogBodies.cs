@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
 namespace PaxosStore.Api.Consul;

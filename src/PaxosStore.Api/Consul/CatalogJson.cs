@@ -1,5 +1,5 @@
 using System.Text.Json;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
 namespace PaxosStore.Api.Consul;

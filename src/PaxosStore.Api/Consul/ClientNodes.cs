@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
 using System.Net;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Consul;
 

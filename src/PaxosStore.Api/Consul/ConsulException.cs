@@ -1,4 +1,4 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul;
 

@@ -1,6 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Api.Consul;
 

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul;
 

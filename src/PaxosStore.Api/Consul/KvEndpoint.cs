@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul;
 

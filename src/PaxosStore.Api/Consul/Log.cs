@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul;
 

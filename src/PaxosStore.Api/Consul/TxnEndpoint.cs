@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul;
 

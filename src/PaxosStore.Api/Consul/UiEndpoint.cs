@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Consul;
 

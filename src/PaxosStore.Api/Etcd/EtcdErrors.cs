@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd;
 

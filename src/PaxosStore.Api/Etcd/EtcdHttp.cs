@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Etcd;
 

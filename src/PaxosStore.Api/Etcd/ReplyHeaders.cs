@@ -1,5 +1,6 @@
 using Etcdserverpb;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Etcd;
 

@@ -1,6 +1,10 @@
 using System.Buffers.Binary;
 using System.IO.Pipelines;
+using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

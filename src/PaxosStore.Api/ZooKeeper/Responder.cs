@@ -1,4 +1,7 @@
+using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

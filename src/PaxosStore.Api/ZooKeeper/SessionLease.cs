@@ -1,5 +1,9 @@
 using System.Security.Cryptography;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

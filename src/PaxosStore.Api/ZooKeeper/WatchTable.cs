@@ -1,5 +1,8 @@
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

@@ -1,4 +1,6 @@
-using PaxosStore.Kv;
+using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

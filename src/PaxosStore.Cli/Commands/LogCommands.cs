@@ -1,7 +1,7 @@
 using PaxosStore.Cli.Snapshots;
+using PaxosStore.Formats;
 using PaxosStore.Node;
 using PaxosStore.Node.Startup;
-using PaxosStore.Storage;
 
 namespace PaxosStore.Cli.Commands;
 

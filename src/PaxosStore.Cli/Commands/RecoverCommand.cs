@@ -1,4 +1,4 @@
-using PaxosStore.Storage;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Commands;
 

@@ -1,8 +1,9 @@
 using Etcdserverpb;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Kv;
+using PaxosStore.Formats;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Options;
-using PaxosStore.Storage;
 
 namespace PaxosStore.Cli.Commands;
 

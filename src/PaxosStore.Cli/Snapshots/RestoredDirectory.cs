@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json;
-using PaxosStore.Storage;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Snapshots;
 

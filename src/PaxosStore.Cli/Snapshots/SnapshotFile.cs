@@ -1,5 +1,7 @@
 using System.Security.Cryptography;
-using PaxosStore.Kv;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Cli.Snapshots;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using PaxosStore.Api.ZooKeeper;
-using PaxosStore.Kv;
+using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Znodes;
 using PaxosStore.Node.Options;
 
 namespace PaxosStore.Cli.ZooKeeper;

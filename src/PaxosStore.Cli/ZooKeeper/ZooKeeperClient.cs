@@ -1,8 +1,8 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using PaxosStore.Api.ZooKeeper;
-using PaxosStore.Kv;
+using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Cli.ZooKeeper;
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Auth;
 
 /// <summary>What a permission allows.</summary>
 [Flags]

@@ -1,7 +1,8 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Auth;
 
 /// <summary>
 /// Users, roles and tokens: a table of the replicated state. Immutable; every change makes a new one. Its revision
@@ -262,7 +263,7 @@ public sealed class AuthState
             AuthRecord.Write(writer, role);
         }
 
-        return StateHash.OfAuth(writer.Written);
+        return AuthHash.Of(writer.Written);
     }
 
     private static ConcurrentDictionary<string, Grants> NoGrants() => new(StringComparer.Ordinal);

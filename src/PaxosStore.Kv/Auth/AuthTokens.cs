@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Auth;
 
 /// <summary>Tokens by id and by deadline. Immutable.</summary>
 internal sealed class AuthTokens
@@ -47,7 +47,7 @@ internal sealed class AuthTokens
         return new AuthTokens(
             others._byId.Add(id, token),
             others._byDeadline.Add((token.Deadline, id)),
-            others.Sum + StateHash.Of(id, token)
+            others.Sum + AuthHash.Of(id, token)
         );
     }
 
@@ -58,11 +58,7 @@ internal sealed class AuthTokens
             return this;
         }
 
-        return new AuthTokens(
-            _byId.Remove(id),
-            _byDeadline.Remove((token.Deadline, id)),
-            Sum - StateHash.Of(id, token)
-        );
+        return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - AuthHash.Of(id, token));
     }
 
     public AuthTokens RemoveOf(params HashSet<string> users)

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Auth;
 
 /// <summary>
 /// What a caller may do in one state. Each check returns <see cref="KvErrorCode.None"/> or the reason of the refusal.

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Auth;
 
 /// <summary>
 /// A set of keys as ordered, disjoint intervals. Adjacent intervals are merged. Keys are ordered by unsigned bytes.

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
 /// Changes of tokens and policies that one command makes, with the users and roles that follow from them.

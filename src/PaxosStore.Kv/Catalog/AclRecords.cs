@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>A named set of rules of Consul's API.</summary>
 /// <param name="Id">A UUID in lower case.</param>

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using System.Text;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
 /// What a rule is about. In permissions the number stands before the name; no record of the catalog begins with one of

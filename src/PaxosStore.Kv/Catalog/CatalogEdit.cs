@@ -1,6 +1,9 @@
 using System.Buffers.Binary;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
 /// Changes of nodes, services, checks, sessions and locked keys that one command makes, with all that follows from

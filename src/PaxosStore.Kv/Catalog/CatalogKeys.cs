@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
 /// Where the records of the catalog lie in <see cref="KeySpace.Catalog"/>: a letter for the table, then names in lower

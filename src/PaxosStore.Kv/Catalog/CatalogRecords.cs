@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>A node, a service or a check.</summary>
 public abstract record CatalogItem

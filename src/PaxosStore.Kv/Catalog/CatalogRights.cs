@@ -1,4 +1,7 @@
-namespace PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
 /// What a caller may do in the catalog. Commands name ids and permissions name services, so the answer depends on the
@@ -17,7 +20,7 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
         Write(AclResource.Node, node.Name)
         || (
             edit.Node(node.Name) is { } known
-            && (keepsKnown || CommandCodec.Encode(known.Write).AsSpan().SequenceEqual(CommandCodec.Encode(node.Write)))
+            && (keepsKnown || ByteCodec.Encode(known.Write).AsSpan().SequenceEqual(ByteCodec.Encode(node.Write)))
         );
 
     /// <summary>The service whose id it takes counts too.</summary>

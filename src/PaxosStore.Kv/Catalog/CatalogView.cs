@@ -1,6 +1,9 @@
 using System.Buffers.Binary;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Catalog;
 
 /// <summary>A record of the catalog with the revisions of its creation and its last change.</summary>
 public sealed record Recorded<T>(T Record, long CreateRevision, long ModRevision);

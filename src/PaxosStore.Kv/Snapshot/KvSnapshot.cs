@@ -1,6 +1,9 @@
 using System.Security.Cryptography;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
 /// Writes a state as one stream of bytes: a header of 64 bytes, records, and an end record with the SHA-256 of all

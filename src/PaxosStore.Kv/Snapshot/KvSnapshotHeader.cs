@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>The first 64 bytes of a snapshot. They identify its state.</summary>
 /// <param name="Slot">Last slot applied.</param>

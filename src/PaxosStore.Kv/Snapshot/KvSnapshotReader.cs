@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using PaxosStore.Kv.Machine;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
 /// Builds a state from the bytes of a snapshot, given in order in pieces of any size. Beside the state it holds one

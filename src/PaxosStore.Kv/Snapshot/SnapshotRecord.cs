@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
 /// Kinds of records. <see cref="End"/> stands last, the others in the order of their numbers. Never change one.

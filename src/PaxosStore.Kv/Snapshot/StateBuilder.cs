@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
 /// Restores a state from the records of a snapshot, and refuses records that no state can have written.
@@ -9,7 +12,7 @@ namespace PaxosStore.Kv;
 /// <param name="verifier">Takes the versions, so that the state gets no keys; null to build the whole state.</param>
 internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier)
 {
-    private readonly KvState _state = new()
+    private readonly KvState _state = new(LeaseEndings.End)
     {
         Slot = header.Slot,
         Term = header.Term,

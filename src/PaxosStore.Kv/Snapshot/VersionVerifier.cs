@@ -1,4 +1,7 @@
-namespace PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+
+namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>The totals over the live keys of a snapshot, which must match its counters.</summary>
 internal readonly record struct LiveTotals(long Keys, long Bytes, UInt128 Sum);

@@ -1,4 +1,7 @@
-namespace PaxosStore.Kv;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Watch;
 
 /// <summary>
 /// Range watchers by interval: a treap ordered by (start, end). Each node knows the highest end below it, so that a
@@ -83,12 +86,7 @@ internal sealed class IntervalIndex
         return order != 0 ? order : end.AsSpan().SequenceCompareTo(node.End);
     }
 
-    private ulong NextPriority()
-    {
-        var mixed = ++_made * 0x9E3779B97F4A7C15;
-        mixed = (mixed ^ (mixed >> 30)) * 0xBF58476D1CE4E5B9;
-        return mixed ^ (mixed >> 27);
-    }
+    private ulong NextPriority() => BitMixer.Mix(++_made);
 
     private Node? Find(byte[] start, byte[] end)
     {

@@ -1,6 +1,9 @@
 using System.Threading.Channels;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Watch;
 
 /// <summary>
 /// A cursor into the event history. A watcher that has caught up does nothing until an event that concerns it wakes it.

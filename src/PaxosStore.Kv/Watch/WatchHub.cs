@@ -1,4 +1,7 @@
-namespace PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+
+namespace PaxosStore.Kv.Watch;
 
 /// <summary>
 /// Finds the watchers of each event. The cost of publishing a batch depends on its events and the watchers that they

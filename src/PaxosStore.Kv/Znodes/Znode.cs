@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>Why a request of ZooKeeper's protocol failed. The numbers are the protocol's.</summary>
 public enum ZnodeError

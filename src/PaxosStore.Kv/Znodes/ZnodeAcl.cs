@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
 /// What an entry of an ACL allows. The numbers are the protocol's; other bits are stored as they are sent.

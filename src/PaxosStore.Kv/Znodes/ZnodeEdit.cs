@@ -1,4 +1,8 @@
-namespace PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
 /// The changes of znodes that one request prepares, and then writes at one revision or drops. Later steps see earlier

@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>A change that fires ZooKeeper's watches.</summary>
 /// <param name="Revision">The revision of the change.</param>

@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>The keys of <see cref="KeySpace.Znodes"/>: a letter for the table, then a path or an id.</summary>
 internal static class ZnodeKeys

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>ZooKeeper's rules for paths.</summary>
 internal static class ZnodePaths

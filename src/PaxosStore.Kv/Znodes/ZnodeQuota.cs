@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
 /// ZooKeeper's quotas. A client sets one on <c>/q</c> by creating <c>/zookeeper/quota/q/zookeeper_limits</c> and

@@ -1,4 +1,8 @@
-namespace PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
 /// A connection's hold on a session. Each resume raises the epoch, and the state machine refuses the commands of

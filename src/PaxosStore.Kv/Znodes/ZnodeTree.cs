@@ -1,6 +1,9 @@
 using System.Text;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
 /// ZooKeeper's tree at one revision. Below the newest revision of its view, each method throws a

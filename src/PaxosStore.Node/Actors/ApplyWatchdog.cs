@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Node.Actors;
 

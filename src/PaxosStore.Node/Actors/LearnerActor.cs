@@ -2,6 +2,8 @@ using System.Collections.Immutable;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Wire;
 

@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Machine;
+
 namespace PaxosStore.Node.Actors;
 
 /// <summary>Decides when an idle leader advances the log time.</summary>

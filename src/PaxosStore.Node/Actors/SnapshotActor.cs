@@ -1,6 +1,9 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Actors;

@@ -1,5 +1,11 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Wire;
 

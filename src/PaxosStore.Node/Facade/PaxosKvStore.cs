@@ -1,6 +1,10 @@
 using System.Threading.Channels;
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Facade;

@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Facade;
 

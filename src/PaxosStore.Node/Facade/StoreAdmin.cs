@@ -1,4 +1,7 @@
 using PaxosStore.Consensus;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Options;
 

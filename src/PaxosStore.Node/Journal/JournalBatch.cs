@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Numerics;
 using System.Runtime.InteropServices;
 using Google.Protobuf;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Journal;
@@ -56,7 +56,7 @@ internal static class JournalCodec
                     new WireJournalRecord
                     {
                         Entry = UnsafeByteOperations.UnsafeWrap(bytes),
-                        Checksum = Checksum(bytes.Span),
+                        Checksum = Crc32C.Compute(bytes.Span),
                     }
                 );
                 rest = rest[bytes.Length..];
@@ -86,7 +86,7 @@ internal static class JournalCodec
             var records = ImmutableArray.CreateBuilder<JournalRecord>(wire.Records.Count);
             foreach (var record in wire.Records)
             {
-                if (Checksum(record.Entry.Span) != record.Checksum)
+                if (Crc32C.Compute(record.Entry.Span) != record.Checksum)
                 {
                     throw new JournalCorruptException("a journal record fails its checksum");
                 }
@@ -191,24 +191,4 @@ internal static class JournalCodec
     private static MetRecord FromWire(WireMet m) => new(new NodeId(m.Node), m.Incarnation, m.Configuration);
 
     private static AcceptRecord Accept(AcceptedEntry e) => new(e.Slot, e.Ballot, e.Value);
-
-    /// <summary>
-    /// CRC-32C (Castagnoli), eight bytes at a time. <paramref name="before"/> is the checksum of the preceding bytes.
-    /// </summary>
-    internal static uint Checksum(ReadOnlySpan<byte> bytes, uint before = 0)
-    {
-        var crc = ~before;
-        var words = MemoryMarshal.Cast<byte, ulong>(bytes);
-        foreach (var word in words)
-        {
-            crc = BitOperations.Crc32C(crc, word);
-        }
-
-        foreach (var b in bytes[(words.Length * sizeof(ulong))..])
-        {
-            crc = BitOperations.Crc32C(crc, b);
-        }
-
-        return ~crc;
-    }
 }

@@ -1,5 +1,5 @@
 using Microsoft.Win32.SafeHandles;
-using PaxosStore.Storage;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Journal;
 

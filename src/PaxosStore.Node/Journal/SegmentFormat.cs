@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Journal;
 
@@ -41,6 +42,6 @@ internal readonly struct SegmentFormat(long first)
         record[..HeaderBytes].CopyTo(header);
         header[4..8].Clear();
         BinaryPrimitives.WriteInt64LittleEndian(header[HeaderBytes..], first);
-        return JournalCodec.Checksum(record[HeaderBytes..], JournalCodec.Checksum(header));
+        return Crc32C.Compute(record[HeaderBytes..], Crc32C.Compute(header));
     }
 }

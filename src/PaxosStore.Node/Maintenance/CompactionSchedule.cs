@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Machine;
+
 namespace PaxosStore.Node.Maintenance;
 
 /// <summary>

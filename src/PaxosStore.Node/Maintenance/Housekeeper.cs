@@ -1,5 +1,10 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Maintenance;

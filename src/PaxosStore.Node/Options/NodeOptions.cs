@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Machine;
 using static PaxosStore.Node.Options.OptionKind;
 
 namespace PaxosStore.Node.Options;

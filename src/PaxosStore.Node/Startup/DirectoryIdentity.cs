@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Startup;
 

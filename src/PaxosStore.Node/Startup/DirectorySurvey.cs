@@ -1,6 +1,9 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -120,5 +121,5 @@ internal static class IdentityFile
             .ToDictionary(pair => pair[0], pair => pair[^1]);
 
     private static string WithChecksum(string body) =>
-        $"{body}{ChecksumKey}{JournalCodec.Checksum(Encoding.UTF8.GetBytes(body)):x8}\n";
+        $"{body}{ChecksumKey}{Crc32C.Compute(Encoding.UTF8.GetBytes(body)):x8}\n";
 }

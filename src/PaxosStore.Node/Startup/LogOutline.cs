@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Node.Startup;
 

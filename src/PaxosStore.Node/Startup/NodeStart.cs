@@ -1,6 +1,9 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;

@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;

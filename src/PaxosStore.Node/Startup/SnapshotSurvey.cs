@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;

@@ -3,8 +3,11 @@ using System.Globalization;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
-using PaxosStore.Storage;
 
 namespace PaxosStore.Node.Storage;
 
@@ -80,7 +83,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
             throw new SnapshotCorruptException($"piece {index} of {file} can't be read: {e.Message}");
         }
 
-        if (JournalCodec.Checksum(piece) != manifest.Checksums[index])
+        if (Crc32C.Compute(piece) != manifest.Checksums[index])
         {
             throw new SnapshotCorruptException($"piece {index} of {file} fails its checksum");
         }
@@ -92,7 +95,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     {
         var footer = new byte[FooterBytes];
         BinaryPrimitives.WriteInt32LittleEndian(footer, manifest.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(footer.AsSpan(4), JournalCodec.Checksum(manifest));
+        BinaryPrimitives.WriteUInt32LittleEndian(footer.AsSpan(4), Crc32C.Compute(manifest));
         return footer;
     }
 
@@ -183,7 +186,7 @@ internal sealed class SnapshotWriter : IDisposable
         while (bytes.Length > 0)
         {
             var taken = Math.Min(bytes.Length, SnapshotFiles.PieceBytes - _inPiece);
-            _checksum = JournalCodec.Checksum(bytes[..taken], _checksum);
+            _checksum = Crc32C.Compute(bytes[..taken], _checksum);
             _inPiece += taken;
             bytes = bytes[taken..];
             if (_inPiece == SnapshotFiles.PieceBytes)

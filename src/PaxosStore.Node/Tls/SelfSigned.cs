@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using PaxosStore.Storage;
+using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Tls;
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Wire;
@@ -463,12 +464,12 @@ internal static class WireCodec
             Index = b.Index,
             Digest = UnsafeByteOperations.UnsafeWrap(b.Digest),
             Data = UnsafeByteOperations.UnsafeWrap(b.Data),
-            Checksum = JournalCodec.Checksum(b.Data.Span),
+            Checksum = Crc32C.Compute(b.Data.Span),
         };
 
     /// <exception cref="InvalidDataException">The piece fails its checksum.</exception>
     private static SnapshotPiece FromWire(WireSnapshotPiece b) =>
-        JournalCodec.Checksum(b.Data.Span) == b.Checksum
+        Crc32C.Compute(b.Data.Span) == b.Checksum
             ? new SnapshotPiece(FromWire(b.Base), b.Count, b.Index, b.Digest.Memory, b.Data.Memory)
             : throw new InvalidDataException("a piece of a snapshot fails its checksum");
 

@@ -1,5 +1,5 @@
 using PaxosStore.Api.Common;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;

@@ -1,5 +1,5 @@
 using PaxosStore.Api.Common;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Tests.Common;
 

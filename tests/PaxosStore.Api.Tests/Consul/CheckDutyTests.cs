@@ -1,6 +1,7 @@
 using System.Net;
 using PaxosStore.Api.Consul;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
 
 namespace PaxosStore.Api.Tests.Consul;
 

@@ -4,7 +4,11 @@ using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;

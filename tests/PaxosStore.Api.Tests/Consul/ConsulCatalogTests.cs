@@ -10,6 +10,10 @@ using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul;

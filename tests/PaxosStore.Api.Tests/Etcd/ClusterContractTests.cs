@@ -1,6 +1,6 @@
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using static PaxosStore.Api.Tests.Etcd.Expect;
 

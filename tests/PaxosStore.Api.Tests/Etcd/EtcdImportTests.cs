@@ -1,7 +1,12 @@
 using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Testing;
 using Xunit.Abstractions;
 using PermissionType = Authpb.Permission.Types.Type;

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd;

@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using V3Electionpb;
 using V3Lockpb;

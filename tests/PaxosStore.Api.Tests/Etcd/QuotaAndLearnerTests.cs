@@ -1,7 +1,7 @@
 using Etcdserverpb;
 using Grpc.Core;
 using Grpc.Health.V1;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 using static PaxosStore.Api.Tests.Etcd.Expect;
 

@@ -1,4 +1,4 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.ZkError;
 using static PaxosStore.Testing.ZkRequest;

@@ -1,7 +1,8 @@
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Api.Tests.Etcd;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.ZkError;
 using static PaxosStore.Testing.ZkRequest;

@@ -1,6 +1,14 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Text;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 

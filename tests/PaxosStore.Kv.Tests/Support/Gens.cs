@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
 using CsCheck;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -1,4 +1,8 @@
 using System.Text;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -123,10 +127,10 @@ internal static class Bytes
 
     public static KeyRange Range(string start, string end) => new(Of(start), Of(end));
 
-    public static string Hex(KvOpResult result) => Convert.ToHexString(CommandCodec.Encode(result.Write));
+    public static string Hex(KvOpResult result) => Convert.ToHexString(ByteCodec.Encode(result.Write));
 
-    public static string Hex(KvResult result) => Convert.ToHexString(CommandCodec.Encode(result.Write));
+    public static string Hex(KvResult result) => Convert.ToHexString(ByteCodec.Encode(result.Write));
 
     public static string Hex(IReadOnlyList<KvEvent> events) =>
-        Convert.ToHexString(CommandCodec.Encode(w => w.List([.. events], static (to, happened) => happened.Write(to))));
+        Convert.ToHexString(ByteCodec.Encode(w => w.List([.. events], static (to, happened) => happened.Write(to))));
 }

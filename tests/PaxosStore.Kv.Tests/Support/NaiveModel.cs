@@ -1,4 +1,7 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;
 

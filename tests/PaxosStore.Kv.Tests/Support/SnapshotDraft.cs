@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Kv.Tests;
 

@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Mvcc;
+
 namespace PaxosStore.Kv.Tests;
 
 internal static class TreeChecks

@@ -2,6 +2,7 @@ using Akka.Actor;
 using Akka.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Journal;

@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Tests.Actors;

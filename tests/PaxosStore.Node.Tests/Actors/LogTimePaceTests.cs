@@ -1,3 +1,6 @@
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Tests.Actors;

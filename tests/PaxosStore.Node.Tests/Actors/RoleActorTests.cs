@@ -2,6 +2,8 @@ using Akka.Actor;
 using Akka.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Journal;

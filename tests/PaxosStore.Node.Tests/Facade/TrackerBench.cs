@@ -1,4 +1,7 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
 
 namespace PaxosStore.Node.Tests.Facade;

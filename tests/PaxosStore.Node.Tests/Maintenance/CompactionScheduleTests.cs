@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Maintenance;
 
 namespace PaxosStore.Node.Tests.Maintenance;

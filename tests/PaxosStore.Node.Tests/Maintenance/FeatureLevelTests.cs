@@ -1,3 +1,6 @@
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Maintenance;

@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Primitives;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.Node.Tests.MultiNode;

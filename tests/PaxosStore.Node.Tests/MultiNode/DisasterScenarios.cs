@@ -1,5 +1,9 @@
 using System.Text;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Tests.MultiNode;

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Akka.Configuration;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

@@ -1,3 +1,7 @@
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>Members join and leave while clients write.</summary>

@@ -1,3 +1,6 @@
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;

@@ -2,6 +2,8 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
 
@@ -76,7 +78,7 @@ internal static class DiskDamage
                 var manifest = SnapshotManifest.Decode(bytes.AsSpan(^(manifestBytes + 8)..^8));
                 var content = bytes[..(int)manifest.Bytes];
                 content[KvSnapshotHeader.Magic.Length - 1] = 200;
-                var encoded = (manifest with { Checksums = [JournalCodec.Checksum(content)] }).Encode();
+                var encoded = (manifest with { Checksums = [Crc32C.Compute(content)] }).Encode();
                 File.WriteAllBytes(file, [.. content, .. encoded, .. SnapshotFiles.Footer(encoded)]);
                 break;
             case ".log":
@@ -102,7 +104,7 @@ internal static class DiskDamage
         var lines = File.ReadAllLines(file)[..^1];
         lines[Array.FindIndex(lines, line => line.StartsWith($"{key}=", StringComparison.Ordinal))] = $"{key}={value}";
         var body = string.Join('\n', lines) + '\n';
-        File.WriteAllText(file, $"{body}checksum={JournalCodec.Checksum(Encoding.UTF8.GetBytes(body)):x8}\n");
+        File.WriteAllText(file, $"{body}checksum={Crc32C.Compute(Encoding.UTF8.GetBytes(body)):x8}\n");
     }
 
     /// <summary>Starts a node three times. It must give the same refusal each time and change no file.</summary>

@@ -1,3 +1,4 @@
+using PaxosStore.Kv;
 using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Startup;

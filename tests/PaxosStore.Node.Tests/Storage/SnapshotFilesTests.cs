@@ -1,5 +1,8 @@
 using System.Security.Cryptography;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Storage;

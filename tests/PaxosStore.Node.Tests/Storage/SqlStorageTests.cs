@@ -1,5 +1,8 @@
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Tests.Storage;
 

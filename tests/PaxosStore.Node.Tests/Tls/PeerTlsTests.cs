@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Tests.Tls;

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 
@@ -85,13 +86,13 @@ public sealed class JournalCodecTests
     }
 
     [Fact]
-    public void The_checksum_is_the_castagnoli_one() => Assert.Equal(0xE3069283u, JournalCodec.Checksum("123456789"u8));
+    public void The_checksum_is_the_castagnoli_one() => Assert.Equal(0xE3069283u, Crc32C.Compute("123456789"u8));
 
     private static byte[] Wrap(byte[] entry)
     {
         var wire = new WireJournalBatch();
         wire.Records.Add(
-            new WireJournalRecord { Entry = ByteString.CopyFrom(entry), Checksum = JournalCodec.Checksum(entry) }
+            new WireJournalRecord { Entry = ByteString.CopyFrom(entry), Checksum = Crc32C.Compute(entry) }
         );
         return wire.ToByteArray();
     }

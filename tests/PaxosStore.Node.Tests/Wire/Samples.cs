@@ -1,4 +1,9 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
 

@@ -1,5 +1,9 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Simulator.Whole;
 

@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Simulator.Whole;

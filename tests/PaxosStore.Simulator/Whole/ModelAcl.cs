@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Simulator.Whole;
 

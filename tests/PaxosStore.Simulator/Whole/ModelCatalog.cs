@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Simulator.Whole;
 

@@ -1,4 +1,6 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Simulator.Whole;
 

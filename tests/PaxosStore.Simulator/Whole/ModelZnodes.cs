@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 using Tree = System.Collections.Immutable.ImmutableSortedDictionary<string, PaxosStore.Simulator.Whole.ModelZnode>;
 
 namespace PaxosStore.Simulator.Whole;

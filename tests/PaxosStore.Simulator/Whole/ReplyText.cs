@@ -1,6 +1,11 @@
 using System.Text;
 using System.Text.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Catalog;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Simulator.Whole;
 

@@ -1,6 +1,12 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Simulator.Whole;
 

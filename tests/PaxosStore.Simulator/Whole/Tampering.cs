@@ -1,6 +1,10 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Simulator.Whole;
 

@@ -1,5 +1,8 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Simulator.Whole;
 

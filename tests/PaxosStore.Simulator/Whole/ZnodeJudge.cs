@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
 using System.Text;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Simulator.Whole;
 

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Simulator.Whole;
 

@@ -1,4 +1,6 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Simulator.Whole;
 

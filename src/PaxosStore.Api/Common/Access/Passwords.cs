@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Options;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 

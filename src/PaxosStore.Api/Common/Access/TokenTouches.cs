@@ -1,5 +1,8 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Api.Common;
 

@@ -2,6 +2,8 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Callers;
 

@@ -1,5 +1,8 @@
 using System.Diagnostics.Metrics;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Metrics;
 

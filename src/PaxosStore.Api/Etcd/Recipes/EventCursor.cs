@@ -1,5 +1,6 @@
 using PaxosStore.Api.Etcd.Callers;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Api.Etcd.Recipes;
 

@@ -1,6 +1,9 @@
 using System.Globalization;
 using System.Text;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Api.Etcd.Recipes;
 

@@ -5,7 +5,11 @@ using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
-using Permission = PaxosStore.Kv.Permission;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using Permission = PaxosStore.Kv.Auth.Permission;
 using WirePermission = Authpb.Permission;
 
 namespace PaxosStore.Api.Etcd.Services;

@@ -3,6 +3,10 @@ using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Recipes;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 using V3Electionpb;
 
 namespace PaxosStore.Api.Etcd.Services;

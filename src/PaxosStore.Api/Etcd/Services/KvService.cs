@@ -5,6 +5,8 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Etcd.Services;
 

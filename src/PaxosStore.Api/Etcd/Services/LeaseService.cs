@@ -6,6 +6,9 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Services;
 

@@ -2,7 +2,8 @@ using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Recipes;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 using V3Lockpb;
 
 namespace PaxosStore.Api.Etcd.Services;

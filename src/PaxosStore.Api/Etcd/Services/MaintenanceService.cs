@@ -5,6 +5,8 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Services;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Etcdserverpb;
 using Google.Protobuf;
-using PaxosStore.Kv;
-using KeyValue = PaxosStore.Kv.KeyValue;
+using PaxosStore.Kv.Keys;
+using KeyValue = PaxosStore.Kv.Primitives.KeyValue;
 
 namespace PaxosStore.Api.Etcd.Translation;
 

@@ -1,4 +1,6 @@
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Translation;
 

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using Etcdserverpb;
 using Google.Protobuf;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Translation;
 

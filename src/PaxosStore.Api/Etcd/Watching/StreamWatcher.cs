@@ -1,6 +1,8 @@
 using Etcdserverpb;
 using PaxosStore.Api.Etcd.Callers;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Api.Etcd.Watching;
 

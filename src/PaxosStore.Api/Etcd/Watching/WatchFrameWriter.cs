@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Watching;
 

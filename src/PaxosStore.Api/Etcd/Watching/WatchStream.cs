@@ -5,6 +5,8 @@ using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Watch;
 using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 
 namespace PaxosStore.Api.Etcd.Watching;

@@ -1,5 +1,7 @@
 using System.Diagnostics.Metrics;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

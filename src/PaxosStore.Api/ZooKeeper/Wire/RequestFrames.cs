@@ -1,5 +1,6 @@
 using System.Buffers;
-using PaxosStore.Kv;
+using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

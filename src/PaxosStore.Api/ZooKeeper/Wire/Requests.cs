@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
-using PaxosStore.Kv;
+using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 

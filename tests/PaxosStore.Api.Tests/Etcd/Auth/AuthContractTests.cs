@@ -2,7 +2,9 @@ using System.Text;
 using Authpb;
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Users;
 using static PaxosStore.Api.Tests.Etcd.Expect;
 using WirePermission = Authpb.Permission;
 

@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;

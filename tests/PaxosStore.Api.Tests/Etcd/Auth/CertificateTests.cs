@@ -2,7 +2,9 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 using static PaxosStore.Api.Tests.Etcd.Expect;
 

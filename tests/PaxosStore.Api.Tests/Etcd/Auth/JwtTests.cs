@@ -4,7 +4,9 @@ using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 using static PaxosStore.Api.Tests.Etcd.Expect;
 

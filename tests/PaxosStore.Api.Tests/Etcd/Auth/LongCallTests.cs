@@ -1,6 +1,6 @@
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Kv;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 using V3Electionpb;
 using V3Lockpb;

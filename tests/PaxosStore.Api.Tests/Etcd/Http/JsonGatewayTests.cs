@@ -5,6 +5,7 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
 using static PaxosStore.Api.Tests.Etcd.Expect;

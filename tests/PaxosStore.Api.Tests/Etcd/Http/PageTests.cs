@@ -3,6 +3,7 @@ using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
 using static PaxosStore.Api.Tests.Etcd.Expect;

@@ -1,0 +1,152 @@
+using System.Runtime.InteropServices;
+using System.Text;
+using Microsoft.Win32.SafeHandles;
+
+namespace PaxosStore.Formats;
+
+/// <summary>
+/// File operations that are durable when they return. .NET's own flush hides some errors of the system, so this class
+/// calls the system itself. Windows has no such call for directories; there it uses .NET.
+/// </summary>
+public static partial class Durable
+{
+    private const int ReadOnly = 0;
+    private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const UnixFileMode PrivateDirectory = PrivateFile | UnixFileMode.UserExecute;
+
+    /// <summary>Creates a file that only its owner can read. Replaces a file of that name.</summary>
+    public static FileStream Create(string path)
+    {
+        // An existing file would keep its mode.
+        File.Delete(path);
+        return OpenPrivate(path, FileMode.CreateNew, FileShare.None);
+    }
+
+    /// <summary>Opens a file for unbuffered reading and writing. Only its owner can read a new file.</summary>
+    public static FileStream OpenPrivate(string path, FileMode mode, FileShare share, long preallocate = 0)
+    {
+        var options = new FileStreamOptions
+        {
+            Mode = mode,
+            Access = FileAccess.ReadWrite,
+            Share = share,
+            BufferSize = 0,
+            PreallocationSize = preallocate,
+        };
+        if (mode != FileMode.Open && !OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = PrivateFile;
+        }
+
+        return new FileStream(path, options);
+    }
+
+    /// <summary>
+    /// Creates a directory and its missing parents for their owner alone. Existing ones keep their mode.
+    /// </summary>
+    public static void CreateDirectory(string path)
+    {
+        if (Directory.Exists(path))
+        {
+            return;
+        }
+
+        var parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)))!;
+        CreateDirectory(parent);
+        if (OperatingSystem.IsWindows())
+        {
+            Directory.CreateDirectory(path);
+        }
+        else
+        {
+            Directory.CreateDirectory(path, PrivateDirectory);
+        }
+
+        FlushDirectory(parent);
+    }
+
+    /// <summary>Makes a file's content durable.</summary>
+    /// <exception cref="IOException">The system reports that the content may be lost.</exception>
+    public static void Flush(FileStream file)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            file.Flush(flushToDisk: true);
+            return;
+        }
+
+        file.Flush();
+        Sync(file.SafeFileHandle, file.Name);
+    }
+
+    /// <summary>Renames a file durably and replaces a file that has the new name.</summary>
+    public static void Rename(string from, string to)
+    {
+        File.Move(from, to, overwrite: true);
+        FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(to))!);
+    }
+
+    /// <summary>Writes a small file as a whole or not at all.</summary>
+    public static void WriteFile(string path, string text)
+    {
+        var part = path + ".part";
+        using (var file = Create(part))
+        {
+            file.Write(Encoding.UTF8.GetBytes(text));
+            Flush(file);
+        }
+
+        Rename(part, path);
+    }
+
+    /// <summary>Makes the names in a directory durable.</summary>
+    public static void FlushDirectory(string directory)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return;
+        }
+
+        using var handle = Open(directory, ReadOnly);
+        if (handle.IsInvalid)
+        {
+            throw Failed("open", directory);
+        }
+
+        Sync(handle, directory);
+    }
+
+    /// <summary>Makes written content durable, for a file whose length has not changed.</summary>
+    /// <exception cref="IOException">The system reports that the content may be lost.</exception>
+    public static void FlushContent(SafeFileHandle handle, string path)
+    {
+        if (!OperatingSystem.IsLinux())
+        {
+            RandomAccess.FlushToDisk(handle);
+        }
+        else if (FDataSync(handle) != 0)
+        {
+            throw Failed("flush", path);
+        }
+    }
+
+    private static void Sync(SafeFileHandle handle, string path)
+    {
+        if (FSync(handle) != 0)
+        {
+            throw Failed("flush", path);
+        }
+    }
+
+    private static IOException Failed(string what, string path) =>
+        new($"can't {what} {path} ({Marshal.GetLastPInvokeErrorMessage()}): nothing written there can be relied on");
+
+    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
+    private static partial int FSync(SafeFileHandle descriptor);
+
+    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
+    private static partial int FDataSync(SafeFileHandle descriptor);
+
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial SafeFileHandle Open(string path, int flags);
+}

@@ -1,0 +1,239 @@
+using System.Buffers.Binary;
+using System.Text;
+
+namespace PaxosStore.Formats.Etcd;
+
+/// <summary>Fills the span with the bytes of a file from an offset on.</summary>
+public delegate void ReadAt(long offset, Span<byte> into);
+
+/// <summary>
+/// Reads a bbolt database, of etcd or of this store. A damaged page causes a <see cref="FormatException"/> that names
+/// it.
+/// </summary>
+internal sealed class BoltFile
+{
+    private static readonly int[] PageSizes = [4096, 8192, 16384, 32768, 65536, 1024, 2048];
+
+    private readonly ReadAt _read;
+    private readonly int _pageBytes;
+    private readonly long _pages;
+    private readonly Dictionary<string, byte[]> _buckets = new(StringComparer.Ordinal);
+
+    /// <exception cref="FormatException">The file is no database, damaged or incomplete.</exception>
+    public BoltFile(ReadAt read, long length)
+    {
+        _read = read;
+        var (pageBytes, root, pages) = FindMeta(length);
+        _pageBytes = pageBytes;
+        _pages = pages;
+        if (_pages > length / pageBytes)
+        {
+            throw new FormatException(
+                $"it is not whole: {pages} pages of {pageBytes} bytes are expected, the file has {length} bytes"
+            );
+        }
+
+        foreach (var (key, value, isBucket) in Walk(root))
+        {
+            if (isBucket)
+            {
+                _buckets.Add(Encoding.Latin1.GetString(key.Span), value.ToArray());
+            }
+        }
+    }
+
+    /// <summary>Names of the top-level buckets.</summary>
+    public IEnumerable<string> Buckets => _buckets.Keys;
+
+    /// <summary>The entries of a bucket in key order; none when there is no such bucket.</summary>
+    /// <exception cref="FormatException">While reading: the file is damaged.</exception>
+    public IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Entries(string bucket)
+    {
+        if (!_buckets.TryGetValue(bucket, out var reference))
+        {
+            yield break;
+        }
+
+        if (reference.Length < Bolt.BucketBytes)
+        {
+            throw new FormatException($"the bucket '{bucket}' is damaged: its header is incomplete");
+        }
+
+        var root = BinaryPrimitives.ReadInt64LittleEndian(reference);
+        var entries = root == 0 ? Leaf(reference.AsMemory(Bolt.BucketBytes), "a small bucket") : Walk(root);
+        foreach (var (key, value, _) in entries)
+        {
+            yield return (key, value);
+        }
+    }
+
+    /// <summary>Finds the newest valid meta page of the two.</summary>
+    private (int PageBytes, long Root, long Pages) FindMeta(long length)
+    {
+        (int PageBytes, long Root, long Pages)? found = null;
+        var last = -1L;
+        var bytes = new byte[Bolt.HeaderBytes + Bolt.MetaBytes + sizeof(ulong)];
+        foreach (var offset in PageSizes.Prepend(0))
+        {
+            if (offset + bytes.Length > length)
+            {
+                continue;
+            }
+
+            _read(offset, bytes);
+            var meta = bytes.AsSpan(Bolt.HeaderBytes);
+            var pageBytes = (int)BinaryPrimitives.ReadUInt32LittleEndian(meta[8..]);
+            var transaction = BinaryPrimitives.ReadInt64LittleEndian(meta[48..]);
+            if (
+                BinaryPrimitives.ReadUInt32LittleEndian(meta) != Bolt.Magic
+                || BinaryPrimitives.ReadUInt32LittleEndian(meta[4..]) != Bolt.Version
+            )
+            {
+                continue;
+            }
+
+            if (
+                BinaryPrimitives.ReadUInt64LittleEndian(meta[Bolt.MetaBytes..]) != Bolt.Checksum(meta[..Bolt.MetaBytes])
+            )
+            {
+                continue;
+            }
+
+            if (transaction <= last || !PageSizes.Contains(pageBytes) || (offset != 0 && offset != pageBytes))
+            {
+                continue;
+            }
+
+            last = transaction;
+            found = (
+                pageBytes,
+                BinaryPrimitives.ReadInt64LittleEndian(meta[16..]),
+                BinaryPrimitives.ReadInt64LittleEndian(meta[40..])
+            );
+        }
+
+        return found ?? throw new FormatException("it is no etcd database: neither of its first pages begins one");
+    }
+
+    /// <summary>All entries below a page, in key order.</summary>
+    private IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket)> Walk(long root)
+    {
+        var open = new Stack<(byte[] Page, int Next)>();
+        var seen = 0L;
+        ReadOnlyMemory<byte>? last = null;
+        for (var id = root; ; )
+        {
+            // A damaged page may lead back to a page above it.
+            if (++seen > _pages)
+            {
+                throw new FormatException($"page {id} is reached twice");
+            }
+
+            var page = ReadPage(id);
+            if (BinaryPrimitives.ReadUInt16LittleEndian(page.AsSpan(8)) == Bolt.Branch)
+            {
+                open.Push((page, 0));
+            }
+            else
+            {
+                foreach (var entry in Leaf(page, $"page {id}"))
+                {
+                    if (last is { } before && entry.Key.Span.SequenceCompareTo(before.Span) <= 0)
+                    {
+                        throw new FormatException($"the keys on page {id} are not in order");
+                    }
+
+                    last = entry.Key;
+                    yield return entry;
+                }
+            }
+
+            while (open.Count > 0 && open.Peek() is var (above, next) && next == Count(above))
+            {
+                open.Pop();
+            }
+
+            if (open.Count == 0)
+            {
+                yield break;
+            }
+
+            var (branch, child) = open.Pop();
+            open.Push((branch, child + 1));
+            id = BinaryPrimitives.ReadInt64LittleEndian(
+                branch.AsSpan(Bolt.HeaderBytes + (child * Bolt.ElementBytes) + 8)
+            );
+        }
+    }
+
+    private byte[] ReadPage(long id)
+    {
+        if (id < 2 || id >= _pages)
+        {
+            throw new FormatException($"the file refers to page {id}, but has only {_pages} pages");
+        }
+
+        var page = new byte[_pageBytes];
+        _read(id * _pageBytes, page);
+        var kind = BinaryPrimitives.ReadUInt16LittleEndian(page.AsSpan(8));
+        var following = BinaryPrimitives.ReadUInt32LittleEndian(page.AsSpan(12));
+        if (
+            BinaryPrimitives.ReadInt64LittleEndian(page) != id
+            || kind is not (Bolt.Branch or Bolt.Leaf)
+            || following >= _pages - id
+        )
+        {
+            throw new FormatException($"page {id} is damaged: its header belongs to no page of a tree");
+        }
+
+        if (Bolt.HeaderBytes + ((long)Count(page) * Bolt.ElementBytes) > (following + 1L) * _pageBytes)
+        {
+            throw new FormatException($"page {id} is damaged: it is too small for its entries");
+        }
+
+        if (following == 0)
+        {
+            return page;
+        }
+
+        var whole = new byte[checked((int)((following + 1) * _pageBytes))];
+        _read(id * _pageBytes, whole);
+        return whole;
+    }
+
+    private static IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket)> Leaf(
+        ReadOnlyMemory<byte> page,
+        string name
+    )
+    {
+        for (var i = 0; i < Count(page.Span); i++)
+        {
+            var at = Bolt.HeaderBytes + (i * Bolt.ElementBytes);
+            if (at + Bolt.ElementBytes > page.Length)
+            {
+                throw new FormatException($"{name} is damaged: it is too small for its entries");
+            }
+
+            var element = page.Span[at..];
+            var flags = BinaryPrimitives.ReadUInt32LittleEndian(element);
+            var start = at + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
+            var key = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
+            var value = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
+            if (start + key + value > page.Length)
+            {
+                throw new FormatException($"{name} is damaged: entry {i} lies outside it");
+            }
+
+            yield return (
+                page.Slice((int)start, (int)key),
+                page.Slice((int)(start + key), (int)value),
+                (flags & Bolt.IsBucket) != 0
+            );
+        }
+    }
+
+    private static int Count(ReadOnlySpan<byte> page) =>
+        page.Length < Bolt.HeaderBytes
+            ? throw new FormatException("a bucket is damaged: it is shorter than a page's header")
+            : BinaryPrimitives.ReadUInt16LittleEndian(page[10..]);
+}

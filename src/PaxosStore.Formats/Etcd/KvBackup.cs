@@ -1,0 +1,221 @@
+using System.Security.Cryptography;
+using System.Text;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Watch;
+
+namespace PaxosStore.Formats.Etcd;
+
+/// <summary>
+/// Writes a state as an etcd database, which etcd's tools read and etcd starts from: keys with their history, leases,
+/// users and roles. It leaves out client sessions, members and alarms, because a cluster that begins from a backup has
+/// its own.
+/// </summary>
+public sealed class KvBackup : IStoreBackup
+{
+    // Fields that etcd does not know, and passes over.
+
+    /// <summary>Field of a lease: its <see cref="LeaseEnding"/>.</summary>
+    internal const int Ending = 15;
+
+    /// <summary>Fields of a key: see <see cref="KeyAttributes"/>.</summary>
+    internal const int Flags = 14;
+
+    /// <inheritdoc cref="Flags"/>
+    internal const int LockIndex = 15;
+
+    /// <summary>Field of a role: a permission for keys of another space than the users'.</summary>
+    internal const int OtherPermission = 15;
+
+    private readonly KvPin _pin;
+    private readonly BoltImage _image;
+
+    /// <summary>Goes through all entries once to find the length. Values are not copied.</summary>
+    /// <param name="pin">Keeps the history until the backup is disposed.</param>
+    public KvBackup(KvPin pin)
+    {
+        ArgumentNullException.ThrowIfNull(pin);
+        _pin = pin;
+        var view = pin.View;
+        var older = SnapshotVersions.Base(view).ToArray();
+        Array.Sort(older, (x, y) =>
+            x.ModRevision != y.ModRevision
+                ? x.ModRevision.CompareTo(y.ModRevision)
+                : ByteOrder.Instance.Compare(x.Key, y.Key)
+        );
+        var others = new BoltBucket(EtcdBuckets.OtherKeys, Versions(view, older, ofUsers: false));
+        _image = new BoltImage([
+            new BoltBucket(EtcdBuckets.Keys, Versions(view, older, ofUsers: true)),
+            .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
+            Small(EtcdBuckets.Meta, Meta(view)),
+            Small(EtcdBuckets.Leases, view.Leases.Values.Select(Entry)),
+            Small(EtcdBuckets.Auth, Auth(view.Auth)),
+            Small(EtcdBuckets.Users, view.Auth.Users.Values.Select(Entry)),
+            Small(EtcdBuckets.Roles, view.Auth.Roles.Values.Select(Entry)),
+            .. EtcdBuckets.Empty.Select(name => Small(name, [])),
+        ]);
+    }
+
+    /// <inheritdoc/>
+    public long Length => _image.Length + SHA256.HashSizeInBytes;
+
+    /// <inheritdoc/>
+    public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (var piece in _image.Pieces())
+        {
+            hash.AppendData(piece.Span);
+            yield return piece;
+        }
+
+        yield return hash.GetHashAndReset();
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _pin.Dispose();
+
+    private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool ofUsers)
+    {
+        var writer = new ByteWriter(256);
+        var revision = 0L;
+        var place = 0L;
+        foreach (var version in older.Concat(SnapshotVersions.Events(view)))
+        {
+            place = version.ModRevision == revision ? place + 1 : 0;
+            revision = version.ModRevision;
+            if (version.Space == KeySpace.User != ofUsers)
+            {
+                continue;
+            }
+
+            writer.Clear();
+            Protobuf.Bytes(writer, 1, ofUsers ? version.Name.Span : version.Key);
+            if (!version.IsTombstone)
+            {
+                Protobuf.Number(writer, 2, version.CreateRevision);
+                Protobuf.Number(writer, 3, version.ModRevision);
+                Protobuf.Number(writer, 4, version.Version);
+                Protobuf.Number(writer, 6, version.Lease);
+                Protobuf.Number(writer, Flags, (long)(version.Attributes?.Flags ?? 0));
+                Protobuf.Number(writer, LockIndex, version.Attributes?.LockIndex ?? 0);
+                Protobuf.BytesHead(writer, 5, version.Value.Length);
+            }
+
+            yield return new BoltEntry(
+                EtcdBuckets.Revision(revision, place, version.IsTombstone),
+                writer.WrittenMemory,
+                version.Value
+            );
+        }
+    }
+
+    private static IEnumerable<BoltEntry> Meta(KvView view)
+    {
+        yield return new BoltEntry(Name(EtcdBuckets.LogIndex), EtcdBuckets.Number(view.AppliedSlot));
+        yield return new BoltEntry(Name(EtcdBuckets.Term), EtcdBuckets.Number((long)view.Term));
+        if (view.CompactRevision < 0)
+        {
+            yield break;
+        }
+
+        yield return new BoltEntry(Name(EtcdBuckets.CompactionBegun), EtcdBuckets.Revision(view.CompactRevision, 0));
+        yield return new BoltEntry(Name(EtcdBuckets.CompactionEnded), EtcdBuckets.Revision(view.CompactRevision, 0));
+    }
+
+    private static IEnumerable<BoltEntry> Auth(AuthState auth)
+    {
+        yield return new BoltEntry(Name(EtcdBuckets.AuthEnabled), new byte[] { auth.Enabled ? (byte)1 : (byte)0 });
+        yield return new BoltEntry(Name(EtcdBuckets.AuthRevision), EtcdBuckets.Number(auth.Revision));
+    }
+
+    private static BoltEntry Entry(KeyLease lease) =>
+        new(
+            EtcdBuckets.Number(lease.Id),
+            Message(writer =>
+            {
+                Protobuf.Number(writer, 1, lease.Id);
+                Protobuf.Number(writer, 2, lease.TtlSeconds);
+                Protobuf.Number(writer, Ending, (long)lease.Ending);
+            })
+        );
+
+    private static BoltEntry Entry(AuthUser user) =>
+        new(
+            Name(user.Name),
+            Message(writer =>
+            {
+                Protobuf.Bytes(writer, 1, Name(user.Name));
+                Protobuf.Bytes(writer, 2, Name(user.PasswordHash ?? ""));
+                foreach (var role in Sorted(user.Roles))
+                {
+                    Protobuf.Message(writer, 3, role);
+                }
+
+                Protobuf.Message(
+                    writer,
+                    4,
+                    Message(options => Protobuf.Number(options, 1, user.PasswordHash is null ? 1 : 0))
+                );
+            })
+        );
+
+    private static BoltEntry Entry(AuthRole role) =>
+        new(
+            Name(role.Name),
+            Message(writer =>
+            {
+                Protobuf.Bytes(writer, 1, Name(role.Name));
+                foreach (var permission in role.Permissions)
+                {
+                    // etcd ignores fields that it does not know.
+                    Protobuf.Message(
+                        writer,
+                        permission.Range.Space == KeySpace.User ? 2 : OtherPermission,
+                        Message(inner =>
+                        {
+                            Protobuf.Number(
+                                inner,
+                                1,
+                                permission.Access switch
+                                {
+                                    Access.Read => 0,
+                                    Access.Write => 1,
+                                    _ => 2,
+                                }
+                            );
+                            Protobuf.Bytes(inner, 2, permission.Range.Start.Span);
+                            Protobuf.Bytes(
+                                inner,
+                                3,
+                                permission.Range.End is not { } end ? default
+                                    : end.IsEmpty ? [0]
+                                    : end.Span
+                            );
+                            Protobuf.Number(inner, 4, (long)permission.Range.Space);
+                        })
+                    );
+                }
+            })
+        );
+
+    /// <summary>A bucket that stays in memory while the backup is written.</summary>
+    private static BoltBucket Small(string name, IEnumerable<BoltEntry> entries) =>
+        new(name, [.. entries.OrderBy(e => e.Key.ToArray(), ByteOrder.Instance)]);
+
+    private static byte[] Message(Action<ByteWriter> write)
+    {
+        var writer = new ByteWriter(64);
+        write(writer);
+        return writer.Written.ToArray();
+    }
+
+    private static IEnumerable<byte[]> Sorted(IEnumerable<string> names) =>
+        names.Select(Name).Order(ByteOrder.Instance);
+
+    private static byte[] Name(string text) => Encoding.UTF8.GetBytes(text);
+}

@@ -1,0 +1,427 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Unicode;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Formats.Etcd;
+
+/// <summary>
+/// Reads an etcd database: a backup of this store, a snapshot made by etcd, or the database in the data directory of a
+/// stopped etcd. Keys keep their revisions, versions and history. A damaged file causes a <see cref="FormatException"/>
+/// that names the damage.
+/// </summary>
+public sealed class KvBackupReader
+{
+    private const int HashBuffer = 1 << 20;
+    private const long MaxBumpedRevision = long.MaxValue / 4 * 3;
+
+    private readonly BoltFile _file;
+
+    /// <summary>Opens the database and checks its first pages and the names of its buckets.</summary>
+    /// <param name="read">Reads the file.</param>
+    /// <param name="length">Its length in bytes.</param>
+    /// <exception cref="FormatException">The file is no etcd database, or incomplete.</exception>
+    public KvBackupReader(ReadAt read, long length)
+    {
+        ArgumentNullException.ThrowIfNull(read);
+        _file = new BoltFile(read, length);
+        if (!_file.Buckets.Contains(EtcdBuckets.Keys))
+        {
+            throw new FormatException("it is a bbolt database, but not etcd's: it has no bucket 'key'");
+        }
+    }
+
+    /// <summary>Number of the last log entry in the database.</summary>
+    public long LogIndex => Number(EtcdBuckets.Meta, EtcdBuckets.LogIndex);
+
+    /// <summary>Number of members of the etcd cluster that used the database; 0 in a backup of this store.</summary>
+    public int EtcdMembers => _file.Entries(EtcdBuckets.Members).Count();
+
+    /// <summary>Whether the file ends with a hash. Snapshots do, databases in use don't.</summary>
+    public static bool HasHash(long length) => length % 512 == SHA256.HashSizeInBytes;
+
+    /// <summary>Checks the SHA-256 at the end of a snapshot.</summary>
+    /// <exception cref="FormatException">The hash does not match, or there is none.</exception>
+    public static void CheckHash(ReadAt read, long length)
+    {
+        ArgumentNullException.ThrowIfNull(read);
+        if (!HasHash(length))
+        {
+            throw new FormatException($"it is not whole: {length} bytes are not a database with a hash behind it");
+        }
+
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var buffer = new byte[HashBuffer];
+        var end = length - SHA256.HashSizeInBytes;
+        for (long at = 0; at < end; )
+        {
+            var piece = buffer.AsSpan(0, (int)Math.Min(HashBuffer, end - at));
+            read(at, piece);
+            hash.AppendData(piece);
+            at += piece.Length;
+        }
+
+        var expected = new byte[SHA256.HashSizeInBytes];
+        read(end, expected);
+        if (!hash.GetHashAndReset().AsSpan().SequenceEqual(expected))
+        {
+            throw new FormatException("its hash does not fit its content");
+        }
+    }
+
+    /// <summary>Finds the newest revision by a look at all versions.</summary>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public long FindRevision()
+    {
+        var newest = Math.Max(1, Revision(EtcdBuckets.CompactionBegun));
+        foreach (var (id, _, _) in Versions())
+        {
+            newest = Math.Max(newest, RevisionOf(id.Span));
+        }
+
+        return newest;
+    }
+
+    /// <summary>
+    /// Returns the state as the first one of a new cluster. The same file and options give the same state on every
+    /// node.
+    /// </summary>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The revision would jump back or out of range, or the slot is negative.
+    /// </exception>
+    public KvStateMachine Restore(RestoreOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        var state = new KvState(LeaseEndings.End)
+        {
+            Slot = LogIndex,
+            Term = (ulong)Number(EtcdBuckets.Meta, EtcdBuckets.Term),
+            Auth = ReadAuth(),
+        };
+        foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
+        {
+            var id = BigEndian(key.Span);
+            var ttl = NumberOf(value, 2);
+            var ending = (LeaseEnding)NumberOf(value, KvBackup.Ending);
+            if (!Enum.IsDefined(ending))
+            {
+                throw new FormatException(
+                    $"lease {id} is of an unknown kind; restore the backup with the version that wrote it"
+                );
+            }
+
+            if (ending == LeaseEnding.Delete)
+            {
+                state.Store.Leases.Grant(id, ttl, state.LogTime);
+            }
+            else
+            {
+                state.Store.Leases.Set(
+                    id,
+                    ttl == 0 ? TimeSpan.MaxValue : KeyLeases.After(state.LogTime, ttl),
+                    state.LogTime,
+                    ending
+                );
+            }
+        }
+
+        var revision = ReadVersions(state.Store);
+        var compacted = Math.Max(Revision(EtcdBuckets.CompactionBegun), Revision(EtcdBuckets.CompactionEnded));
+        state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
+        foreach (var key in state.Store.AttachKeys())
+        {
+            state.Store.ClearLease(key);
+        }
+
+        if (options.RevisionJump > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
+        {
+            throw new FormatException("the revision bump leaves too few revisions; restore with a smaller one");
+        }
+
+        return new KvStateMachine(state.Renew(options));
+    }
+
+    /// <summary>
+    /// Restores all versions, even those that etcd had compacted but not removed yet: the store frees them as it does
+    /// its own.
+    /// </summary>
+    private long ReadVersions(MvccStore store)
+    {
+        var revision = 0L;
+        foreach (var (id, value, ofUser) in Versions())
+        {
+            var isTombstone = id.Length > EtcdBuckets.RevisionBytes;
+            revision = RevisionOf(id.Span);
+
+            // An etcd that was restored with --bump-revision has an empty entry at the revision where it continued.
+            if (value.IsEmpty && !isTombstone)
+            {
+                continue;
+            }
+
+            if (revision < 1)
+            {
+                throw new FormatException($"the revision {revision} of a key is not positive");
+            }
+
+            store.RestoreEvent(ReadVersion(value, revision, isTombstone, ofUser));
+        }
+
+        return revision;
+    }
+
+    /// <summary>The versions of both buckets in the order of history.</summary>
+    private IEnumerable<(ReadOnlyMemory<byte> Id, ReadOnlyMemory<byte> Value, bool OfUser)> Versions()
+    {
+        using var others = _file.Entries(EtcdBuckets.OtherKeys).GetEnumerator();
+        var more = others.MoveNext();
+        foreach (var (id, value) in _file.Entries(EtcdBuckets.Keys))
+        {
+            for (; more && others.Current.Key.Span.SequenceCompareTo(id.Span) < 0; more = others.MoveNext())
+            {
+                yield return (others.Current.Key, others.Current.Value, false);
+            }
+
+            yield return (id, value, true);
+        }
+
+        for (; more; more = others.MoveNext())
+        {
+            yield return (others.Current.Key, others.Current.Value, false);
+        }
+    }
+
+    private static KeyVersion ReadVersion(ReadOnlyMemory<byte> value, long revision, bool isTombstone, bool ofUser)
+    {
+        ReadOnlyMemory<byte> name = default;
+        byte[] content = [];
+        var created = 0L;
+        var modified = 0L;
+        var version = 0L;
+        var lease = 0L;
+        var flags = 0L;
+        var lockIndex = 0L;
+        foreach (var (field, number, bytes) in Protobuf.Read(value))
+        {
+            switch (field)
+            {
+                case 1:
+                    name = bytes;
+                    break;
+                case 2:
+                    created = number;
+                    break;
+                case 3:
+                    modified = number;
+                    break;
+                case 4:
+                    version = number;
+                    break;
+                case 5:
+                    content = bytes.ToArray();
+                    break;
+                case 6:
+                    lease = number;
+                    break;
+                case KvBackup.Flags:
+                    flags = number;
+                    break;
+                case KvBackup.LockIndex:
+                    lockIndex = number;
+                    break;
+            }
+        }
+
+        var key = KeyRange.Inner(ofUser, name.Span);
+        if (isTombstone)
+        {
+            return new KeyVersion(key, default, revision, isTombstone: true);
+        }
+
+        if (modified != revision || created < 1 || created > revision || version < 1)
+        {
+            throw new FormatException($"the key at revision {revision} contradicts itself");
+        }
+
+        return new KeyVersion(key, content, revision, isTombstone: false)
+        {
+            CreateRevision = created,
+            Version = version,
+            Lease = lease,
+            Attributes = KeyAttributes.Of((ulong)flags, lockIndex),
+        };
+    }
+
+    private AuthState ReadAuth()
+    {
+        var users = _file.Entries(EtcdBuckets.Users).Select(e => ReadUser(e.Value)).ToArray();
+        var roles = _file.Entries(EtcdBuckets.Roles).Select(e => ReadRole(e.Value)).ToArray();
+        var enabled = Find(EtcdBuckets.Auth, EtcdBuckets.AuthEnabled) is { Length: 1 } flag && flag.Span[0] == 1;
+        var revision = Math.Max(1, Number(EtcdBuckets.Auth, EtcdBuckets.AuthRevision));
+        return !enabled && revision == 1 && users.Length + roles.Length == 0
+            ? AuthState.Initial
+            : AuthState.Restore(enabled, revision, users, roles, AuthTokens.None);
+    }
+
+    private static AuthUser ReadUser(ReadOnlyMemory<byte> value)
+    {
+        var name = "";
+        var password = "";
+        var roles = new List<string>();
+        foreach (var (field, _, bytes) in Protobuf.Read(value))
+        {
+            switch (field)
+            {
+                case 1:
+                    name = Name(bytes);
+                    break;
+                case 2:
+                    password = Encoding.UTF8.GetString(bytes.Span);
+                    break;
+                case 3:
+                    roles.Add(Name(bytes));
+                    break;
+            }
+        }
+
+        return new AuthUser(
+            name,
+            password.Length == 0 ? null : password,
+            ImmutableSortedSet.Create(StringComparer.Ordinal, [.. roles])
+        );
+    }
+
+    private static AuthRole ReadRole(ReadOnlyMemory<byte> value)
+    {
+        var name = "";
+        var permissions = new List<Permission>();
+        foreach (var (field, _, bytes) in Protobuf.Read(value))
+        {
+            if (field == 1)
+            {
+                name = Name(bytes);
+            }
+
+            if (field is 2 or KvBackup.OtherPermission)
+            {
+                permissions.Add(ReadPermission(bytes));
+            }
+        }
+
+        permissions.Sort((x, y) => AuthState.Compare(x.Range, y.Range));
+
+        // etcd can hold several permissions for one range, and allows what any of them allows.
+        var merged = ImmutableArray.CreateBuilder<Permission>();
+        foreach (var permission in permissions.Where(p => p.Access != Access.None))
+        {
+            if (merged.Count > 0 && AuthState.Compare(merged[^1].Range, permission.Range) == 0)
+            {
+                merged[^1] = permission with { Access = merged[^1].Access | permission.Access };
+            }
+            else
+            {
+                merged.Add(permission);
+            }
+        }
+
+        return new AuthRole(name, merged.ToImmutable());
+    }
+
+    private static Permission ReadPermission(ReadOnlyMemory<byte> value)
+    {
+        var access = Access.Read;
+        var space = KeySpace.User;
+        byte[] key = [];
+        byte[] end = [];
+        foreach (var (field, number, bytes) in Protobuf.Read(value))
+        {
+            switch (field)
+            {
+                case 1:
+                    access = number switch
+                    {
+                        0 => Access.Read,
+                        1 => Access.Write,
+                        2 => Access.ReadWrite,
+                        _ => Access.None,
+                    };
+                    break;
+                case 2:
+                    key = bytes.ToArray();
+                    break;
+                case 3:
+                    end = bytes.ToArray();
+                    break;
+                case 4:
+                    space = ByteReader.Space((int)number);
+                    break;
+            }
+        }
+
+        var last = end switch
+        {
+            [] => (ReadOnlyMemory<byte>?)null,
+            [0] => ReadOnlyMemory<byte>.Empty,
+            _ => end,
+        };
+        return new Permission(access, new KeyRange(key, last) { Space = space });
+    }
+
+    private static long NumberOf(ReadOnlyMemory<byte> message, int field) =>
+        Protobuf.Read(message).FirstOrDefault(f => f.Field == field).Number;
+
+    private ReadOnlyMemory<byte>? Find(string bucket, string name)
+    {
+        var key = Encoding.UTF8.GetBytes(name);
+        foreach (var (found, value) in _file.Entries(bucket))
+        {
+            if (found.Span.SequenceEqual(key))
+            {
+                return value;
+            }
+        }
+
+        return null;
+    }
+
+    private long Number(string bucket, string name) => Find(bucket, name) is { } value ? BigEndian(value.Span) : 0;
+
+    /// <summary>The revision in an entry of the bucket 'meta'; −1 when the entry is missing.</summary>
+    private long Revision(string name) =>
+        Find(EtcdBuckets.Meta, name) is not { } value ? -1
+        : value.Length == EtcdBuckets.RevisionBytes ? BinaryPrimitives.ReadInt64BigEndian(value.Span)
+        : throw new FormatException($"'{name}' is no revision");
+
+    private static long RevisionOf(ReadOnlySpan<byte> id) =>
+        id.Length == EtcdBuckets.RevisionBytes
+        || (id.Length == EtcdBuckets.RevisionBytes + 1 && id[^1] == EtcdBuckets.TombstoneMark)
+            ? BinaryPrimitives.ReadInt64BigEndian(id)
+            : throw new FormatException("the bucket 'key' holds an entry that is no revision");
+
+    private static long BigEndian(ReadOnlySpan<byte> bytes) =>
+        bytes.Length == sizeof(long)
+            ? BinaryPrimitives.ReadInt64BigEndian(bytes)
+            : throw new FormatException($"a number has {bytes.Length} bytes instead of 8");
+
+    // Replacing invalid bytes could give two users or roles the same name, and so each other's rights.
+    private static string Name(ReadOnlyMemory<byte> bytes)
+    {
+        var name = Encoding.UTF8.GetString(bytes.Span);
+        if (Utf8.IsValid(bytes.Span))
+        {
+            return name;
+        }
+
+        throw new FormatException(
+            $"the name of the user or role '{name}' (hex {Convert.ToHexString(bytes.Span)}) is not UTF-8; "
+                + "replace it in etcd and save a new snapshot"
+        );
+    }
+}

@@ -1,0 +1,116 @@
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Formats.Etcd;
+
+/// <summary>
+/// Reads and writes the fields of protobuf messages, as far as etcd's database needs them: numbers and byte strings.
+/// </summary>
+internal static class Protobuf
+{
+    private const int Varint = 0;
+    private const int Fixed64 = 1;
+    private const int Length = 2;
+    private const int Fixed32 = 5;
+
+    /// <summary>Writes a number; leaves out 0.</summary>
+    public static void Number(ByteWriter writer, int field, long value)
+    {
+        if (value == 0)
+        {
+            return;
+        }
+
+        writer.Unsigned((ulong)((field << 3) | Varint));
+        writer.Unsigned((ulong)value);
+    }
+
+    /// <summary>Writes a byte string; leaves out an empty one.</summary>
+    public static void Bytes(ByteWriter writer, int field, ReadOnlySpan<byte> value)
+    {
+        if (!value.IsEmpty)
+        {
+            Message(writer, field, value);
+        }
+    }
+
+    /// <summary>Writes a message or an element of a list, even an empty one.</summary>
+    public static void Message(ByteWriter writer, int field, ReadOnlySpan<byte> value)
+    {
+        writer.Unsigned((ulong)((field << 3) | Length));
+        writer.Bytes(value);
+    }
+
+    /// <summary>Writes the head of a byte string of <paramref name="length"/> bytes, which must follow.</summary>
+    public static void BytesHead(ByteWriter writer, int field, int length)
+    {
+        if (length == 0)
+        {
+            return;
+        }
+
+        writer.Unsigned((ulong)((field << 3) | Length));
+        writer.Unsigned((uint)length);
+    }
+
+    /// <summary>
+    /// Reads the fields of a message in their order. A field holds a number or a byte string; other kinds are skipped.
+    /// </summary>
+    /// <exception cref="FormatException">While reading: the message is malformed.</exception>
+    public static IEnumerable<(int Field, long Number, ReadOnlyMemory<byte> Bytes)> Read(ReadOnlyMemory<byte> message)
+    {
+        for (var rest = message; !rest.IsEmpty; )
+        {
+            var tag = TakeVarint(ref rest);
+            var field =
+                tag <= uint.MaxValue
+                    ? (int)(tag >> 3)
+                    : throw new FormatException("a message has an impossible field number");
+            switch ((int)(tag & 7))
+            {
+                case Varint:
+                    yield return (field, (long)TakeVarint(ref rest), default);
+                    break;
+                case Length:
+                    var length = TakeVarint(ref rest);
+                    if (length > (ulong)rest.Length)
+                    {
+                        throw new FormatException("a message ends too early");
+                    }
+
+                    yield return (field, 0, rest[..(int)length]);
+                    rest = rest[(int)length..];
+                    break;
+                case var kind and (Fixed64 or Fixed32):
+                    var bytes = kind == Fixed64 ? sizeof(ulong) : sizeof(uint);
+                    if (rest.Length < bytes)
+                    {
+                        throw new FormatException("a message ends too early");
+                    }
+
+                    rest = rest[bytes..];
+                    break;
+                default:
+                    throw new FormatException("a message has a field of an unknown kind");
+            }
+        }
+    }
+
+    private static ulong TakeVarint(ref ReadOnlyMemory<byte> from)
+    {
+        var value = 0UL;
+        var span = from.Span;
+        for (var i = 0; i < span.Length && i < 10; i++)
+        {
+            value |= (ulong)(span[i] & 0x7F) << (7 * i);
+            if (span[i] >= 0x80)
+            {
+                continue;
+            }
+
+            from = from[(i + 1)..];
+            return value;
+        }
+
+        throw new FormatException("a number in a message does not end");
+    }
+}

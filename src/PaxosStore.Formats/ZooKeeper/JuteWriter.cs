@@ -1,0 +1,128 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Text;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Formats.ZooKeeper;
+
+/// <summary>
+/// Writes frames in Jute, ZooKeeper's encoding. The buffer is pooled, so an idle connection holds none.
+/// </summary>
+public sealed class JuteWriter
+{
+    private byte[] _buffer = [];
+    private int _frame;
+
+    /// <summary>Bytes written since <see cref="Clear"/>.</summary>
+    public int Length { get; private set; }
+
+    /// <summary>The number of frames completed since <see cref="Clear"/>.</summary>
+    public int Frames { get; private set; }
+
+    public ReadOnlyMemory<byte> Written => _buffer.AsMemory(0, Length);
+
+    /// <summary>Begins a frame, and discards any unfinished frame.</summary>
+    public JuteWriter Begin()
+    {
+        Length = _frame;
+        return Int(0);
+    }
+
+    public void End()
+    {
+        BinaryPrimitives.WriteInt32BigEndian(_buffer.AsSpan(_frame), Length - _frame - 4);
+        _frame = Length;
+        Frames++;
+    }
+
+    public void Clear()
+    {
+        ArrayPool<byte>.Shared.Return(_buffer);
+        _buffer = [];
+        _frame = 0;
+        Length = 0;
+        Frames = 0;
+    }
+
+    public JuteWriter Bool(bool value)
+    {
+        Take(1)[0] = value ? (byte)1 : (byte)0;
+        return this;
+    }
+
+    public JuteWriter Int(int value)
+    {
+        BinaryPrimitives.WriteInt32BigEndian(Take(4), value);
+        return this;
+    }
+
+    public JuteWriter Long(long value)
+    {
+        BinaryPrimitives.WriteInt64BigEndian(Take(8), value);
+        return this;
+    }
+
+    public JuteWriter Buffer(ReadOnlyMemory<byte>? value)
+    {
+        if (value is not { } bytes)
+        {
+            return Int(-1);
+        }
+
+        bytes.Span.CopyTo(Int(bytes.Length).Take(bytes.Length));
+        return this;
+    }
+
+    public JuteWriter Text(string? text)
+    {
+        if (text is null)
+        {
+            return Int(-1);
+        }
+
+        var length = Encoding.UTF8.GetByteCount(text);
+        Encoding.UTF8.GetBytes(text, Int(length).Take(length));
+        return this;
+    }
+
+    public JuteWriter Vector<T>(IReadOnlyCollection<T> items, Action<JuteWriter, T> write)
+    {
+        Int(items.Count);
+        foreach (var item in items)
+        {
+            write(this, item);
+        }
+
+        return this;
+    }
+
+    public JuteWriter Acl(IReadOnlyCollection<AclEntry> acl) =>
+        Vector(acl, static (w, entry) => w.Int((int)entry.Rights).Text(entry.Id.Scheme).Text(entry.Id.Id));
+
+    public JuteWriter Stat(in ZnodeStat stat) =>
+        Long(stat.Czxid)
+            .Long(stat.Mzxid)
+            .Long(stat.Ctime)
+            .Long(stat.Mtime)
+            .Int(stat.Version)
+            .Int(stat.Cversion)
+            .Int(stat.Aversion)
+            .Long(stat.EphemeralOwner)
+            .Int(stat.DataLength)
+            .Int(stat.NumChildren)
+            .Long(stat.Pzxid);
+
+    private Span<byte> Take(int length)
+    {
+        if (_buffer.Length - Length < length)
+        {
+            var larger = ArrayPool<byte>.Shared.Rent(Math.Max(4096, Length + length));
+            Written.CopyTo(larger);
+            ArrayPool<byte>.Shared.Return(_buffer);
+            _buffer = larger;
+        }
+
+        Length += length;
+        return _buffer.AsSpan(Length - length, length);
+    }
+}

@@ -1,0 +1,258 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>A command on nodes, services, checks and sessions.</summary>
+public abstract record CatalogCommand : KvCommand
+{
+    /// <summary>As etcd counts the metadata of a key.</summary>
+    internal const int RecordBytes = 256;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => RecordBytes + ByteCodec.Encode(Write).Length;
+
+    /// <summary>Estimates a record with its index entries and change marks, whose keys repeat its names.</summary>
+    internal static long SizeOf(CatalogItem item)
+    {
+        var keyBytes = item switch
+        {
+            CatalogService service => 3 * KeySize(service.Node, service.Id, service.Name),
+            CatalogCheck check => 2 * KeySize(check.Node, check.Id, check.ServiceId),
+            _ => 3 * KeySize(item.NodeName, ((CatalogNode)item).Address),
+        };
+        return keyBytes + ByteCodec.Encode(item.WriteAny).Length;
+
+        static long KeySize(params ReadOnlySpan<string> names) => RecordBytes + CatalogKeys.Of(0, names).Length;
+    }
+
+    internal sealed override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+
+    internal sealed override KvResult Apply(KvState state)
+    {
+        var edit = new CatalogEdit(state);
+        var caller = state.Authorise(Caller);
+        if (!caller.IsRoot && !IsAllowed(new CatalogRights(edit, caller)))
+        {
+            return new RefusedResult(KvErrorCode.PermissionDenied);
+        }
+
+        var result = Change(edit);
+        if (result is not RefusedResult)
+        {
+            edit.Commit();
+        }
+
+        return result;
+    }
+
+    /// <summary>Whether a caller other than <c>root</c> may run the command.</summary>
+    internal virtual bool IsAllowed(CatalogRights may) => false;
+
+    /// <summary>Prepares the change, or refuses it.</summary>
+    internal abstract KvResult Change(CatalogEdit edit);
+}
+
+/// <summary>Enters a node, a service on it, and checks.</summary>
+/// <param name="Node">The node.</param>
+/// <param name="KeepsNode">A node that is there already stays as it is.</param>
+/// <param name="Service">The service; null for none.</param>
+/// <param name="Checks">Checks of the node or of services on it.</param>
+/// <param name="KeepsStatus">
+/// Checks that are there already keep what they say: their owner registers again, nothing was probed.
+/// </param>
+/// <param name="ReplacesChecks">Other checks of the service go.</param>
+public sealed record CatalogRegisterCommand(
+    CatalogNode Node,
+    bool KeepsNode,
+    CatalogService? Service,
+    ImmutableArray<CatalogCheck> Checks,
+    bool KeepsStatus,
+    bool ReplacesChecks
+) : CatalogCommand
+{
+    internal const byte Tag = 23;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => SizeOf(Node) + (Service is null ? 0 : SizeOf(Service)) + Checks.Sum(SizeOf);
+
+    /// <summary>The first session of a client brings its node along.</summary>
+    internal override bool UsesReserve => KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty;
+
+    internal static CatalogRegisterCommand Read(ref ByteReader reader) =>
+        new(
+            CatalogNode.Read(ref reader),
+            reader.Flag(),
+            reader.Flag() ? CatalogService.Read(ref reader) : null,
+            reader.List(CatalogCheck.Read),
+            reader.Flag(),
+            reader.Flag()
+        );
+
+    internal override void Write(ByteWriter writer)
+    {
+        Node.Write(writer.Byte(Tag));
+        writer.Flag(KeepsNode).Flag(Service is not null);
+        Service?.Write(writer);
+        writer.List(Checks, static (w, check) => check.Write(w)).Flag(KeepsStatus).Flag(ReplacesChecks);
+    }
+
+    internal override bool IsAllowed(CatalogRights may)
+    {
+        // An owner's node is chosen by the server, and comes with the first service, check or session on it.
+        var bringsNode =
+            KeepsStatus
+            && KeepsNode
+            && (Service is not null || !Checks.IsEmpty || may.Write(AclResource.Session, Node.Name));
+        return (bringsNode || may.Put(Node, KeepsNode)) && (Service is null || may.Put(Service)) && Checks.All(may.Put);
+    }
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        if (edit.Node(Node.Name) is null || !KeepsNode)
+        {
+            edit.Put(Node);
+        }
+
+        if (Service is not null)
+        {
+            edit.Put(Service);
+        }
+
+        if (Service is not null && ReplacesChecks)
+        {
+            var kept = new SortedSet<byte[]>(Checks.Select(check => CatalogKeys.Of(0, check.Id)), ByteOrder.Instance);
+            foreach (var other in edit.ChecksOf(Service.Node, Service.Id).ToArray())
+            {
+                if (!kept.Contains(CatalogKeys.Of(0, other.Id)))
+                {
+                    edit.RemoveCheck(other.Node, other.Id);
+                }
+            }
+        }
+
+        foreach (var check in Checks)
+        {
+            if (edit.IsTooCostly)
+            {
+                return new RefusedResult(KvErrorCode.TooCostly);
+            }
+
+            var service = check.ServiceId.Length == 0 ? null : edit.Service(check.Node, check.ServiceId);
+            if (check.ServiceId.Length > 0 && service is null)
+            {
+                return new RefusedResult(KvErrorCode.ServiceNotFound);
+            }
+
+            var known = KeepsStatus ? edit.Check(check.Node, check.Id) : null;
+            edit.Put(
+                check with
+                {
+                    ServiceName = service?.Name ?? "",
+                    Status = known?.Status ?? check.Status,
+                    Output = known?.Output ?? check.Output,
+                }
+            );
+        }
+
+        return new DoneResult();
+    }
+}
+
+/// <summary>
+/// Removes a check, else a service with its checks, else a node with all it has. Removing what is not there changes
+/// nothing.
+/// </summary>
+/// <param name="Node">The node.</param>
+/// <param name="ServiceId">The service, or empty.</param>
+/// <param name="CheckId">The check, or empty.</param>
+public sealed record CatalogDeregisterCommand(string Node, string ServiceId, string CheckId) : CatalogCommand
+{
+    internal const byte Tag = 24;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => 0;
+
+    internal static CatalogDeregisterCommand Read(ref ByteReader reader) =>
+        new(reader.Text(), reader.Text(), reader.Text());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Node).Text(ServiceId).Text(CheckId);
+
+    internal override bool IsAllowed(CatalogRights may) =>
+        may.Write(AclResource.Node, Node)
+        || (
+            CheckId.Length > 0
+                ? may.ChangeCheck(Node, CheckId)
+                : ServiceId.Length > 0 && may.ChangeService(Node, ServiceId)
+        );
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        if (CheckId.Length > 0)
+        {
+            edit.RemoveCheck(Node, CheckId);
+        }
+        else if (ServiceId.Length > 0)
+        {
+            edit.RemoveService(Node, ServiceId);
+        }
+        else
+        {
+            edit.RemoveNode(Node);
+        }
+
+        return new DoneResult();
+    }
+}
+
+/// <summary>What a check says now.</summary>
+/// <param name="Node">Its node.</param>
+/// <param name="CheckId">The check.</param>
+/// <param name="Status">What it says.</param>
+/// <param name="Output">What the probe, or its client, had to say.</param>
+/// <param name="Definition">
+/// Revision of the check that was probed; 0 when its client says so itself. The result of a probe that was begun before
+/// somebody changed the check is dropped.
+/// </param>
+public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus Status, string Output, long Definition)
+    : CatalogCommand
+{
+    internal const byte Tag = 25;
+
+    /// <summary>Returns 0: a result renews its check, so the quota never refuses it in advance.</summary>
+    public override long AddedBytes() => 0;
+
+    internal static CheckStatusCommand Read(ref ByteReader reader) =>
+        new(reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Signed());
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).Text(Node).Text(CheckId).Byte((byte)Status).Text(Output).Signed(Definition);
+
+    internal override bool IsAllowed(CatalogRights may) => may.ChangeCheck(Node, CheckId);
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        if (edit.Check(Node, CheckId) is not { } check)
+        {
+            return new RefusedResult(KvErrorCode.CheckNotFound);
+        }
+
+        if (Definition != 0 && edit.Keys.Revisions(CatalogKeys.Of(CatalogKeys.Checks, Node, CheckId)).Mod != Definition)
+        {
+            return new DoneResult();
+        }
+
+        var quota = edit.State.Quota;
+        if (Status != check.Status && !quota.AllowsRewrite)
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
+        // Once the reserve is used up, the check keeps its old output, so that a renewal writes nothing.
+        var output = quota.FitsReserve(RecordBytes + Output.Length) ? Output : check.Output;
+        edit.Put(check with { Status = Status, Output = output });
+        return new DoneResult();
+    }
+}

@@ -1,0 +1,148 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>An operation on a node, a service or a check.</summary>
+/// <param name="Verb">Set, cas, delete or delete-cas; any other reads.</param>
+/// <param name="Index">The revision that is expected.</param>
+/// <param name="Item">What is written. Of what is read or deleted only node and id matter.</param>
+public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : ConsulOp(Verb)
+{
+    private bool Puts => Verb is ConsulVerb.Set or ConsulVerb.Cas;
+
+    private bool Deletes => Verb is ConsulVerb.Delete or ConsulVerb.DeleteCas;
+
+    internal override long AddedBytes() => Puts ? CatalogCommand.SizeOf(Item) : 0;
+
+    internal static CatalogOp Read(ref ByteReader reader) =>
+        new(reader.Enum<ConsulVerb>(), reader.Signed(), CatalogItem.ReadAny(ref reader));
+
+    internal override void Write(ByteWriter writer) => Item.WriteAny(writer.Byte((byte)Verb).Signed(Index));
+
+    internal override ConsulFailure? Run(
+        CatalogEdit edit,
+        in Authorisation caller,
+        ImmutableArray<TxnEntry>.Builder entries
+    )
+    {
+        var may = new CatalogRights(edit, caller);
+        var known = Find(edit);
+        if ((Puts || Deletes) && !MayChange(may))
+        {
+            return Fails(ConsulError.PermissionDenied);
+        }
+
+        if (Verb == ConsulVerb.Cas && Index != (known?.ModRevision ?? 0))
+        {
+            return Fails(ConsulError.StaleIndex);
+        }
+
+        if (Verb == ConsulVerb.DeleteCas && Index != known?.ModRevision)
+        {
+            return Fails(ConsulError.StaleIndex);
+        }
+
+        if (Deletes)
+        {
+            Delete(edit);
+            return null;
+        }
+
+        if (Puts && Put(edit) is { } error)
+        {
+            return Fails(error);
+        }
+
+        if (Find(edit) is not { } entry)
+        {
+            return Fails(ConsulError.KeyMissing);
+        }
+
+        if (MayRead(may, entry.Item))
+        {
+            entries.Add(entry);
+        }
+
+        return null;
+    }
+
+    private CatalogEntry? Find(CatalogEdit edit)
+    {
+        (CatalogItem? item, var key) = Item switch
+        {
+            CatalogService service => (
+                (CatalogItem?)edit.Service(service.Node, service.Id),
+                CatalogKeys.Of(CatalogKeys.Services, service.Node, service.Id)
+            ),
+            CatalogCheck check => (
+                edit.Check(check.Node, check.Id),
+                CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id)
+            ),
+            _ => (edit.Node(Item.NodeName), CatalogKeys.Of(CatalogKeys.Nodes, Item.NodeName)),
+        };
+        var (create, mod) = edit.Keys.Revisions(key);
+        return item is null ? null : new CatalogEntry(create, mod, item);
+    }
+
+    private ConsulError? Put(CatalogEdit edit)
+    {
+        if (Item is CatalogNode node)
+        {
+            edit.Put(node);
+        }
+        else if (edit.Node(Item.NodeName) is null)
+        {
+            return ConsulError.NodeMissing;
+        }
+        else if (Item is CatalogService service)
+        {
+            edit.Put(service);
+        }
+        else if (Item is CatalogCheck check)
+        {
+            var name = check.ServiceId.Length == 0 ? "" : edit.Service(check.Node, check.ServiceId)?.Name;
+            if (name is null)
+            {
+                return ConsulError.ServiceMissing;
+            }
+
+            edit.Put(check with { ServiceName = name });
+        }
+
+        return null;
+    }
+
+    private void Delete(CatalogEdit edit)
+    {
+        if (Item is CatalogService service)
+        {
+            edit.RemoveService(service.Node, service.Id);
+        }
+        else if (Item is CatalogCheck check)
+        {
+            edit.RemoveCheck(check.Node, check.Id);
+        }
+        else
+        {
+            edit.RemoveNode(Item.NodeName);
+        }
+    }
+
+    private bool MayChange(CatalogRights may) =>
+        Item switch
+        {
+            CatalogService service => Puts ? may.Put(service) : may.ChangeService(service.Node, service.Id),
+            CatalogCheck check => Puts ? may.Put(check) : may.ChangeCheck(check.Node, check.Id),
+            _ => may.Write(AclResource.Node, Item.NodeName),
+        };
+
+    private static bool MayRead(CatalogRights may, CatalogItem item) =>
+        item switch
+        {
+            CatalogService service => may.Read(AclResource.Service, service.Name),
+            CatalogCheck { ServiceId.Length: > 0 } check => may.Read(AclResource.Service, check.ServiceName),
+            _ => may.Read(AclResource.Node, item.NodeName),
+        };
+}

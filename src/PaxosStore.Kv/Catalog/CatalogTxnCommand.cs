@@ -1,0 +1,131 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>
+/// As <see cref="ConsulTxnCommand"/>, with operations on nodes, services and checks among those on keys.
+/// </summary>
+public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
+{
+    internal const byte Tag = 34;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Ops.Sum(op => op.AddedBytes());
+
+    internal static CatalogTxnCommand Read(ref ByteReader reader) =>
+        new(reader.List<ConsulOp>(static (ref r) => r.Flag() ? ConsulKvOp.Read(ref r) : CatalogOp.Read(ref r)));
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
+
+    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+
+    internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
+
+    /// <summary>Evaluates a transaction that only reads on a view, without the log.</summary>
+    /// <exception cref="InvalidOperationException">An operation writes.</exception>
+    /// <exception cref="KvException">The caller is unknown.</exception>
+    public CatalogTxnResult Evaluate(KvView view, Caller? caller)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        if (Ops.Any(op => op.Verb is < ConsulVerb.Get or > ConsulVerb.CheckNotExists))
+        {
+            throw new InvalidOperationException("A write must go through the log.");
+        }
+
+        KvResult.Of(view.Check(caller, this)).OrThrow(view);
+        var edit = new CatalogEdit(view.Reader, new WorkBudget());
+        return (CatalogTxnResult)Prepare(edit, new Authorisation(view.Auth, view.Leases, caller), Ops);
+    }
+
+    internal static KvResult Run(KvState state, Caller? by, IReadOnlyList<ConsulOp> ops)
+    {
+        var edit = new CatalogEdit(state);
+        var result = Prepare(edit, state.Authorise(by), ops);
+        if (result is CatalogTxnResult { Failures.IsEmpty: true })
+        {
+            edit.Commit();
+        }
+
+        return result;
+    }
+
+    private static KvResult Prepare(CatalogEdit edit, in Authorisation caller, IReadOnlyList<ConsulOp> ops)
+    {
+        var entries = ImmutableArray.CreateBuilder<TxnEntry>();
+        var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
+        for (var i = 0; i < ops.Count; i++)
+        {
+            if (edit.IsTooCostly)
+            {
+                return new RefusedResult(KvErrorCode.TooCostly);
+            }
+
+            if (ops[i].Run(edit, caller, entries) is { } failure)
+            {
+                failures.Add(failure with { Op = i });
+            }
+        }
+
+        if (failures.Count > 0)
+        {
+            return new CatalogTxnResult([], failures.ToImmutable());
+        }
+
+        return new CatalogTxnResult(entries.ToImmutable(), []);
+    }
+}
+
+/// <summary>One operation of a transaction of Consul's API.</summary>
+/// <param name="Verb">What it does.</param>
+public abstract record ConsulOp(ConsulVerb Verb)
+{
+    internal abstract long AddedBytes();
+
+    internal abstract void Write(ByteWriter writer);
+
+    /// <summary>Prepares the change and adds what is to be answered, or says why it fails.</summary>
+    internal abstract ConsulFailure? Run(
+        CatalogEdit edit,
+        in Authorisation caller,
+        ImmutableArray<TxnEntry>.Builder entries
+    );
+
+    private protected static ConsulFailure Fails(ConsulError error, long found = 0) => new(0, error, found);
+}
+
+/// <summary>What an operation answers.</summary>
+public abstract record TxnEntry
+{
+    internal abstract void Write(ByteWriter writer);
+}
+
+/// <summary>A node, a service or a check in the reply of a transaction.</summary>
+public sealed record CatalogEntry(long CreateRevision, long ModRevision, CatalogItem Item) : TxnEntry
+{
+    internal static CatalogEntry Read(ref ByteReader reader) =>
+        new(reader.Signed(), reader.Signed(), CatalogItem.ReadAny(ref reader));
+
+    internal override void Write(ByteWriter writer) => Item.WriteAny(writer.Signed(CreateRevision).Signed(ModRevision));
+}
+
+/// <summary>Reply to <see cref="CatalogTxnCommand"/>: what was asked for, or all that failed.</summary>
+public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, ImmutableArray<ConsulFailure> Failures)
+    : KvResult
+{
+    internal const byte Tag = 11;
+
+    internal static CatalogTxnResult Read(ref ByteReader reader) =>
+        new(
+            reader.List<TxnEntry>(static (ref r) => r.Flag() ? ConsulEntry.Read(ref r) : CatalogEntry.Read(ref r)),
+            reader.List(ConsulFailure.Read)
+        );
+
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer, Tag)
+            .List(Entries, static (w, entry) => entry.Write(w.Flag(entry is ConsulEntry)))
+            .List(Failures, static (w, failure) => failure.Write(w));
+}

@@ -1,0 +1,228 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>What an operation of Consul's API does with keys.</summary>
+public enum ConsulVerb : byte
+{
+    /// <summary>Writes the key. A lock on it stays, but its count begins anew.</summary>
+    Set = 0,
+
+    /// <summary>Writes the key if it has not changed since the revision given; 0: if it is not there.</summary>
+    Cas = 1,
+
+    /// <summary>Takes the lock for a session and writes the key.</summary>
+    Lock = 2,
+
+    /// <summary>Gives the lock back and writes the key.</summary>
+    Unlock = 3,
+
+    /// <summary>Reads the key, which must be there.</summary>
+    Get = 4,
+
+    /// <summary>Reads the key if it is there.</summary>
+    GetOrEmpty = 5,
+
+    /// <summary>Reads all keys that begin with the key.</summary>
+    GetTree = 6,
+
+    /// <summary>Fails unless the key's last change was at the revision given.</summary>
+    CheckIndex = 7,
+
+    /// <summary>Fails unless the session holds the lock.</summary>
+    CheckSession = 8,
+
+    /// <summary>Fails if the key is there.</summary>
+    CheckNotExists = 9,
+
+    /// <summary>Deletes the key if it is there.</summary>
+    Delete = 10,
+
+    /// <summary>Deletes the key if it has not changed since the revision given.</summary>
+    DeleteCas = 11,
+
+    /// <summary>Deletes all keys that begin with the key.</summary>
+    DeleteTree = 12,
+}
+
+/// <summary>One operation of a <see cref="ConsulTxnCommand"/>.</summary>
+/// <param name="Verb">What it does.</param>
+/// <param name="Key">The key, or what the keys begin with.</param>
+/// <param name="Value">What is written.</param>
+/// <param name="Flags">A number of the client's, kept beside the value.</param>
+/// <param name="Index">The revision that is expected.</param>
+/// <param name="Session">The session that locks.</param>
+public sealed record ConsulKvOp(
+    ConsulVerb Verb,
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Value = default,
+    ulong Flags = 0,
+    long Index = 0,
+    long Session = 0
+) : ConsulOp(Verb)
+{
+    private bool Reads => Verb is >= ConsulVerb.Get and <= ConsulVerb.CheckNotExists;
+
+    private KeyRange Range =>
+        Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(Key) : KeyRange.SingleKey(Key);
+
+    internal override long AddedBytes() => Verb <= ConsulVerb.Unlock ? new PutOp(Key, Value).AddedBytes() : 0;
+
+    internal static ConsulKvOp Read(ref ByteReader reader) =>
+        new(
+            reader.Enum<ConsulVerb>(),
+            reader.Bytes(),
+            reader.Bytes(),
+            reader.Unsigned(),
+            reader.Signed(),
+            reader.Signed()
+        );
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte((byte)Verb).Bytes(Key.Span).Bytes(Value.Span).Unsigned(Flags).Signed(Index).Signed(Session);
+
+    internal override ConsulFailure? Run(
+        CatalogEdit edit,
+        in Authorisation caller,
+        ImmutableArray<TxnEntry>.Builder entries
+    )
+    {
+        var key = KeyRange.Inner(KeySpace.User, Key.Span);
+        if (Verb == ConsulVerb.GetTree)
+        {
+            if (!caller.MayReadAny(Range))
+            {
+                return null;
+            }
+
+            foreach (var found in edit.Keys.KeysUnder(key))
+            {
+                if (caller.Check(Access.Read, KeyRange.SingleKey(found.AsMemory(1))) == KvErrorCode.None)
+                {
+                    entries.Add(Entry(edit, found, withValue: true));
+                }
+            }
+
+            return null;
+        }
+
+        if (caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None)
+        {
+            return Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.PermissionDenied);
+        }
+
+        return Reads ? Query(edit, key, entries)
+            : Verb >= ConsulVerb.Delete ? Delete(edit, key)
+            : Put(edit, key, entries);
+    }
+
+    private ConsulFailure? Query(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
+    {
+        var now = edit.Keys.Find(key);
+        if (Verb == ConsulVerb.CheckNotExists)
+        {
+            return now is null ? null : Fails(ConsulError.KeyExists);
+        }
+
+        if (now is not { } content)
+        {
+            return Verb == ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.KeyMissing);
+        }
+
+        var mod = edit.Keys.Revisions(key).Mod;
+        if (Verb == ConsulVerb.CheckIndex && mod != Index)
+        {
+            return Fails(ConsulError.StaleIndex, mod);
+        }
+
+        if (Verb == ConsulVerb.CheckSession && edit.HolderOf(content) is var holder && holder != Session)
+        {
+            return Fails(ConsulError.OtherSession, holder);
+        }
+
+        entries.Add(Entry(edit, key, withValue: Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty));
+        return null;
+    }
+
+    private ConsulFailure? Put(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
+    {
+        var now = edit.Keys.Find(key);
+        var lease = now?.Lease ?? 0;
+        var lockIndex = now?.Attributes?.LockIndex ?? 0;
+        var holder = now is { } held ? edit.HolderOf(held) : 0;
+        switch (Verb)
+        {
+            case ConsulVerb.Cas when Index != (now is null ? 0 : edit.Keys.Revisions(key).Mod):
+                return Fails(ConsulError.StaleIndex);
+            case ConsulVerb.Set or ConsulVerb.Cas:
+                lockIndex = 0;
+                break;
+            case ConsulVerb.Lock when edit.Session(Session) is null:
+                return Fails(ConsulError.InvalidSession);
+            case ConsulVerb.Lock when holder != Session:
+                if (lease != 0 || edit.IsDelayed(key))
+                {
+                    return Fails(ConsulError.LockHeld, holder);
+                }
+
+                lease = Session;
+                lockIndex = lockIndex + 1;
+                break;
+            case ConsulVerb.Unlock when holder == 0 || holder != Session:
+                return Fails(ConsulError.NotHolder, holder);
+            case ConsulVerb.Unlock:
+                lease = 0;
+                break;
+        }
+
+        edit.Keys.Put(key, new KeyContent(Value, lease, KeyAttributes.Of(Flags, lockIndex)));
+        entries.Add(Entry(edit, key, withValue: false));
+        return null;
+    }
+
+    private ConsulFailure? Delete(CatalogEdit edit, byte[] key)
+    {
+        if (Verb == ConsulVerb.DeleteTree)
+        {
+            foreach (var found in edit.Keys.KeysUnder(key))
+            {
+                edit.Keys.Delete(found);
+            }
+
+            return null;
+        }
+
+        if (edit.Keys.Find(key) is null)
+        {
+            return null;
+        }
+
+        if (Verb == ConsulVerb.DeleteCas && edit.Keys.Revisions(key).Mod != Index)
+        {
+            return Fails(ConsulError.StaleIndex);
+        }
+
+        edit.Keys.Delete(key);
+        return null;
+    }
+
+    private static ConsulEntry Entry(CatalogEdit edit, byte[] key, bool withValue)
+    {
+        var content = edit.Keys.Find(key)!.Value;
+        var revisions = edit.Keys.Revisions(key);
+        edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
+        return new ConsulEntry(
+            key.AsMemory(1),
+            withValue ? content.Value : (ReadOnlyMemory<byte>?)null,
+            content.Attributes?.Flags ?? 0,
+            content.Attributes?.LockIndex ?? 0,
+            edit.HolderOf(content),
+            revisions.Create,
+            revisions.Mod
+        );
+    }
+}

@@ -1,0 +1,23 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>Tells everybody who waits for events of one. The store keeps the newest.</summary>
+/// <param name="Event">What is told.</param>
+public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
+{
+    internal const byte Tag = 29;
+
+    internal static FireEventCommand Read(ref ByteReader reader) => new(CatalogEvent.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Event.Write(writer.Byte(Tag));
+
+    internal override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Event, Event.Name);
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        edit.Add(Event);
+        return new DoneResult();
+    }
+}

@@ -1,0 +1,106 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Catalog;
+
+/// <summary>Begins a session. Its id is drawn by the state machine.</summary>
+/// <param name="Session">What its client asked for; the id does not matter.</param>
+public sealed record SessionCreateCommand(CatalogSession Session) : CatalogCommand
+{
+    internal const byte Tag = 26;
+
+    internal override bool UsesReserve => true;
+
+    internal static SessionCreateCommand Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));
+
+    internal override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Session, Session.Node);
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        if (edit.Node(Session.Node) is null)
+        {
+            return new RefusedResult(KvErrorCode.NodeNotFound);
+        }
+
+        foreach (var id in Session.NodeChecks.Concat(Session.ServiceChecks))
+        {
+            var check = edit.Check(Session.Node, id);
+            if (check is null && id != CatalogCheck.NodeAlive)
+            {
+                return new RefusedResult(KvErrorCode.CheckNotFound);
+            }
+
+            if (check?.Status == CheckStatus.Critical)
+            {
+                return new RefusedResult(KvErrorCode.CheckCritical);
+            }
+        }
+
+        var session = Session with { Id = edit.NewLease() };
+        edit.Begin(session);
+        return new SessionResult(session);
+    }
+}
+
+/// <summary>Gives a session its full time again.</summary>
+public sealed record SessionRenewCommand(long Id) : CatalogCommand
+{
+    internal const byte Tag = 27;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => 0;
+
+    internal static SessionRenewCommand Read(ref ByteReader reader) => new(reader.Signed());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
+
+    internal override bool IsAllowed(CatalogRights may) => may.ChangeSession(Id);
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        if (edit.Session(Id) is not { } session)
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
+        edit.Renew(session);
+        return new SessionResult(session);
+    }
+}
+
+/// <summary>Ends a session, if there is one.</summary>
+public sealed record SessionDestroyCommand(long Id) : CatalogCommand
+{
+    internal const byte Tag = 28;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => 0;
+
+    internal static SessionDestroyCommand Read(ref ByteReader reader) => new(reader.Signed());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
+
+    internal override bool IsAllowed(CatalogRights may) => may.ChangeSession(Id);
+
+    internal override KvResult Change(CatalogEdit edit)
+    {
+        if (edit.Session(Id) is { } session)
+        {
+            edit.End(session);
+        }
+
+        return new DoneResult();
+    }
+}
+
+/// <summary>Reply of a session that was begun or renewed.</summary>
+public sealed record SessionResult(CatalogSession Session) : KvResult
+{
+    internal const byte Tag = 10;
+
+    internal static SessionResult Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Session.Write(WriteHead(writer, Tag));
+}

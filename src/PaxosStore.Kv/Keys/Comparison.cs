@@ -1,0 +1,52 @@
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Field a comparison looks at.</summary>
+public enum CompareTarget
+{
+    Version,
+    Create,
+    Mod,
+    Value,
+    Lease,
+}
+
+/// <summary>Relation a comparison demands: <c>actual RELATION operand</c>.</summary>
+public enum CompareResult
+{
+    Equal,
+    Greater,
+    Less,
+    NotEqual,
+}
+
+/// <summary>
+/// One condition; over a range it must hold for every key in it. A missing key compares as zero, and never satisfies a
+/// value comparison.
+/// </summary>
+/// <param name="Range">Key or keys.</param>
+/// <param name="Target">Field.</param>
+/// <param name="Result">Relation.</param>
+/// <param name="Number">Operand for all targets but <see cref="CompareTarget.Value"/>.</param>
+/// <param name="Value">Operand for <see cref="CompareTarget.Value"/>.</param>
+public sealed record Comparison(
+    KeyRange Range,
+    CompareTarget Target,
+    CompareResult Result,
+    long Number,
+    ReadOnlyMemory<byte> Value
+)
+{
+    internal static Comparison Read(ref ByteReader reader) =>
+        new(
+            reader.Range(),
+            reader.Enum<CompareTarget>(),
+            reader.Enum<CompareResult>(),
+            reader.Signed(),
+            reader.Bytes()
+        );
+
+    internal void Write(ByteWriter writer) =>
+        writer.Range(Range).Byte((byte)Target).Byte((byte)Result).Signed(Number).Bytes(Value.Span);
+}

@@ -1,0 +1,44 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Deletes the keys of a range.</summary>
+public sealed record DeleteRangeOp(KeyRange Range) : KvOp
+{
+    internal const byte Tag = 3;
+
+    /// <summary>Whether to return the deleted key-values.</summary>
+    public bool PreviousKvs { get; init; }
+
+    internal static DeleteRangeOp Read(ref ByteReader reader) => new(reader.Range()) { PreviousKvs = reader.Flag() };
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Range(Range).Flag(PreviousKvs);
+
+    internal override KvErrorCode Check(in Authorisation caller) =>
+        caller.Check(PreviousKvs ? Access.ReadWrite : Access.Write, Range);
+
+    internal override KvOpResult Run(Transaction transaction)
+    {
+        var doomed = transaction.Now.Live(Range);
+        foreach (var version in doomed)
+        {
+            transaction.Store.Delete(version);
+        }
+
+        return new DeleteRangeResult(
+            doomed.Count,
+            PreviousKvs ? [.. doomed.Select(version => version.ToKeyValue())] : []
+        );
+    }
+}
+
+/// <summary>Reply to <see cref="DeleteRangeOp"/>.</summary>
+public sealed record DeleteRangeResult(long Deleted, ImmutableArray<KeyValue> Previous) : KvOpResult
+{
+    internal static DeleteRangeResult Read(ref ByteReader reader) => new(reader.Signed(), reader.List(KeyValue.Read));
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(DeleteRangeOp.Tag).Signed(Deleted).List(Previous, static (w, kv) => kv.Write(w));
+}

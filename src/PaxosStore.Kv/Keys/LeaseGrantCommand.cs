@@ -1,0 +1,44 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Creates a key lease.</summary>
+/// <param name="Id">Its id; 0 lets the state machine pick a positive one.</param>
+/// <param name="TtlSeconds">Time to live, granted as given: APIs apply their minimum.</param>
+public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
+{
+    internal const byte Tag = 3;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Quota.LeaseBytes;
+
+    internal static LeaseGrantCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id).Signed(TtlSeconds);
+
+    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (Id != 0 && state.Store.Leases.Contains(Id))
+        {
+            return new RefusedResult(KvErrorCode.LeaseExists);
+        }
+
+        var id = Id != 0 ? Id : state.DrawLeaseId();
+        state.Store.Leases.Grant(id, TtlSeconds, state.LogTime);
+        return new LeaseGrantResult(id, TtlSeconds);
+    }
+}
+
+/// <summary>Reply to <see cref="LeaseGrantCommand"/>.</summary>
+public sealed record LeaseGrantResult(long Id, long TtlSeconds) : KvResult
+{
+    internal const byte Tag = 3;
+
+    internal static LeaseGrantResult Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
+
+    internal override void Write(ByteWriter writer) => WriteHead(writer, Tag).Signed(Id).Signed(TtlSeconds);
+}

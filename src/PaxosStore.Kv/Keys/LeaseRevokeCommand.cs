@@ -1,0 +1,32 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Ends a client's key lease, and deletes its keys in one revision.</summary>
+public sealed record LeaseRevokeCommand(long Id) : KvCommand
+{
+    internal const byte Tag = 4;
+
+    internal static LeaseRevokeCommand Read(ref ByteReader reader) => new(reader.Signed());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
+
+    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckLease(Id, Access.Write);
+
+    internal override KvResult Apply(KvState state) =>
+        state.Store.Leases.IsOfClient(Id) && state.Store.Revoke(Id) is { } deleted
+            ? new LeaseRevokeResult(deleted)
+            : new RefusedResult(KvErrorCode.LeaseNotFound);
+}
+
+/// <summary>Reply to <see cref="LeaseRevokeCommand"/>: the number of deleted keys.</summary>
+public sealed record LeaseRevokeResult(long DeletedKeys) : KvResult
+{
+    internal const byte Tag = 4;
+
+    internal static LeaseRevokeResult Read(ref ByteReader reader) => new(reader.Signed());
+
+    internal override void Write(ByteWriter writer) => WriteHead(writer, Tag).Signed(DeletedKeys);
+}

@@ -1,0 +1,118 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Writes one key.</summary>
+/// <param name="Key">The key; not empty.</param>
+/// <param name="Value">The new value; ignored with <see cref="IgnoreValue"/>.</param>
+public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) : KvOp
+{
+    internal const byte Tag = 2;
+
+    /// <summary>The size that etcd counts for the metadata of a key.</summary>
+    private const int MetadataBytes = 256;
+
+    /// <summary>The space of the key.</summary>
+    public KeySpace Space { get; init; }
+
+    /// <summary>The key lease to attach; 0 detaches.</summary>
+    public long Lease { get; init; }
+
+    /// <summary>Whether to return the previous key-value.</summary>
+    public bool PreviousKv { get; init; }
+
+    /// <summary>Whether to keep the current value; the key must exist.</summary>
+    public bool IgnoreValue { get; init; }
+
+    /// <summary>Whether to keep the current lease; the key must exist.</summary>
+    public bool IgnoreLease { get; init; }
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => MetadataBytes + Key.Length + Value.Length;
+
+    internal static PutOp Read(ref ByteReader reader)
+    {
+        var key = reader.Bytes();
+        var value = reader.Bytes();
+        var lease = reader.Signed();
+        var flags = reader.Byte();
+        return new PutOp(key, value)
+        {
+            Space = ByteReader.Space(flags >> 3),
+            Lease = lease,
+            PreviousKv = (flags & 1) != 0,
+            IgnoreValue = (flags & 2) != 0,
+            IgnoreLease = (flags & 4) != 0,
+        };
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        writer
+            .Byte(Tag)
+            .Bytes(Key.Span)
+            .Bytes(Value.Span)
+            .Signed(Lease)
+            .Byte((byte)(((int)Space << 3) | (PreviousKv ? 1 : 0) | (IgnoreValue ? 2 : 0) | (IgnoreLease ? 4 : 0)));
+
+    internal override KvErrorCode Check(in Authorisation caller)
+    {
+        // Where the value or the lease is kept or returned, the caller learns whether the key exists, so it needs the
+        // permission to read it.
+        var reads = PreviousKv || IgnoreValue || IgnoreLease;
+        var error = caller.Check(
+            reads ? Access.ReadWrite : Access.Write,
+            KeyRange.SingleKey(Key) with
+            {
+                Space = Space,
+            }
+        );
+
+        // The end of a lease deletes or rewrites all its keys, so the caller needs the permission to write them.
+        return error != KvErrorCode.None || Lease == 0 ? error : caller.CheckLease(Lease, Access.Write);
+    }
+
+    internal override KvErrorCode Refusal(Transaction transaction)
+    {
+        if (transaction.HasBranches)
+        {
+            transaction.Reads.Add(this);
+        }
+
+        var lacksLease = Lease != 0 && !transaction.Store.Leases.IsOfClient(Lease);
+        var lacksKey =
+            (IgnoreValue || IgnoreLease)
+            && KeyTree.Find(transaction.Before.Root, KeyRange.Inner(Space, Key.Span)) is not { IsTombstone: false };
+
+        // If both are missing, etcd reports the lease for a put that stands alone, else the key.
+        if (lacksLease && !(lacksKey && transaction.HasBranches))
+        {
+            return KvErrorCode.LeaseNotFound;
+        }
+
+        return lacksKey ? KvErrorCode.KeyNotFound : KvErrorCode.None;
+    }
+
+    internal override KvOpResult Run(Transaction transaction)
+    {
+        var key = KeyRange.Inner(Space, Key.Span);
+
+        // If an earlier operation of the transaction deleted the key, it has no value or lease to keep.
+        var current = IgnoreValue || IgnoreLease ? transaction.Store.Find(key) : null;
+        var value = IgnoreValue ? current?.Value ?? default : KeyVersion.Own(Value);
+        var lease = IgnoreLease ? current?.Lease ?? 0 : Lease;
+        var previous = transaction.Store.Put(key, value, lease, attributes: null, keepsAttributes: true);
+        return previous is not null && PreviousKv ? new PutResult(previous.ToKeyValue()) : PutResult.Nothing;
+    }
+}
+
+/// <summary>Reply to <see cref="PutOp"/>.</summary>
+public sealed record PutResult(KeyValue? Previous) : KvOpResult
+{
+    internal static PutResult Nothing { get; } = new(Previous: null);
+
+    internal static PutResult Read(ref ByteReader reader) => new(KeyValue.ReadOptional(ref reader));
+
+    internal override void Write(ByteWriter writer) => KeyValue.WriteOptional(writer.Byte(PutOp.Tag), Previous);
+}

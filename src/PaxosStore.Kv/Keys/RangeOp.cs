@@ -1,0 +1,119 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Sort order of a range's result.</summary>
+public enum SortOrder
+{
+    None,
+    Ascend,
+    Descend,
+}
+
+/// <summary>The field that a range's result is sorted by.</summary>
+public enum SortTarget
+{
+    Key,
+    Version,
+    Create,
+    Mod,
+    Value,
+}
+
+/// <summary>Reads keys. Each option means exactly what it means in etcd's RangeRequest.</summary>
+public sealed record RangeOp(KeyRange Range) : KvOp
+{
+    internal const byte Tag = 1;
+
+    /// <summary>Most keys returned; 0 = all.</summary>
+    public long Limit { get; init; }
+
+    /// <summary>Revision to read at; ≤ 0 = newest.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>Sort order.</summary>
+    public SortOrder Order { get; init; }
+
+    /// <summary>Sort target.</summary>
+    public SortTarget Target { get; init; }
+
+    /// <summary>Whether to leave out the values.</summary>
+    public bool KeysOnly { get; init; }
+
+    /// <summary>Whether to return only the count.</summary>
+    public bool CountOnly { get; init; }
+
+    /// <summary>Lower bound of mod revision, 0 = none.</summary>
+    public long MinModRevision { get; init; }
+
+    /// <summary>Upper bound of mod revision, 0 = none.</summary>
+    public long MaxModRevision { get; init; }
+
+    /// <summary>Lower bound of create revision, 0 = none.</summary>
+    public long MinCreateRevision { get; init; }
+
+    /// <summary>Upper bound of create revision, 0 = none.</summary>
+    public long MaxCreateRevision { get; init; }
+
+    internal override bool Writes => false;
+
+    internal static RangeOp Read(ref ByteReader reader)
+    {
+        var op = new RangeOp(reader.Range())
+        {
+            Limit = reader.Signed(),
+            Revision = reader.Signed(),
+            Order = reader.Enum<SortOrder>(),
+            Target = reader.Enum<SortTarget>(),
+        };
+        var flags = reader.Flags(2);
+        return op with
+        {
+            KeysOnly = (flags & 1) != 0,
+            CountOnly = (flags & 2) != 0,
+            MinModRevision = reader.Signed(),
+            MaxModRevision = reader.Signed(),
+            MinCreateRevision = reader.Signed(),
+            MaxCreateRevision = reader.Signed(),
+        };
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        writer
+            .Byte(Tag)
+            .Range(Range)
+            .Signed(Limit)
+            .Signed(Revision)
+            .Byte((byte)Order)
+            .Byte((byte)Target)
+            .Flags(KeysOnly, CountOnly)
+            .Signed(MinModRevision)
+            .Signed(MaxModRevision)
+            .Signed(MinCreateRevision)
+            .Signed(MaxCreateRevision);
+
+    internal override KvErrorCode Check(in Authorisation caller) => caller.Check(Access.Read, Range);
+
+    internal override KvErrorCode Refusal(Transaction transaction)
+    {
+        var error = transaction.Before.Check(Revision);
+        return error == KvErrorCode.None && !transaction.TryCharge(this) ? KvErrorCode.TooCostly : error;
+    }
+
+    internal override KvOpResult Run(Transaction transaction) => transaction.Now.Range(this);
+}
+
+/// <summary>Reply to <see cref="RangeOp"/>.</summary>
+/// <param name="Kvs">The keys after filters, sort and limit.</param>
+/// <param name="More">Whether the limit cut off keys.</param>
+/// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>
+public sealed record RangeResult(ImmutableArray<KeyValue> Kvs, bool More, long Count) : KvOpResult
+{
+    internal static RangeResult Read(ref ByteReader reader) =>
+        new(reader.List(KeyValue.Read), reader.Flag(), reader.Signed());
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(RangeOp.Tag).List(Kvs, static (w, kv) => kv.Write(w)).Flag(More).Signed(Count);
+}

@@ -1,0 +1,202 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>Evaluates ranges and comparisons.</summary>
+internal static class RangeQueries
+{
+    /// <exception cref="KvException">The revision is compacted or in the future.</exception>
+    public static RangeResult Range(this MvccReader reader, RangeOp op)
+    {
+        var error = reader.Check(op.Revision);
+        if (error != KvErrorCode.None)
+        {
+            throw new KvException(error, compactRevision: error == KvErrorCode.Compacted ? reader.CompactRevision : 0);
+        }
+
+        var at = op.Revision <= 0 ? MvccReader.Newest : op.Revision;
+        var result = reader.Range(op, at);
+        if (at != MvccReader.Newest)
+        {
+            reader.Trim.ThrowIfTrimmed(at);
+        }
+
+        return result;
+    }
+
+    private static RangeResult Range(this MvccReader reader, RangeOp op, long at)
+    {
+        var range = op.Range.ToInner();
+        if (range.IsSingle && !HasFilters(op))
+        {
+            var version = KeyTree.Find(reader.Root, range.Start.Span)?.LiveAt(at);
+            if (version is null)
+            {
+                return new RangeResult([], false, 0);
+            }
+
+            return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(op.KeysOnly)], false, 1);
+        }
+
+        var count = KeyTree.Count(reader.Root, range, at);
+        if (op.CountOnly || count == 0)
+        {
+            return new RangeResult([], false, count);
+        }
+
+        var sorted = op.Target != SortTarget.Key || op.Order == SortOrder.Descend;
+        var collector = new Collector(op, count, unlimited: sorted);
+        KeyTree.Walk(reader.Root, range, at, ref collector);
+        var versions = collector.Versions;
+        if (sorted)
+        {
+            versions.Sort(new VersionOrder(op.Target, op.Order == SortOrder.Descend));
+        }
+
+        var more = op.Limit > 0 && versions.Count > op.Limit;
+        var taken = more ? (int)op.Limit : versions.Count;
+        var kvs = ImmutableArray.CreateBuilder<KeyValue>(taken);
+        for (var i = 0; i < taken; i++)
+        {
+            kvs.Add(versions[i].ToKeyValue(op.KeysOnly));
+        }
+
+        return new RangeResult(kvs.MoveToImmutable(), more, count);
+    }
+
+    private static bool HasFilters(RangeOp op) =>
+        op.MinModRevision != 0 || op.MaxModRevision != 0 || op.MinCreateRevision != 0 || op.MaxCreateRevision != 0;
+
+    /// <summary>Whether <paramref name="comparison"/> holds in the newest state.</summary>
+    public static bool Holds(this MvccReader reader, Comparison comparison)
+    {
+        var check = new ComparisonCheck(comparison);
+        KeyTree.Walk(reader.Root, comparison.Range.ToInner(), MvccReader.Newest, ref check);
+        if (check.Seen)
+        {
+            return !check.Failed;
+        }
+
+        return comparison.Target != CompareTarget.Value
+            && ComparisonCheck.Satisfies(comparison, 0L.CompareTo(comparison.Number));
+    }
+
+    /// <summary>The number of live keys that a range at a readable revision may visit.</summary>
+    public static long CostOf(this MvccReader reader, RangeOp op)
+    {
+        if (op.Revision > 0)
+        {
+            // Counting at an old revision may visit every key, also the newer ones.
+            var range = op.Range.ToInner();
+            return Math.Max(
+                KeyTree.Count(reader.Root, range, op.Revision),
+                KeyTree.Count(reader.Root, range, MvccReader.Newest)
+            );
+        }
+
+        if (op.CountOnly)
+        {
+            return 1;
+        }
+
+        var count = KeyTree.Count(reader.Root, op.Range.ToInner(), MvccReader.Newest);
+        var stopsEarly = op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
+        return stopsEarly ? Math.Min(count, op.Limit) : count;
+    }
+
+    private readonly struct Collector : IKeyVisitor
+    {
+        private readonly RangeOp _op;
+        private readonly long _maxCount;
+
+        public Collector(RangeOp op, long count, bool unlimited)
+        {
+            _op = op;
+            _maxCount = unlimited || op.Limit <= 0 || op.Limit >= count ? count : op.Limit + 1;
+            Versions = new List<KeyVersion>((int)(HasFilters(op) ? 0 : Math.Min(_maxCount, int.MaxValue)));
+        }
+
+        public List<KeyVersion> Versions { get; }
+
+        public bool Visit(KeyVersion version)
+        {
+            if (_op.MaxModRevision != 0 && version.ModRevision > _op.MaxModRevision)
+            {
+                return true;
+            }
+
+            if (_op.MinModRevision != 0 && version.ModRevision < _op.MinModRevision)
+            {
+                return true;
+            }
+
+            if (_op.MaxCreateRevision != 0 && version.CreateRevision > _op.MaxCreateRevision)
+            {
+                return true;
+            }
+
+            if (_op.MinCreateRevision != 0 && version.CreateRevision < _op.MinCreateRevision)
+            {
+                return true;
+            }
+
+            Versions.Add(version);
+            return Versions.Count < _maxCount;
+        }
+    }
+
+    private struct ComparisonCheck(Comparison comparison) : IKeyVisitor
+    {
+        public bool Seen { get; private set; }
+
+        public bool Failed { get; private set; }
+
+        public bool Visit(KeyVersion version)
+        {
+            Seen = true;
+            var order = comparison.Target switch
+            {
+                CompareTarget.Version => version.Version.CompareTo(comparison.Number),
+                CompareTarget.Create => version.CreateRevision.CompareTo(comparison.Number),
+                CompareTarget.Mod => version.ModRevision.CompareTo(comparison.Number),
+                CompareTarget.Lease => version.Lease.CompareTo(comparison.Number),
+                _ => version.Value.Span.SequenceCompareTo(comparison.Value.Span),
+            };
+            Failed = !Satisfies(comparison, order);
+            return !Failed;
+        }
+
+        public static bool Satisfies(Comparison comparison, int order) =>
+            comparison.Result switch
+            {
+                CompareResult.Equal => order == 0,
+                CompareResult.NotEqual => order != 0,
+                CompareResult.Greater => order > 0,
+                _ => order < 0,
+            };
+    }
+
+    /// <summary>Order of a sorted range. Equal targets come in ascending key order.</summary>
+    private sealed class VersionOrder(SortTarget target, bool descending) : IComparer<KeyVersion>
+    {
+        public int Compare(KeyVersion? x, KeyVersion? y)
+        {
+            var order = target switch
+            {
+                SortTarget.Version => x!.Version.CompareTo(y!.Version),
+                SortTarget.Create => x!.CreateRevision.CompareTo(y!.CreateRevision),
+                SortTarget.Mod => x!.ModRevision.CompareTo(y!.ModRevision),
+                SortTarget.Value => x!.Value.Span.SequenceCompareTo(y!.Value.Span),
+                _ => x!.Key.AsSpan().SequenceCompareTo(y!.Key),
+            };
+            if (order == 0)
+            {
+                return x.Key.AsSpan().SequenceCompareTo(y.Key);
+            }
+
+            return descending ? -Math.Sign(order) : order;
+        }
+    }
+}

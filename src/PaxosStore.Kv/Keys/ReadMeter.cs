@@ -1,0 +1,74 @@
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>
+/// Charges the reads of one transaction to its budget before it runs. A read is priced only when another one follows,
+/// so a single read always fits and costs nothing extra.
+/// </summary>
+/// <param name="before">The state before the transaction.</param>
+/// <param name="history">The history of that state.</param>
+/// <param name="budget">The budget to charge.</param>
+/// <param name="isLogged">Whether the applier runs the transaction and remembers its reply.</param>
+internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudget budget, bool isLogged)
+{
+    // A reply that only goes to its client may be this many times larger.
+    private const int UnloggedDiscount = 16;
+
+    private readonly List<PutOp> _puts = [];
+    private RangeOp? _unpriced;
+
+    /// <summary>Notes a put of the transaction, which its reads may see.</summary>
+    public void Add(PutOp put) => _puts.Add(put);
+
+    /// <summary>Returns false if the reads before this one have exhausted the budget.</summary>
+    public bool TryAdd(RangeOp read)
+    {
+        if (_unpriced is { } previous && !budget.IsExhausted)
+        {
+            budget.Charge(before.CostOf(previous) + NewerVersions(previous) + _puts.Count);
+            var bytes = previous.CountOnly ? 0 : StoredBytes(previous) + WrittenBytes(previous.Range);
+            budget.ChargeBytes(isLogged ? bytes : bytes / UnloggedDiscount);
+        }
+
+        _unpriced = read;
+        return !budget.IsExhausted;
+    }
+
+    /// <summary>Counts the versions that a read at an old revision may have to skip.</summary>
+    private long NewerVersions(RangeOp read)
+    {
+        if (read.Revision <= 0)
+        {
+            return 0;
+        }
+
+        if (!read.Range.IsSingle)
+        {
+            return history.End - history.Seek(read.Revision + 1);
+        }
+
+        var count = 0L;
+        var version = KeyTree.Find(before.Root, read.Range.ToInner().Start.Span);
+        for (; version?.ModRevision > read.Revision; version = version.Previous)
+        {
+            count++;
+        }
+
+        return count;
+    }
+
+    private long StoredBytes(RangeOp read)
+    {
+        // A sort by value compares the values of all keys, also of those that it does not return.
+        var touched =
+            read.Target == SortTarget.Value ? read with { Target = SortTarget.Key, Limit = 0, KeysOnly = false } : read;
+        return before.Range(touched).Kvs.Sum(kv => (long)kv.Key.Length + kv.Value.Length);
+    }
+
+    private long WrittenBytes(KeyRange range) =>
+        _puts
+            .Where(put => !range.IsSingle || put.Key.Span.SequenceEqual(range.Start.Span))
+            .Sum(put => (long)put.Key.Length + put.Value.Length);
+}

@@ -1,0 +1,80 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>
+/// One request while it is checked and run. Comparisons and refusals look at the state before it. Its operations see
+/// what the operations before them have changed.
+/// </summary>
+internal sealed class Transaction
+{
+    private readonly MvccStore? _store;
+    private readonly WorkBudget _budget;
+    private readonly HistoryView _history;
+    private Dictionary<TxnOp, bool>? _outcomes;
+
+    /// <summary>Creates a transaction that may write.</summary>
+    public Transaction(MvccStore store, WorkBudget budget)
+    {
+        Before = store.Reader;
+        _history = store.History.View;
+        _store = store;
+        _budget = budget;
+    }
+
+    /// <summary>Creates a transaction that only reads.</summary>
+    public Transaction(KvView view)
+    {
+        Before = view.Reader;
+        _history = view.History;
+        _budget = new WorkBudget();
+    }
+
+    public ReadMeter Reads => field ??= new ReadMeter(Before, _history, _budget, isLogged: _store is not null);
+
+    /// <summary>The state before the request. Valid until something is written.</summary>
+    public MvccReader Before { get; }
+
+    /// <summary>The current state.</summary>
+    public MvccReader Now => _store is null ? Before : Before with { Root = _store.Root };
+
+    /// <summary>The store that operations write to.</summary>
+    public MvccStore Store =>
+        _store ?? throw new InvalidOperationException("A transaction that writes goes through the log.");
+
+    /// <summary>Whether the request has comparisons; else it is a single operation.</summary>
+    public bool HasBranches => _outcomes is not null;
+
+    /// <summary>Whether a scan found the budget exhausted. The request must then be refused.</summary>
+    public bool IsTooCostly { get; private set; }
+
+    /// <summary>Charges a scan before it runs; false if earlier scans have exhausted the budget.</summary>
+    public bool TryCharge(RangeOp scan)
+    {
+        IsTooCostly = !Reads.TryAdd(scan);
+        return !IsTooCostly;
+    }
+
+    private bool TryCharge(Comparison comparison) =>
+        comparison.Range.IsSingle
+        || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value });
+
+    /// <summary>
+    /// Whether the comparisons of <paramref name="txn"/> hold. Evaluated when first asked, which is before anything is
+    /// written.
+    /// </summary>
+    public bool Holds(TxnOp txn)
+    {
+        _outcomes ??= new Dictionary<TxnOp, bool>(ReferenceEqualityComparer.Instance);
+        if (_outcomes.TryGetValue(txn, out var holds))
+        {
+            return holds;
+        }
+
+        holds = txn.Compare.All(comparison => TryCharge(comparison) && Before.Holds(comparison));
+        _outcomes.Add(txn, holds);
+        return holds;
+    }
+}

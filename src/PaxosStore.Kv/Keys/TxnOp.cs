@@ -1,0 +1,155 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>
+/// Runs the success operations in order if all comparisons hold against the state before the transaction, else the
+/// failure operations.
+/// </summary>
+public sealed record TxnOp(
+    ImmutableArray<Comparison> Compare,
+    ImmutableArray<KvOp> Success,
+    ImmutableArray<KvOp> Failure
+) : KvOp
+{
+    internal const byte Tag = 4;
+
+    /// <summary>The conditions; empty when not given, like the branches.</summary>
+    public ImmutableArray<Comparison> Compare { get; init; } = Compare.IsDefault ? [] : Compare;
+
+    /// <summary>The operations that run when all conditions hold.</summary>
+    public ImmutableArray<KvOp> Success { get; init; } = Success.IsDefault ? [] : Success;
+
+    /// <summary>The operations that run when a condition does not hold.</summary>
+    public ImmutableArray<KvOp> Failure { get; init; } = Failure.IsDefault ? [] : Failure;
+
+    /// <summary>Whether no branch writes, at any depth.</summary>
+    public bool IsReadOnly => !Writes;
+
+    internal override bool Writes => Both.Any(op => op.Writes);
+
+    private IEnumerable<KvOp> Both => Success.Concat(Failure);
+
+    /// <summary>
+    /// The size of the larger branch, taken or not, so that the answer does not depend on the comparisons.
+    /// </summary>
+    public override long AddedBytes() => Math.Max(Sum(Success), Sum(Failure));
+
+    internal static TxnOp Read(ref ByteReader reader)
+    {
+        reader.Enter();
+        var txn = new TxnOp(
+            reader.List(Comparison.Read),
+            reader.List(OperationTable.ReadOp),
+            reader.List(OperationTable.ReadOp)
+        );
+        reader.Leave();
+        return txn;
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        writer
+            .Enter()
+            .Byte(Tag)
+            .List(Compare, static (w, comparison) => comparison.Write(w))
+            .List(Success, static (w, op) => op.Write(w))
+            .List(Failure, static (w, op) => op.Write(w))
+            .Leave();
+
+    internal override KvErrorCode Check(in Authorisation caller)
+    {
+        var error = caller.CheckUser();
+        if (error != KvErrorCode.None || caller.IsRoot)
+        {
+            return error;
+        }
+
+        foreach (var comparison in Compare)
+        {
+            if (error == KvErrorCode.None)
+            {
+                error = caller.Check(Access.Read, comparison.Range);
+            }
+        }
+
+        foreach (var op in Both)
+        {
+            if (error == KvErrorCode.None)
+            {
+                error = op.Check(caller);
+            }
+        }
+
+        return error;
+    }
+
+    /// <summary>Reports the errors of writes before those of reads, as etcd does.</summary>
+    internal override KvErrorCode Refusal(Transaction transaction) =>
+        Refusal(transaction, ofWrites: true) is var error && error != KvErrorCode.None
+            ? error
+            : Refusal(transaction, ofWrites: false);
+
+    internal override KvOpResult Run(Transaction transaction)
+    {
+        var ops = Taken(transaction);
+        var results = ImmutableArray.CreateBuilder<KvOpResult>(ops.Length);
+        foreach (var op in ops)
+        {
+            results.Add(op.Run(transaction));
+        }
+
+        return new TxnResult(transaction.Holds(this), results.MoveToImmutable());
+    }
+
+    private KvErrorCode Refusal(Transaction transaction, bool ofWrites)
+    {
+        foreach (var op in Taken(transaction))
+        {
+            var error =
+                op is TxnOp nested ? nested.Refusal(transaction, ofWrites)
+                : op.Writes == ofWrites ? op.Refusal(transaction)
+                : KvErrorCode.None;
+            if (error != KvErrorCode.None)
+            {
+                return error;
+            }
+        }
+
+        return KvErrorCode.None;
+    }
+
+    private static long Sum(ImmutableArray<KvOp> ops)
+    {
+        var sum = 0L;
+        foreach (var op in ops)
+        {
+            sum += op.AddedBytes();
+        }
+
+        return sum;
+    }
+
+    private ImmutableArray<KvOp> Taken(Transaction transaction) => transaction.Holds(this) ? Success : Failure;
+}
+
+/// <summary>Reply to <see cref="TxnOp"/>.</summary>
+public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Responses) : KvOpResult
+{
+    internal static TxnResult Read(ref ByteReader reader)
+    {
+        reader.Enter();
+        var result = new TxnResult(reader.Flag(), reader.List(OperationTable.ReadOpResult));
+        reader.Leave();
+        return result;
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        writer
+            .Enter()
+            .Byte(TxnOp.Tag)
+            .Flag(Succeeded)
+            .List(Responses, static (w, response) => response.Write(w))
+            .Leave();
+}

@@ -1,0 +1,61 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>
+/// Runs one operation: a single put or delete range, or a transaction. If it changes anything, all of it gets one new
+/// revision.
+/// </summary>
+public sealed record WriteCommand(KvOp Op) : KvCommand
+{
+    internal const byte Tag = 1;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Op.AddedBytes();
+
+    /// <inheritdoc/>
+    public override bool WritesRawRecords() => IsRaw(Op);
+
+    private static bool IsRaw(KvOp op) =>
+        op is TxnOp txn
+            ? txn.Success.Any(IsRaw) || txn.Failure.Any(IsRaw)
+            : op is PutOp { Space: not KeySpace.User } or DeleteRangeOp { Range.Space: not KeySpace.User };
+
+    internal static WriteCommand Read(ref ByteReader reader) => new(OperationTable.ReadOp(ref reader));
+
+    internal override void Write(ByteWriter writer) => Op.Write(writer.Byte(Tag));
+
+    internal override KvErrorCode Check(in Authorisation caller) => Op.Check(caller);
+
+    internal override KvResult Apply(KvState state)
+    {
+        var transaction = new Transaction(state.Store, state.Budget);
+        var refusal = Op.Refusal(transaction);
+        if (transaction.IsTooCostly)
+        {
+            return new RefusedResult(KvErrorCode.TooCostly);
+        }
+
+        if (refusal != KvErrorCode.None)
+        {
+            return new RefusedResult(refusal);
+        }
+
+        state.Store.Begin();
+        var result = Op.Run(transaction);
+        state.Store.Commit();
+        return new WriteResult(result);
+    }
+}
+
+/// <summary>Reply to <see cref="WriteCommand"/>.</summary>
+public sealed record WriteResult(KvOpResult Op) : KvResult
+{
+    internal const byte Tag = 1;
+
+    internal static WriteResult Read(ref ByteReader reader) => new(OperationTable.ReadOpResult(ref reader));
+
+    internal override void Write(ByteWriter writer) => Op.Write(WriteHead(writer, Tag));
+}

@@ -1,0 +1,73 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>A fault that an operator must look at. Alarms are part of the replicated state.</summary>
+public enum AlarmKind
+{
+    /// <summary>No alarm; in a query, all of them.</summary>
+    None = 0,
+
+    /// <summary>
+    /// The store is full and refuses new data. The alarm ends when there is room, unless an operator raised it.
+    /// </summary>
+    NoSpace = 1,
+
+    /// <summary>
+    /// A member's state differs from the others': changes of keys and leases and linearizable reads are refused.
+    /// </summary>
+    Corrupt = 2,
+}
+
+/// <summary>An alarm raised for a member.</summary>
+/// <param name="MemberId">The member; 0 when the alarm concerns none in particular.</param>
+/// <param name="Kind">The kind of alarm.</param>
+public readonly record struct AlarmInfo(ulong MemberId, AlarmKind Kind)
+{
+    internal static AlarmInfo Read(ref ByteReader reader) => new(reader.Fixed64(), reader.Enum<AlarmKind>());
+
+    internal void Write(ByteWriter writer) => writer.Fixed64(MemberId).Byte((byte)Kind);
+}
+
+/// <summary>The effect of alarms on commands.</summary>
+internal static class Alarm
+{
+    public static ImmutableSortedSet<AlarmInfo> NoneUp { get; } =
+        ImmutableSortedSet.Create<AlarmInfo>(
+            Comparer<AlarmInfo>.Create(
+                (x, y) => x.MemberId != y.MemberId ? x.MemberId.CompareTo(y.MemberId) : x.Kind.CompareTo(y.Kind)
+            )
+        );
+
+    public static bool IsUp(this ImmutableSortedSet<AlarmInfo> alarms, AlarmKind kind)
+    {
+        foreach (var alarm in alarms)
+        {
+            if (alarm.Kind == kind)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Why an alarm forbids <paramref name="command"/>; <see cref="KvErrorCode.None"/> if none does.</summary>
+    public static KvErrorCode Check(this ImmutableSortedSet<AlarmInfo> alarms, KvCommand command)
+    {
+        if (alarms.IsEmpty)
+        {
+            return KvErrorCode.None;
+        }
+
+        if (alarms.IsUp(AlarmKind.Corrupt) && !command.RunsWhenCorrupt)
+        {
+            return KvErrorCode.Corrupt;
+        }
+
+        return alarms.IsUp(AlarmKind.NoSpace) && command.AddedBytes() > 0 && !command.UsesReserve
+            ? KvErrorCode.NoSpace
+            : KvErrorCode.None;
+    }
+}

@@ -1,0 +1,63 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>
+/// Raises or disarms an alarm. Raising one that is up, or disarming one that is not, changes nothing.
+/// </summary>
+/// <param name="Raise">True raises, false disarms.</param>
+/// <param name="MemberId">The member; when disarming, 0 = all members.</param>
+/// <param name="Kind">The kind of alarm.</param>
+public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : KvCommand
+{
+    internal const byte Tag = 9;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static AlarmCommand Read(ref ByteReader reader) =>
+        new(reader.Flag(), reader.Fixed64(), reader.Enum<AlarmKind>());
+
+    internal override void Write(ByteWriter writer) =>
+        new AlarmInfo(MemberId, Kind).Write(writer.Byte(Tag).Flag(Raise));
+
+    internal override KvResult Apply(KvState state)
+    {
+        // None is no kind of alarm, so there is nothing to raise or to disarm.
+        if (Kind == AlarmKind.None)
+        {
+            return new AlarmResult([]);
+        }
+
+        if (Raise)
+        {
+            var raised = new AlarmInfo(MemberId, Kind);
+            state.Alarms = state.Alarms.Add(raised);
+            return new AlarmResult([raised]);
+        }
+
+        ImmutableArray<AlarmInfo> gone =
+        [
+            .. state.ActiveAlarms.Where(a => a.Kind == Kind && (MemberId == 0 || a.MemberId == MemberId)),
+        ];
+        state.Alarms = state.Alarms.Except(gone);
+        if (gone.Contains(state.QuotaAlarm))
+        {
+            state.Cluster = state.Cluster with { RequiredFreeBytes = 0 };
+        }
+
+        return new AlarmResult(gone);
+    }
+}
+
+/// <summary>Reply to <see cref="AlarmCommand"/>.</summary>
+/// <param name="Changed">The raised alarm, even if it was up already; or the disarmed ones, by member and kind.</param>
+public sealed record AlarmResult(ImmutableArray<AlarmInfo> Changed) : KvResult
+{
+    internal const byte Tag = 7;
+
+    internal static AlarmResult Read(ref ByteReader reader) => new(reader.List(AlarmInfo.Read));
+
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer, Tag).List(Changed, static (w, alarm) => alarm.Write(w));
+}

@@ -1,0 +1,68 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>Publishes a member's settings. They take effect with the next <see cref="ConfigureCommand"/>.</summary>
+public sealed record PublishSettingsCommand(ulong MemberId, MemberSettings Settings) : KvCommand
+{
+    internal const byte Tag = 50;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static PublishSettingsCommand Read(ref ByteReader reader) =>
+        new(reader.Fixed64(), MemberSettings.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Settings.Write(writer.Byte(Tag).Fixed64(MemberId));
+
+    internal override KvResult Apply(KvState state)
+    {
+        state.Cluster = state.Cluster with { Published = state.Cluster.Published.SetItem(MemberId, Settings) };
+        return new DoneResult();
+    }
+}
+
+/// <summary>
+/// Derives the cluster's settings from the published ones; see <see cref="ClusterMetadata.Combine"/>.
+/// </summary>
+/// <param name="Members">The ids of the current members, which only the consensus layer knows.</param>
+public sealed record ConfigureCommand(ImmutableArray<ulong> Members) : KvCommand
+{
+    internal const byte Tag = 51;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static ConfigureCommand Read(ref ByteReader reader) =>
+        new(reader.List(static (ref reader) => reader.Fixed64()));
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).List(Members, static (writer, id) => writer.Fixed64(id));
+
+    internal override KvResult Apply(KvState state)
+    {
+        state.Cluster = state.Cluster with { Settings = state.Cluster.Combine(Members) };
+        return new DoneResult();
+    }
+}
+
+/// <summary>Deletes the name, URLs and settings of a member that was removed from the cluster.</summary>
+public sealed record ForgetMemberCommand(ulong MemberId) : KvCommand
+{
+    internal const byte Tag = 52;
+
+    /// <inheritdoc/>
+    public override int RequiredLevel() => FeatureLevel.ForgetMembers;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static ForgetMemberCommand Read(ref ByteReader reader) => new(reader.Fixed64());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(MemberId);
+
+    internal override KvResult Apply(KvState state)
+    {
+        state.Members = state.Members.Remove(MemberId);
+        state.Cluster = state.Cluster with { Published = state.Cluster.Published.Remove(MemberId) };
+        return new DoneResult();
+    }
+}

@@ -1,0 +1,120 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>The settings that one member publishes.</summary>
+/// <param name="SupportedLevel">The highest feature level that the member understands.</param>
+/// <param name="StoredLevel">The level that its data directory requires. Older programs refuse the directory.</param>
+/// <param name="QuotaBytes">Its quota; 0 for none.</param>
+/// <param name="Retention">Its retention.</param>
+public readonly record struct MemberSettings(int SupportedLevel, int StoredLevel, long QuotaBytes, Retention Retention)
+{
+    internal static MemberSettings Read(ref ByteReader reader) =>
+        new(reader.Int(), reader.Int(), reader.Signed(), Retention.Read(ref reader));
+
+    internal void Write(ByteWriter writer)
+    {
+        writer.Signed(SupportedLevel).Signed(StoredLevel).Signed(QuotaBytes);
+        Retention.Write(writer);
+    }
+}
+
+/// <summary>The settings that are in effect on all members.</summary>
+/// <param name="FeatureLevel">The cluster uses no command or format above this level. It never decreases.</param>
+/// <param name="QuotaBytes">The smallest quota of the members; 0 for none.</param>
+/// <param name="QuotaMember">The member that has this quota. The alarm NOSPACE names it.</param>
+/// <param name="Retention">The longest retention of the members that compact automatically.</param>
+public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes, ulong QuotaMember, Retention Retention)
+{
+    internal static ClusterSettings Read(ref ByteReader reader) =>
+        new(reader.Int(), reader.Signed(), reader.Fixed64(), Retention.Read(ref reader));
+
+    internal void Write(ByteWriter writer)
+    {
+        writer.Signed(FeatureLevel).Signed(QuotaBytes).Fixed64(QuotaMember);
+        Retention.Write(writer);
+    }
+}
+
+/// <summary>The replicated settings of a cluster, and whether its store is full.</summary>
+public sealed record ClusterMetadata
+{
+    private static readonly MemberSettings Unpublished = new(FeatureLevel.Initial, FeatureLevel.Initial, 0, default);
+
+    internal static ClusterMetadata Initial { get; } = new();
+
+    /// <summary>The settings in effect.</summary>
+    public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
+
+    /// <summary>The published settings, by member id.</summary>
+    public ImmutableSortedDictionary<ulong, MemberSettings> Published { get; internal init; } =
+        ImmutableSortedDictionary<ulong, MemberSettings>.Empty;
+
+    /// <summary>The free bytes that a full store needs before it accepts data again; 0 while it is not full.</summary>
+    internal long RequiredFreeBytes { get; init; }
+
+    internal bool IsFull => RequiredFreeBytes > 0;
+
+    internal bool IsInitial => Settings == Initial.Settings && Published.IsEmpty && !IsFull;
+
+    /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
+    public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
+
+    /// <summary>Returns the settings that follow from those that <paramref name="members"/> have published.</summary>
+    public ClusterSettings Combine(ImmutableArray<ulong> members)
+    {
+        var combined = new ClusterSettings { FeatureLevel = CommonLevel(members, member => member.StoredLevel) };
+        foreach (var id in members.Order())
+        {
+            var member = Published.GetValueOrDefault(id, Unpublished);
+            if (member.QuotaBytes > 0 && (combined.QuotaBytes == 0 || member.QuotaBytes < combined.QuotaBytes))
+            {
+                combined = combined with { QuotaBytes = member.QuotaBytes, QuotaMember = id };
+            }
+
+            var age = new TimeSpan(Math.Max(combined.Retention.Age.Ticks, member.Retention.Age.Ticks));
+            var revisions = Math.Max(combined.Retention.Revisions, member.Retention.Revisions);
+            combined = combined with { Retention = new Retention(age, revisions) };
+        }
+
+        return combined;
+    }
+
+    /// <summary>Returns the state of a new cluster that takes over this cluster's data, and so its level.</summary>
+    internal ClusterMetadata ForNewCluster() => new() { Settings = new() { FeatureLevel = Settings.FeatureLevel } };
+
+    internal static ClusterMetadata Read(ref ByteReader reader)
+    {
+        var settings = ClusterSettings.Read(ref reader);
+        var requiredFreeBytes = reader.Signed();
+        var published = Initial.Published;
+        for (var count = reader.Count(); count > 0; count--)
+        {
+            published = published.SetItem(reader.Fixed64(), MemberSettings.Read(ref reader));
+        }
+
+        return new ClusterMetadata
+        {
+            Settings = settings,
+            RequiredFreeBytes = requiredFreeBytes,
+            Published = published,
+        };
+    }
+
+    internal void Write(ByteWriter writer)
+    {
+        Settings.Write(writer);
+        writer.Signed(RequiredFreeBytes).Unsigned((uint)Published.Count);
+        foreach (var (id, member) in Published)
+        {
+            member.Write(writer.Fixed64(id));
+        }
+    }
+
+    private int CommonLevel(IEnumerable<ulong> members, Func<MemberSettings, int> level)
+    {
+        var levels = members.Select(id => level(Published.GetValueOrDefault(id, Unpublished)));
+        return Math.Max(Settings.FeatureLevel, levels.DefaultIfEmpty().Min());
+    }
+}

@@ -1,0 +1,46 @@
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>
+/// A hash of the keys' history that operators compare between nodes. It reads the bytes themselves, not sums kept
+/// beside them.
+/// </summary>
+internal static class KvHash
+{
+    private const int FlushAt = 32 * 1024;
+
+    /// <summary>
+    /// CRC-32C over all versions readable from the compact revision through <paramref name="revision"/>.
+    /// </summary>
+    public static uint Compute(KvView view, long revision)
+    {
+        var crc = 0u;
+        var writer = new ByteWriter(FlushAt + 4096);
+        writer.Signed(view.CompactRevision);
+        writer.Signed(revision);
+        KeyTree.ForEachHead(view.Root, head =>
+        {
+            var newest = head;
+            while (newest is not null && newest.ModRevision > revision)
+            {
+                newest = newest.Previous;
+            }
+
+            if (newest is not null)
+            {
+                StateDigest.AppendKey(newest, view.CompactRevision, writer);
+            }
+
+            if (writer.Length < FlushAt)
+            {
+                return;
+            }
+
+            crc = Crc32C.Compute(writer.Written, crc);
+            writer.Clear();
+        });
+        return Crc32C.Compute(writer.Written, crc);
+    }
+}

@@ -1,0 +1,370 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Mvcc;
+
+/// <summary>
+/// The keys as the applier changes them: tree, event history, revisions and leases. Single-threaded; views capture its
+/// root. Changes happen between <see cref="Begin"/> and <see cref="Commit"/>, all at one new revision.
+/// </summary>
+internal sealed class MvccStore
+{
+    private const int MinTrimPerBatch = 512;
+
+    private long _writing;
+    private long _trimmingFrom;
+
+    public KeyNode? Root { get; private set; }
+
+    public EventHistory History { get; } = new();
+
+    public KeyLeases Leases { get; } = new();
+
+    public TrimMark Trim { get; } = new();
+
+    /// <summary>Revision of the last change. Never decreases.</summary>
+    public long Revision { get; private set; } = 1;
+
+    /// <summary>Lowest readable revision; −1 before the first compaction. Later batches trim what lies below.</summary>
+    public long CompactRevision { get; private set; } = -1;
+
+    public long DataBytes { get; private set; }
+
+    /// <summary>Rough size in bytes of all versions held in memory.</summary>
+    public long HistoryBytes { get; private set; }
+
+    /// <summary>
+    /// The size of the old versions that are still readable. Unlike <see cref="HistoryBytes"/>, it is equal on all
+    /// nodes.
+    /// </summary>
+    public long SupersededBytes { get; private set; }
+
+    /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
+    public long CompactedBytes { get; private set; }
+
+    /// <summary>Sum of the hashes of all live versions.</summary>
+    public UInt128 Sum { get; private set; }
+
+    /// <summary>Number of the batch being applied. It is the edit that owns the nodes made in it.</summary>
+    public long Edit { get; private set; }
+
+    /// <summary>Wall clock of the batch being applied.</summary>
+    public long WallClockUnixMs { get; private set; }
+
+    /// <summary>Reads the current state. A request gets it before anything of the request is written.</summary>
+    public MvccReader Reader => new(Root, Revision, CompactRevision, Trim);
+
+    /// <summary>
+    /// Starts a batch. Frees some memory of compacted history, but none at or above <paramref name="pinned"/>.
+    /// </summary>
+    public void BeginBatch(long wallClockUnixMs, long pinned)
+    {
+        Edit++;
+        WallClockUnixMs = Math.Max(WallClockUnixMs, wallClockUnixMs);
+        TrimSlice(Math.Min(CompactRevision, pinned));
+    }
+
+    /// <summary>Whether there is compacted history below <paramref name="pinned"/> to trim.</summary>
+    public bool HasToTrim(long pinned) => History.HasToCut(Math.Min(CompactRevision, pinned));
+
+    /// <summary>The live version of a key with its space, or null.</summary>
+    public KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
+
+    public void Begin() => _writing = Revision + 1;
+
+    /// <summary>Ends a request. The revision grows by one if the request changed anything.</summary>
+    public void Commit()
+    {
+        if (Root is not null && Root.Newest > Revision)
+        {
+            Revision = Root.Newest;
+        }
+    }
+
+    /// <summary>Writes a key with all it holds; the live version before, or null.</summary>
+    public KeyVersion? Put(
+        byte[] key,
+        ReadOnlyMemory<byte> value,
+        long lease,
+        KeyAttributes? attributes,
+        bool keepsAttributes = false
+    )
+    {
+        var version = new KeyVersion(key, value, _writing, isTombstone: false)
+        {
+            Lease = lease,
+            CreateRevision = _writing,
+            Version = 1,
+            CreatedAtUnixMs = WallClockUnixMs,
+            ModifiedAtUnixMs = WallClockUnixMs,
+            Attributes = attributes,
+        };
+        Root = KeyTree.Put(Root, version, Edit);
+        var previous = version.Previous is { IsTombstone: false } live ? live : null;
+        if (previous is not null)
+        {
+            version.CreateRevision = previous.CreateRevision;
+            version.Version = previous.Version + 1;
+            version.CreatedAtUnixMs = previous.CreatedAtUnixMs;
+            if (keepsAttributes)
+            {
+                version.Attributes = previous.Attributes;
+            }
+        }
+
+        Count(version, previous);
+        Reattach(version.Key, previous?.Lease ?? 0, lease);
+        History.Append(version);
+        return previous;
+    }
+
+    /// <summary>Deletes a live key.</summary>
+    public void Delete(KeyVersion live)
+    {
+        var tombstone = new KeyVersion(live.Key, default, _writing, isTombstone: true)
+        {
+            ModifiedAtUnixMs = WallClockUnixMs,
+        };
+        Root = KeyTree.Put(Root, tombstone, Edit);
+        Count(tombstone, live);
+        Reattach(live.Key, live.Lease, 0);
+        History.Append(tombstone);
+    }
+
+    /// <summary>
+    /// Ends a lease and deletes its keys in key order at one revision; null when there is no such lease.
+    /// </summary>
+    public long? Revoke(long leaseId)
+    {
+        if (Leases.Remove(leaseId) is not { } lease)
+        {
+            return null;
+        }
+
+        Begin();
+        foreach (var key in lease.Keys)
+        {
+            Delete(KeyTree.Find(Root, key)!);
+        }
+
+        Commit();
+        return lease.Keys.Count;
+    }
+
+    /// <summary>
+    /// Makes everything below <paramref name="revision"/> unreadable at once. Later batches free the memory.
+    /// </summary>
+    public KvErrorCode Compact(long revision)
+    {
+        if (revision <= CompactRevision)
+        {
+            return KvErrorCode.Compacted;
+        }
+
+        if (revision > Revision)
+        {
+            return KvErrorCode.FutureRevision;
+        }
+
+        var freed = Superseded(through: revision).Sum(change => change.Bytes);
+        SupersededBytes -= freed;
+        CompactedBytes += freed;
+        CompactRevision = revision;
+        return KvErrorCode.None;
+    }
+
+    /// <summary>Compacts the fewest revisions that bring <see cref="SupersededBytes"/> down to a size.</summary>
+    public void CompactToSize(long maxBytes)
+    {
+        var remaining = SupersededBytes;
+        foreach (var (revision, bytes) in Superseded(through: Revision))
+        {
+            remaining -= bytes;
+            if (remaining <= maxBytes)
+            {
+                Compact(revision);
+                return;
+            }
+        }
+    }
+
+    /// <summary>
+    /// Adds a version that was live at the compact revision. These come before all events, one per key.
+    /// </summary>
+    public void RestoreBase(KeyVersion version)
+    {
+        Root = KeyTree.Put(Root, version, Edit);
+        Count(version, previous: null);
+    }
+
+    /// <summary>Adds the next event of the history.</summary>
+    public void RestoreEvent(KeyVersion version)
+    {
+        Root = KeyTree.Put(Root, version, Edit);
+        Count(version, version.Previous is { IsTombstone: false } live ? live : null);
+        History.Append(version);
+    }
+
+    /// <summary>Sets the counters once all versions are added.</summary>
+    public void FinishRestore(long revision, long compactRevision, long wallClockUnixMs)
+    {
+        Revision = revision;
+        CompactRevision = compactRevision;
+        WallClockUnixMs = wallClockUnixMs;
+        SupersededBytes = Superseded(through: Revision).Sum(change => change.Bytes);
+
+        // The history below never existed here, which is as good as trimmed.
+        if (compactRevision > 0)
+        {
+            Trim.Through = compactRevision;
+        }
+    }
+
+    /// <summary>
+    /// Attaches restored keys to the leases that they name. Returns the keys whose lease does not exist.
+    /// </summary>
+    public IReadOnlyList<KeyVersion> AttachKeys()
+    {
+        var byLease = new Dictionary<long, ImmutableSortedSet<byte[]>.Builder>();
+        var orphans = new List<KeyVersion>();
+        KeyTree.ForEachHead(Root, head =>
+        {
+            if (head.Lease == 0)
+            {
+                return;
+            }
+
+            if (!Leases.Contains(head.Lease))
+            {
+                orphans.Add(head);
+                return;
+            }
+
+            if (!byLease.TryGetValue(head.Lease, out var keys))
+            {
+                byLease.Add(head.Lease, keys = KeyLeases.NoKeys.ToBuilder());
+            }
+
+            keys.Add(head.Key);
+        });
+        foreach (var (id, keys) in byLease)
+        {
+            Leases.AttachAll(id, keys.ToImmutable());
+        }
+
+        return orphans;
+    }
+
+    /// <summary>Removes the lease from a restored key.</summary>
+    public void ClearLease(KeyVersion live)
+    {
+        Sum -= live.Hash;
+        live.Lease = 0;
+        live.Hash = StateHash.Of(live);
+        Sum += live.Hash;
+    }
+
+    /// <summary>Moves the revision ahead and compacts everything there. The newest versions stay readable.</summary>
+    public void CompactAll(long revisionJump)
+    {
+        Revision += revisionJump;
+        CompactRevision = Revision;
+        SupersededBytes = 0;
+    }
+
+    /// <summary>
+    /// The bytes that compacting a version's revision frees: the version that it replaced, and itself if it is a
+    /// tombstone.
+    /// </summary>
+    private static long SupersededBy(KeyVersion version) =>
+        (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
+
+    private IEnumerable<(long Revision, long Bytes)> Superseded(long through)
+    {
+        var history = History.View;
+        for (var position = history.Seek(CompactRevision + 1); position < history.End; position++)
+        {
+            var version = history[position]!;
+            if (version.ModRevision > through)
+            {
+                yield break;
+            }
+
+            yield return (version.ModRevision, SupersededBy(version));
+        }
+    }
+
+    /// <summary>Replaces the previous live version by a finished one in all sums.</summary>
+    private void Count(KeyVersion version, KeyVersion? previous)
+    {
+        HistoryBytes += version.HeldBytes;
+        SupersededBytes += SupersededBy(version);
+        if (previous is not null)
+        {
+            DataBytes -= previous.LiveBytes;
+            Sum -= previous.Hash;
+        }
+
+        if (version.IsTombstone)
+        {
+            return;
+        }
+
+        DataBytes += version.LiveBytes;
+        version.Hash = StateHash.Of(version);
+        Sum += version.Hash;
+    }
+
+    private void Reattach(byte[] key, long from, long to)
+    {
+        if (from == to)
+        {
+            return;
+        }
+
+        if (from != 0)
+        {
+            Leases.Detach(from, key);
+        }
+
+        if (to != 0)
+        {
+            Leases.Attach(to, key);
+        }
+    }
+
+    /// <summary>
+    /// Frees a bounded part of the compacted history. The bound is at least twice what the batch before added, so
+    /// trimming always catches up.
+    /// </summary>
+    private void TrimSlice(long through)
+    {
+        var slice = MinTrimPerBatch + (2 * (History.End - _trimmingFrom));
+        _trimmingFrom = History.End;
+        if (through <= 0)
+        {
+            return;
+        }
+
+        if (through > Trim.Through)
+        {
+            Trim.Through = through;
+        }
+
+        for (var i = 0L; i < slice && History.NextToCut(through) is { } version; i++)
+        {
+            // Whatever lies below the previous version was cut when that version's turn came.
+            HistoryBytes -= version.Previous?.HeldBytes ?? 0;
+            version.Previous = null;
+            if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version))
+            {
+                continue;
+            }
+
+            Root = KeyTree.Remove(Root, version.Key, Edit);
+            HistoryBytes -= version.HeldBytes;
+        }
+
+        History.DropBelow(through);
+    }
+}

@@ -1,0 +1,41 @@
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>Encodes and decodes whole messages. Every message starts with the format version.</summary>
+internal static class ByteCodec
+{
+    /// <summary>First byte of every message.</summary>
+    public const byte FormatVersion = 1;
+
+    /// <summary>Deepest nesting of transactions.</summary>
+    public const int MaxNesting = 200;
+
+    private const int MinCapacity = 64;
+    private const int MaxCapacity = 8 << 20;
+
+    /// <summary>Encodes what <paramref name="write"/> writes.</summary>
+    public static byte[] Encode(Action<ByteWriter> write)
+    {
+        var writer = Start(0);
+        write(writer);
+        return writer.ToArray();
+    }
+
+    /// <summary>Decodes what <see cref="Encode(Action{ByteWriter})"/> made.</summary>
+    /// <exception cref="FormatException">The bytes are anything else.</exception>
+    public static T Decode<T>(ReadOnlyMemory<byte> bytes, ByteReader.Item<T> read)
+    {
+        var reader = new ByteReader(bytes);
+        if (reader.Byte() != FormatVersion)
+        {
+            throw ByteReader.Malformed("format version is unknown");
+        }
+
+        var value = read(ref reader);
+        reader.End();
+        return value;
+    }
+
+    /// <summary>Creates a writer for a message of about <paramref name="expected"/> bytes.</summary>
+    public static ByteWriter Start(long expected) =>
+        new ByteWriter((int)Math.Clamp(expected, MinCapacity, MaxCapacity)).Byte(FormatVersion);
+}

@@ -1,0 +1,162 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Text;
+
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>
+/// A growing buffer with the primitives of the format. <see cref="ByteReader"/> reads each under the same name.
+/// </summary>
+internal sealed class ByteWriter(int capacity)
+{
+    internal static readonly UTF8Encoding StrictUtf8 = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
+
+    private byte[] _buffer = new byte[capacity];
+    private int _length;
+    private int _nesting;
+
+    public int Length => _length;
+
+    public ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
+
+    /// <summary>Valid until more is written.</summary>
+    public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _length);
+
+    public byte[] ToArray() => _length == _buffer.Length ? _buffer : Written.ToArray();
+
+    public void Clear() => _length = 0;
+
+    public ByteWriter Byte(byte value)
+    {
+        Reserve(1);
+        _buffer[_length++] = value;
+        return this;
+    }
+
+    public ByteWriter Flag(bool value) => Byte(value ? (byte)1 : (byte)0);
+
+    /// <summary>Writes flags as the bits of one byte, the first one lowest.</summary>
+    public ByteWriter Flags(params ReadOnlySpan<bool> flags)
+    {
+        var bits = 0;
+        for (var i = 0; i < flags.Length; i++)
+        {
+            bits |= flags[i] ? 1 << i : 0;
+        }
+
+        return Byte((byte)bits);
+    }
+
+    /// <summary>Base-128, lowest group first, without superfluous zero groups.</summary>
+    public ByteWriter Unsigned(ulong value)
+    {
+        Reserve(10);
+        while (value >= 0x80)
+        {
+            _buffer[_length++] = (byte)(value | 0x80);
+            value >>= 7;
+        }
+
+        _buffer[_length++] = (byte)value;
+        return this;
+    }
+
+    /// <summary>Zigzag encoding, so that small negative numbers stay small.</summary>
+    public ByteWriter Signed(long value) => Unsigned((ulong)((value << 1) ^ (value >> 63)));
+
+    public ByteWriter Fixed32(uint value)
+    {
+        Reserve(4);
+        _length += 4;
+        Patch32(_length - 4, value);
+        return this;
+    }
+
+    /// <summary>Overwrites four bytes that were written before.</summary>
+    public void Patch32(int position, uint value) =>
+        BinaryPrimitives.WriteUInt32LittleEndian(_buffer.AsSpan(position), value);
+
+    public ByteWriter Fixed64(ulong value)
+    {
+        Reserve(8);
+        BinaryPrimitives.WriteUInt64LittleEndian(_buffer.AsSpan(_length), value);
+        _length += 8;
+        return this;
+    }
+
+    public ByteWriter OptionalBytes(ReadOnlyMemory<byte>? value) =>
+        value is { } bytes ? Flag(true).Bytes(bytes.Span) : Flag(false);
+
+    public ByteWriter Bytes(ReadOnlySpan<byte> value)
+    {
+        Unsigned((uint)value.Length);
+        Reserve(value.Length);
+        value.CopyTo(_buffer.AsSpan(_length));
+        _length += value.Length;
+        return this;
+    }
+
+    public ByteWriter Text(string value) => Bytes(StrictUtf8.GetBytes(value));
+
+    /// <summary>
+    /// Writes the start; then the space times 4, plus 0 for a single key, 1 for no end, or 2; then the end.
+    /// </summary>
+    public ByteWriter Range(in KeyRange range)
+    {
+        var space = (byte)range.Space << 2;
+        Bytes(range.Start.Span);
+        if (range.End is not { } end)
+        {
+            return Byte((byte)space);
+        }
+
+        return end.IsEmpty ? Byte((byte)(space | 1)) : Byte((byte)(space | 2)).Bytes(end.Span);
+    }
+
+    /// <summary>Writes the number of items, then each item.</summary>
+    public ByteWriter List<T>(ImmutableArray<T> items, Action<ByteWriter, T> write)
+    {
+        Unsigned((uint)items.AsSpan().Length);
+        foreach (var item in items.AsSpan())
+        {
+            write(this, item);
+        }
+
+        return this;
+    }
+
+    public ByteWriter Numbers(ImmutableArray<long> numbers) =>
+        List(numbers, static (writer, number) => writer.Signed(number));
+
+    public ByteWriter Texts(ImmutableArray<string> texts) => List(texts, static (writer, text) => writer.Text(text));
+
+    /// <summary>Names and values, in the order of the names.</summary>
+    public ByteWriter Texts(ImmutableSortedDictionary<string, string> texts)
+    {
+        Unsigned((uint)texts.Count);
+        foreach (var (name, value) in texts)
+        {
+            Text(name).Text(value);
+        }
+
+        return this;
+    }
+
+    /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
+    /// <exception cref="ArgumentException">There are too many round it.</exception>
+    public ByteWriter Enter() =>
+        ++_nesting <= ByteCodec.MaxNesting ? this : throw new ArgumentException("Transactions nest too deep.");
+
+    public void Leave() => _nesting--;
+
+    private void Reserve(int more)
+    {
+        if (_buffer.Length - _length < more)
+        {
+            Array.Resize(ref _buffer, Math.Max(_length + more, (int)Math.Min(_buffer.Length * 2L, Array.MaxLength)));
+        }
+    }
+}

@@ -1,0 +1,87 @@
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>Whether a failed write happened.</summary>
+public enum KvOutcome
+{
+    /// <summary>It did not happen and never will.</summary>
+    DidNotHappen,
+
+    /// <summary>It may have happened or may happen yet.</summary>
+    Unknown,
+}
+
+/// <summary>The store could not serve a request.</summary>
+public sealed class KvException : Exception
+{
+    /// <summary>Creates the error.</summary>
+    public KvException(KvErrorCode code, KvOutcome outcome = KvOutcome.DidNotHappen, long compactRevision = 0)
+        : base(Describe(code) + (outcome == KvOutcome.Unknown ? " The request may still take effect." : ""))
+    {
+        Code = code;
+        Outcome = outcome;
+        CompactRevision = compactRevision;
+    }
+
+    /// <summary>The reason.</summary>
+    public KvErrorCode Code { get; }
+
+    /// <summary>Whether a write happened.</summary>
+    public KvOutcome Outcome { get; }
+
+    /// <summary>With <see cref="KvErrorCode.Compacted"/>: the lowest revision that can be read.</summary>
+    public long CompactRevision { get; }
+
+    private static string Describe(KvErrorCode code) =>
+        code switch
+        {
+            KvErrorCode.KeyNotFound => "The key does not exist.",
+            KvErrorCode.Compacted => "The revision has been compacted.",
+            KvErrorCode.FutureRevision => "The revision is in the future.",
+            KvErrorCode.LeaseNotFound => "The lease does not exist.",
+            KvErrorCode.LeaseExists => "The lease already exists.",
+            KvErrorCode.RequestTooLarge => "The request is too large.",
+            KvErrorCode.ClientSessionExpired => "The client session has expired.",
+            KvErrorCode.NoSpace => "The store is full. Delete data or raise the quota.",
+            KvErrorCode.TooCostly => "The request exceeds the work budget. Split it.",
+            KvErrorCode.MemberNotFound => "The member does not exist.",
+            KvErrorCode.PeerUrlExists => "Another member uses the peer URL.",
+            KvErrorCode.TooManyNonVoting => "The cluster has the maximum number of non-voting members.",
+            KvErrorCode.MemberVotesAlready => "The member is already a voter.",
+            KvErrorCode.NonVotingNotReady => "The non-voting member has not caught up with the leader.",
+            KvErrorCode.UnhealthyCluster => "The change would leave too few running voters.",
+            KvErrorCode.NotLeader => "This member is not the leader.",
+            KvErrorCode.BadLeaderTarget => "The new leader must be a voter.",
+            KvErrorCode.ReconfigurationInProgress => "Another membership change is in progress.",
+            KvErrorCode.InvalidPeerUrl => "The peer URL is invalid.",
+            KvErrorCode.WrongIncarnation => "The member has lost its journal and must join with a new ID.",
+            KvErrorCode.UserEmpty => "The request has no user name.",
+            KvErrorCode.PermissionDenied => "The user lacks the permission.",
+            KvErrorCode.AuthOldRevision => "Users or roles have changed. Authenticate again.",
+            KvErrorCode.AuthFailed => "The user name or password is wrong.",
+            KvErrorCode.AuthNotEnabled => "Authentication is not enabled.",
+            KvErrorCode.RootUserNotExist => "The root user does not exist.",
+            KvErrorCode.RootRoleNotExist => "The root user does not have the root role.",
+            KvErrorCode.UserExists => "The user already exists.",
+            KvErrorCode.UserNotFound => "The user does not exist.",
+            KvErrorCode.RoleEmpty => "The role name is empty.",
+            KvErrorCode.RoleExists => "The role already exists.",
+            KvErrorCode.RoleNotFound => "The role does not exist.",
+            KvErrorCode.RoleNotGranted => "The user does not have the role.",
+            KvErrorCode.PermissionNotGranted => "The role does not have the permission.",
+            KvErrorCode.InvalidAuthManagement => "This change to a user or role is not allowed.",
+            KvErrorCode.NodeNotFound => "The node does not exist.",
+            KvErrorCode.ServiceNotFound => "The service does not exist on the node.",
+            KvErrorCode.CheckNotFound => "The check does not exist on the node.",
+            KvErrorCode.CheckCritical => "The check is critical.",
+            KvErrorCode.SessionNotFound => "The session does not exist.",
+            KvErrorCode.Overloaded => "The member is overloaded. Retry later.",
+            KvErrorCode.NoLeader => "The cluster has no leader.",
+            KvErrorCode.Timeout => "The request timed out.",
+            KvErrorCode.LeaderChanged => "The leader changed.",
+            KvErrorCode.Stopped => "The member is stopping.",
+            KvErrorCode.Corrupt => "The CORRUPT alarm is active.",
+            KvErrorCode.NotReady => "The member is still starting.",
+            KvErrorCode.FeatureLevelTooLow => "The request needs a higher feature level. Upgrade all members.",
+            _ => $"The request failed with the error {code}.",
+        };
+}

@@ -1,0 +1,32 @@
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>
+/// Counts the work of one command. A unit is one live record visited, so all members count the same. A command checks
+/// the budget between its operations and before it writes, so a single operation always completes.
+/// </summary>
+/// <remarks>The numbers decide results. Changing one needs a new <see cref="FeatureLevel"/>.</remarks>
+internal sealed class WorkBudget
+{
+    public const long MaxUnits = 1 << 20;
+    private const int BytesPerUnit = 64;
+    private const int UnitsPerChange = 32;
+
+    private long _limit = MaxUnits;
+
+    public long Spent { get; private set; }
+
+    public bool IsExhausted => Spent > _limit;
+
+    public void Charge(long units) => Spent += units;
+
+    public void ChargeBytes(long bytes) => Spent += bytes / BytesPerUnit;
+
+    /// <summary>Raises the limit for a stored record that the command changes, so that large deletes fit.</summary>
+    public void AllowChange(long bytes) => _limit += UnitsPerChange + (bytes / BytesPerUnit);
+
+    public void Reset()
+    {
+        Spent = 0;
+        _limit = MaxUnits;
+    }
+}

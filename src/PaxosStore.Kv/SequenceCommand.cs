@@ -1,0 +1,63 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// Commands of one client in their order. Each has a revision and a reply of its own, and a refused one does not stop
+/// those after it. All act for the caller of the sequence.
+/// </summary>
+public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCommand
+{
+    internal const byte Tag = 21;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Commands.Sum(command => command.AddedBytes());
+
+    /// <inheritdoc/>
+    public override bool WritesRawRecords() => Commands.Any(command => command.WritesRawRecords());
+
+    /// <inheritdoc/>
+    public override int RequiredLevel() =>
+        Commands.Aggregate(FeatureLevel.Initial, static (level, command) => Math.Max(level, command.RequiredLevel()));
+
+    internal static SequenceCommand Read(ref ByteReader reader)
+    {
+        reader.Enter();
+        var commands = reader.List(CommandTable.ReadCommand);
+        reader.Leave();
+        return new SequenceCommand(commands);
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Enter().Byte(Tag).List(Commands, static (w, command) => command.Write(w)).Leave();
+
+    /// <summary>
+    /// The caller must be known. What it may do, and what alarms forbid, is decided for each command in its turn.
+    /// </summary>
+    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+
+    internal override KvErrorCode Refusal(KvState state) => Check(state.Authorise(Caller));
+
+    internal override KvResult Apply(KvState state) =>
+        new SequenceResult([.. Commands.Select(command => state.Run(command with { Caller = Caller }))]);
+}
+
+/// <summary>Reply to <see cref="SequenceCommand"/>: one for each command.</summary>
+public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
+{
+    internal const byte Tag = 8;
+
+    internal static SequenceResult Read(ref ByteReader reader)
+    {
+        reader.Enter();
+        var results = reader.List(CommandTable.ReadResult);
+        reader.Leave();
+        return new SequenceResult(results);
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer.Enter(), Tag).List(Results, static (w, result) => result.Write(w)).Leave();
+}

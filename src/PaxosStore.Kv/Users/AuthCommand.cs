@@ -1,0 +1,22 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Users;
+
+/// <summary>A command about users, roles and tokens.</summary>
+public abstract record AuthCommand : KvCommand
+{
+    internal sealed override bool RunsWhenCorrupt => true;
+
+    internal sealed override KvResult Apply(KvState state)
+    {
+        var auth = state.Auth;
+        var refusal = Change(ref auth, state.LogTime);
+        state.Auth = auth;
+        return KvResult.Of(refusal);
+    }
+
+    /// <summary>Replaces <paramref name="auth"/> by its successor, or returns why it refuses.</summary>
+    internal abstract KvErrorCode Change(ref AuthState auth, TimeSpan now);
+}

@@ -1,0 +1,38 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Users;
+
+/// <summary>
+/// Switches the checking of callers on or off. On needs a user <c>root</c> with the role <c>root</c>; off ends all
+/// tokens.
+/// </summary>
+public sealed record AuthSwitchCommand(bool Enable) : AuthCommand
+{
+    internal const byte Tag = 10;
+
+    internal static AuthSwitchCommand Read(ref ByteReader reader) => new(reader.Flag());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Flag(Enable);
+
+    internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
+    {
+        if (auth.Enabled == Enable)
+        {
+            return KvErrorCode.None;
+        }
+
+        if (Enable && !auth.Users.ContainsKey(AuthState.Root))
+        {
+            return KvErrorCode.RootUserNotExist;
+        }
+
+        if (Enable && !auth.Users[AuthState.Root].IsRoot)
+        {
+            return KvErrorCode.RootRoleNotExist;
+        }
+
+        auth = auth.Switch(Enable);
+        return KvErrorCode.None;
+    }
+}

@@ -1,0 +1,31 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Users;
+
+/// <summary>Renews tokens that were used, and ignores unknown ones. Only nodes send it.</summary>
+public sealed record TouchTokensCommand(ImmutableArray<string> TokenIds) : AuthCommand
+{
+    internal const byte Tag = 20;
+
+    internal static TouchTokensCommand Read(ref ByteReader reader) => new(reader.Texts());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Texts(TokenIds);
+
+    internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
+    {
+        var tokens = auth.Tokens;
+        foreach (var id in TokenIds)
+        {
+            if (tokens.Find(id) is { } token)
+            {
+                tokens = tokens.Set(id, token with { Deadline = KeyLeases.After(now, token.TtlSeconds) });
+            }
+        }
+
+        auth = auth.With(tokens);
+        return KvErrorCode.None;
+    }
+}

@@ -1,0 +1,33 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Users;
+
+/// <summary>Changes a user's password and ends its tokens.</summary>
+public sealed record UserPasswordCommand(string Name, string PasswordHash) : AuthCommand
+{
+    internal const byte Tag = 13;
+
+    internal static UserPasswordCommand Read(ref ByteReader reader) => new(reader.Text(), reader.Text());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Name).Text(PasswordHash);
+
+    internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
+    {
+        // In a backup, an empty hash means that the user has no password.
+        if (PasswordHash.Length == 0)
+        {
+            return KvErrorCode.InvalidAuthManagement;
+        }
+
+        if (!auth.Users.TryGetValue(Name, out var user))
+        {
+            return KvErrorCode.UserNotFound;
+        }
+
+        // A user that was added without a password never gets one.
+        var changed = user.PasswordHash is null ? user : user with { PasswordHash = PasswordHash };
+        auth = auth.Changed(users: auth.Users.SetItem(Name, changed), tokens: auth.Tokens.RemoveOf(Name));
+        return KvErrorCode.None;
+    }
+}

@@ -1,0 +1,367 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Znodes;
+
+/// <summary>
+/// One operation of a <see cref="ZnodeWriteCommand"/>. Each makes its checks in ZooKeeper's order, for clients depend
+/// on which error comes first.
+/// </summary>
+/// <param name="Path">The znode, as the client sent it.</param>
+public abstract record ZnodeOp(string Path)
+{
+    /// <summary>In place of a version: any version matches.</summary>
+    public const int AnyVersion = -1;
+
+    private protected const int RecordBytes = 128;
+
+    internal static ZnodeOp Read(ref ByteReader reader) =>
+        reader.Byte() switch
+        {
+            ZnodeCreate.Tag => new ZnodeCreate(
+                reader.Text(),
+                reader.OptionalBytes(),
+                ZnodeAcl.Read(ref reader),
+                (CreateMode)reader.Int(),
+                reader.Signed()
+            ),
+            ZnodeDelete.Tag => new ZnodeDelete(reader.Text(), reader.Int()),
+            ZnodeSetData.Tag => new ZnodeSetData(reader.Text(), reader.OptionalBytes(), reader.Int()),
+            ZnodeSetAcl.Tag => new ZnodeSetAcl(reader.Text(), ZnodeAcl.Read(ref reader), reader.Int()),
+            ZnodeCheck.Tag => new ZnodeCheck(reader.Text(), reader.Int()),
+            ZnodeRestore.Tag => new ZnodeRestore(reader.Text(), ZnodeStat.Read(ref reader)),
+            _ => throw ByteReader.Malformed("operation is unknown"),
+        };
+
+    internal virtual long AddedBytes(ImmutableArray<AclId> ids) => 0;
+
+    internal abstract void Write(ByteWriter writer);
+
+    internal abstract ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command);
+
+    private protected static bool Matches(int expected, int version) => expected == AnyVersion || expected == version;
+}
+
+/// <summary>The kind of a new znode. The numbers are the protocol's flags.</summary>
+public enum CreateMode
+{
+    /// <summary>It stays until it is deleted.</summary>
+    Persistent = 0,
+
+    /// <summary>It ends with its session.</summary>
+    Ephemeral = 1,
+
+    /// <summary>Persistent, with the parent's next sequence number appended to its name.</summary>
+    Sequential = 2,
+
+    /// <summary>Ephemeral and sequential.</summary>
+    EphemeralSequential = 3,
+
+    /// <summary>It ends within a minute after its last child.</summary>
+    Container = 4,
+
+    /// <summary>It ends once it has no children and its data is older than its TTL.</summary>
+    Ttl = 5,
+
+    /// <summary>With a TTL, and sequential.</summary>
+    TtlSequential = 6,
+}
+
+/// <summary>Creates a znode. <paramref name="TtlMs"/> is negative unless the mode has a TTL.</summary>
+public sealed record ZnodeCreate(
+    string Path,
+    ReadOnlyMemory<byte>? Data,
+    ImmutableArray<AclEntry> Acl,
+    CreateMode Mode,
+    long TtlMs = -1
+) : ZnodeOp(Path)
+{
+    internal const byte Tag = 1;
+
+    private const long LongestTtlMs = (1L << 40) - 1;
+
+    /// <summary>Whether the znode shows the usage of a quota, so that creating it reads a whole subtree.</summary>
+    public bool CountsSubtree() => ZnodeQuota.CountedBy(Path) is not null;
+
+    private bool IsValidMode =>
+        Mode switch
+        {
+            CreateMode.Ttl or CreateMode.TtlSequential => TtlMs is > 0 and <= LongestTtlMs,
+            >= CreateMode.Persistent and <= CreateMode.Container => TtlMs < 0,
+            _ => false,
+        };
+
+    internal override long AddedBytes(ImmutableArray<AclId> ids) =>
+        RecordBytes + Path.Length + (Data?.Length ?? 0) + ZnodeAcl.Size(Acl, ids);
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).Text(Path).OptionalBytes(Data).Acl(Acl).Signed((int)Mode).Signed(TtlMs);
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!IsValidMode || !ZnodePaths.HasParent(Path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (ZnodeAcl.Resolve(Acl, command.Ids) is not { } acl)
+        {
+            return new(ZnodeError.InvalidAcl);
+        }
+
+        if (edit.Find(ZnodePaths.Parent(Path)) is not { } parent)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!parent.Acl.Allows(command.Ids, ZnodeRights.Create))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        var isSequential = Mode is CreateMode.Sequential or CreateMode.EphemeralSequential or CreateMode.TtlSequential;
+        var path = isSequential
+            ? Path
+                + parent.Children.Created.ToString(
+                    parent.Children.Created < 0 ? "D9" : "D10",
+                    CultureInfo.InvariantCulture
+                )
+            : Path;
+        if (!ZnodePaths.IsValid(path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (edit.Find(path) is not null)
+        {
+            return new(ZnodeError.NodeExists);
+        }
+
+        if (parent.Owner != 0)
+        {
+            return new(ZnodeError.NoChildrenForEphemerals);
+        }
+
+        if (command.EnforcesQuota && ZnodeQuota.Exceeds(edit, path, 1, Data?.Length ?? 0))
+        {
+            return new(ZnodeError.QuotaExceeded);
+        }
+
+        var owner = Mode is CreateMode.Ephemeral or CreateMode.EphemeralSequential ? command.Session.Id : 0;
+        var node = edit.Create(
+            path,
+            new Znode(Data, acl)
+            {
+                Owner = owner,
+                TtlMs = Math.Max(0, TtlMs),
+                IsContainer = Mode == CreateMode.Container,
+            }
+        );
+        return new(ZnodeError.None, node.Stat, path);
+    }
+}
+
+/// <summary>Deletes a znode without children.</summary>
+public sealed record ZnodeDelete(string Path, int Version = ZnodeOp.AnyVersion) : ZnodeOp(Path)
+{
+    internal const byte Tag = 2;
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Path).Signed(Version);
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!ZnodePaths.HasParent(Path) || ZnodePaths.IsBuiltIn(Path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (edit.Find(ZnodePaths.Parent(Path)) is not { } parent)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!parent.Acl.Allows(command.Ids, ZnodeRights.Delete))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        if (edit.Find(Path) is not { } node)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!Matches(Version, node.Version))
+        {
+            return new(ZnodeError.BadVersion);
+        }
+
+        if (node.Children.Count > 0)
+        {
+            return new(ZnodeError.NotEmpty);
+        }
+
+        edit.Delete(Path);
+        return new(ZnodeError.None);
+    }
+}
+
+/// <summary>Sets the data of a znode. Equal data counts as a change too.</summary>
+public sealed record ZnodeSetData(string Path, ReadOnlyMemory<byte>? Data, int Version = ZnodeOp.AnyVersion)
+    : ZnodeOp(Path)
+{
+    internal const byte Tag = 3;
+
+    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length + (Data?.Length ?? 0);
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Path).OptionalBytes(Data).Signed(Version);
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!ZnodePaths.IsValid(Path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (edit.Find(Path) is not { } node)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!node.Acl.Allows(command.Ids, ZnodeRights.Write))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        if (command.EnforcesQuota && ZnodeQuota.Exceeds(edit, Path, 0, (Data?.Length ?? 0) - node.Length))
+        {
+            return new(ZnodeError.QuotaExceeded);
+        }
+
+        return Matches(Version, node.Version)
+            ? new(ZnodeError.None, edit.SetData(Path, Data).Stat)
+            : new(ZnodeError.BadVersion);
+    }
+}
+
+/// <summary>Sets the ACL of a znode. <paramref name="Version"/> is that of the ACL.</summary>
+public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int Version = ZnodeOp.AnyVersion)
+    : ZnodeOp(Path)
+{
+    internal const byte Tag = 4;
+
+    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length + ZnodeAcl.Size(Acl, ids);
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Path).Acl(Acl).Signed(Version);
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!ZnodePaths.IsValid(Path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (ZnodeAcl.Resolve(Acl, command.Ids) is not { } acl)
+        {
+            return new(ZnodeError.InvalidAcl);
+        }
+
+        if (edit.Find(Path) is not { } node)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!node.Acl.Allows(command.Ids, ZnodeRights.Admin))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        if (!Matches(Version, node.Aversion))
+        {
+            return new(ZnodeError.BadVersion);
+        }
+
+        node = node with { Acl = acl, Aversion = node.Aversion + 1 };
+        edit.Put(Path, node, ZnodeChange.None);
+        return new(ZnodeError.None, node.Stat);
+    }
+}
+
+/// <summary>Fails unless a znode has a version.</summary>
+public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
+{
+    internal const byte Tag = 5;
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Path).Signed(Version);
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!ZnodePaths.IsValid(Path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (edit.Find(Path) is not { } node)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!node.Acl.Allows(command.Ids, ZnodeRights.Read))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        return new(Matches(Version, node.Version) ? ZnodeError.None : ZnodeError.BadVersion);
+    }
+}
+
+/// <summary>
+/// Gives the copy of a znode the times, the version and the next sequence number of its original. Without the last, new
+/// sequential children would sort before the copied ones, or collide with them. No counter falls.
+/// </summary>
+public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Path)
+{
+    internal const byte Tag = 6;
+
+    internal override long AddedBytes(ImmutableArray<AclId> ids) => RecordBytes + Path.Length;
+
+    internal override void Write(ByteWriter writer) => Original.Write(writer.Byte(Tag).Text(Path));
+
+    internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
+    {
+        if (!ZnodePaths.IsValid(Path))
+        {
+            return new(ZnodeError.BadArguments);
+        }
+
+        if (edit.Find(Path) is not { } node)
+        {
+            return new(ZnodeError.NoNode);
+        }
+
+        if (!node.Acl.Allows(command.Ids, ZnodeRights.Admin))
+        {
+            return new(ZnodeError.NoAuth);
+        }
+
+        edit.Put(
+            Path,
+            node with
+            {
+                Ctime = Original.Ctime,
+                Mtime = Original.Mtime,
+                Version = Math.Max(node.Version, Original.Version),
+            },
+            ZnodeChange.None
+        );
+
+        // The sum is twice the number of children ever created, and may have wrapped.
+        var created = (Original.Cversion + Original.NumChildren) >>> 1;
+        if (created > node.Children.Created)
+        {
+            edit.CountChildren(Path, created - node.Children.Created, added: 0);
+        }
+
+        return new(ZnodeError.None);
+    }
+}

@@ -1,0 +1,120 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Znodes;
+
+/// <summary>
+/// Opens a session of ZooKeeper's protocol, or resumes one and takes it from its old connection. Refused with
+/// <see cref="KvErrorCode.SessionNotFound"/> when the session has ended or the secret is wrong. It runs in a full store
+/// too, for a client must connect before it can delete.
+/// </summary>
+/// <param name="Id">The session to resume; 0 opens a new one.</param>
+/// <param name="Secret">The hash of the session's password.</param>
+/// <param name="LifetimeMs">How long the session lasts unless it is renewed.</param>
+public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, int LifetimeMs) : KvCommand
+{
+    internal const byte Tag = 41;
+
+    private const int SessionBytes = 256;
+
+    internal override bool UsesReserve => true;
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Id == 0 ? SessionBytes : 0;
+
+    internal static ZnodeConnectCommand Read(ref ByteReader reader) =>
+        new(reader.Signed(), reader.Bytes(), reader.Int());
+
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs);
+
+    internal override KvResult Apply(KvState state)
+    {
+        var store = state.Store;
+        if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.Span.SequenceEqual(Secret.Span) != true)
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
+        if (!state.Quota.AllowsRewrite)
+        {
+            return new RefusedResult(KvErrorCode.NoSpace);
+        }
+
+        var id = Id != 0 ? Id : state.DrawLeaseId();
+        ZnodeRenewCommand.Renew(state, id, LifetimeMs);
+        store.Begin();
+        store.Put(ZnodeKeys.Session(id), Secret.ToArray(), id, null);
+        store.Commit();
+        return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
+    }
+}
+
+/// <summary>Reply to <see cref="ZnodeConnectCommand"/>.</summary>
+public sealed record ZnodeConnectResult(ZnodeSession Session) : KvResult
+{
+    internal const byte Tag = 21;
+
+    internal static ZnodeConnectResult Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Session.Write(WriteHead(writer, Tag));
+}
+
+/// <summary>
+/// Makes a session last <paramref name="LifetimeMs"/> from now. Refused with <see cref="KvErrorCode.SessionNotFound"/>
+/// when it has ended or moved.
+/// </summary>
+public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : KvCommand
+{
+    internal const byte Tag = 42;
+
+    internal override bool RunsWhenCorrupt => true;
+
+    internal static ZnodeRenewCommand Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader), reader.Int());
+
+    internal static void Renew(KvState state, long id, int lifetimeMs) =>
+        state.Store.Leases.Set(
+            id,
+            state.LogTime + TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs)),
+            state.LogTime,
+            LeaseEnding.Znodes
+        );
+
+    internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag)).Signed(LifetimeMs);
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (!Session.IsHeld(state))
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
+        Renew(state, Session.Id, LifetimeMs);
+        return new DoneResult();
+    }
+}
+
+/// <summary>
+/// Ends a session and deletes its ephemeral znodes. Refused with <see cref="KvErrorCode.SessionNotFound"/> when it has
+/// ended or moved.
+/// </summary>
+public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand
+{
+    internal const byte Tag = 43;
+
+    internal static ZnodeCloseCommand Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (!Session.IsHeld(state))
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
+        state.EndLease(Session.Id);
+        return new DoneResult();
+    }
+}

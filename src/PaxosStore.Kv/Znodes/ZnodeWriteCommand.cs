@@ -1,0 +1,102 @@
+using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Znodes;
+
+/// <summary>
+/// One write or one multi of ZooKeeper's protocol: all operations happen at one revision, or none does. Refused with
+/// <see cref="KvErrorCode.SessionNotFound"/> when the session has ended or moved.
+/// </summary>
+/// <param name="Session">The session of the connection.</param>
+/// <param name="Ids">The identities that the connection has proved.</param>
+/// <param name="Ops">The operations. Each sees those before it.</param>
+/// <param name="EnforcesQuota">
+/// Whether hard limits refuse a write. The command carries this setting, so that all members decide alike.
+/// </param>
+public sealed record ZnodeWriteCommand(
+    ZnodeSession Session,
+    ImmutableArray<AclId> Ids,
+    ImmutableArray<ZnodeOp> Ops,
+    bool EnforcesQuota = false
+) : KvCommand
+{
+    internal const byte Tag = 40;
+
+    /// <inheritdoc/>
+    public override long AddedBytes()
+    {
+        var bytes = 0L;
+        foreach (var op in Ops)
+        {
+            bytes += op.AddedBytes(Ids);
+        }
+
+        return bytes;
+    }
+
+    internal static ZnodeWriteCommand Read(ref ByteReader reader) =>
+        new(ZnodeSession.Read(ref reader), reader.List(AclId.Read), reader.List(ZnodeOp.Read), reader.Flag());
+
+    internal override void Write(ByteWriter writer) =>
+        Session
+            .Write(writer.Byte(Tag))
+            .List(Ids, static (w, id) => id.Write(w))
+            .List(Ops, static (w, op) => op.Write(w))
+            .Flag(EnforcesQuota);
+
+    /// <summary>Any user of the store may ask. The ACLs of the znodes decide the rest.</summary>
+    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (!Session.IsHeld(state))
+        {
+            return new RefusedResult(KvErrorCode.SessionNotFound);
+        }
+
+        var edit = new ZnodeEdit(state);
+        var outcomes = new ZnodeOutcome[Ops.Length];
+        for (var i = 0; i < outcomes.Length; i++)
+        {
+            outcomes[i] = edit.IsTooCostly ? new ZnodeOutcome(ZnodeError.BadArguments) : Ops[i].Run(edit, this);
+            if (outcomes[i].Error != ZnodeError.None)
+            {
+                return new ZnodeWriteResult([.. Enumerable.Repeat(new ZnodeOutcome(ZnodeError.None), i), outcomes[i]]);
+            }
+        }
+
+        edit.Commit();
+        return new ZnodeWriteResult(ImmutableCollectionsMarshal.AsImmutableArray(outcomes));
+    }
+}
+
+/// <summary>The outcome of one <see cref="ZnodeOp"/>.</summary>
+/// <param name="Error">Why it failed.</param>
+/// <param name="Stat">The znode after it was created or set.</param>
+/// <param name="Path">The path of a new znode, with its sequence number.</param>
+public readonly record struct ZnodeOutcome(ZnodeError Error, ZnodeStat Stat = default, string Path = "");
+
+/// <summary>
+/// Reply to <see cref="ZnodeWriteCommand"/>: one outcome for each operation, up to the first that failed.
+/// </summary>
+public sealed record ZnodeWriteResult(ImmutableArray<ZnodeOutcome> Outcomes) : KvResult
+{
+    internal const byte Tag = 20;
+
+    /// <summary>Why the command changed nothing; <see cref="ZnodeError.None"/> when all operations happened.</summary>
+    public ZnodeError Error => Outcomes.IsEmpty ? ZnodeError.None : Outcomes[^1].Error;
+
+    internal static ZnodeWriteResult Read(ref ByteReader reader) =>
+        new(reader.List(static (ref r) => new ZnodeOutcome((ZnodeError)r.Int(), ZnodeStat.Read(ref r), r.Text())));
+
+    internal override void Write(ByteWriter writer) =>
+        WriteHead(writer, Tag)
+            .List(Outcomes, static (w, outcome) =>
+            {
+                outcome.Stat.Write(w.Signed((int)outcome.Error));
+                w.Text(outcome.Path);
+            });
+}
