@@ -5,24 +5,22 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The bytes of commands in the log and of messages between nodes. Every message begins with the version of the format.
-/// Numbers and tags never change their meaning; golden bytes in the tests check them. Decoding is strict: anything that
-/// the encoder would not have written causes a <see cref="FormatException"/>. Decoded byte strings are slices of the
-/// input.
+/// Encodes and decodes log commands and messages between nodes. Every message starts with the format version. Tags must
+/// never change their meaning; golden tests enforce this. Decoding throws a <see cref="FormatException"/> for
+/// non-canonical input. Decoded byte strings are slices of the input.
 /// </summary>
 public static class CommandCodec
 {
-    // The caller of a command, in front of its tag; so no command has these tags. Without either, the client showed no
-    // credentials.
+    // These reserved tags introduce the caller, which precedes the command. Unauthenticated commands have neither.
     private const byte ByUser = 32;
     private const byte ByNode = 33;
 
     /// <summary>Encodes a command for the log.</summary>
     /// <param name="clientId">Client session.</param>
-    /// <param name="requestNumber">Number in the session, from 1, never used for another command.</param>
-    /// <param name="acknowledgedBelow">The client will not ask again for requests below this number.</param>
+    /// <param name="requestNumber">The unique request number within the session, starting at 1.</param>
+    /// <param name="acknowledgedBelow">The lowest request number that the client may still retry.</param>
     /// <param name="command">The command.</param>
-    /// <exception cref="ArgumentException">Transactions nest too deep, or a text is not valid Unicode.</exception>
+    /// <exception cref="ArgumentException">The nesting is too deep, or a string is not valid Unicode.</exception>
     public static byte[] Encode(ulong clientId, long requestNumber, long acknowledgedBelow, KvCommand command)
     {
         var writer = ByteCodec.Start(command.AddedBytes());
@@ -31,8 +29,8 @@ public static class CommandCodec
         return writer.ToArray();
     }
 
-    /// <summary>Decodes what <see cref="Encode(ulong, long, long, KvCommand)"/> made.</summary>
-    /// <exception cref="FormatException">The bytes are anything else.</exception>
+    /// <summary>Decodes a command from the log.</summary>
+    /// <exception cref="FormatException">The input is malformed.</exception>
     public static CommandEnvelope Decode(ReadOnlyMemory<byte> bytes) =>
         ByteCodec.Decode(bytes, static (ref reader) =>
             new CommandEnvelope(reader.Fixed64(), reader.Signed(), reader.Signed(), ReadCommand(ref reader))
@@ -53,7 +51,7 @@ public static class CommandCodec
         command.Write(writer);
     }
 
-    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
+    /// <summary>Reads the caller, then the command.</summary>
     internal static KvCommand ReadCommand(ref ByteReader reader)
     {
         if (reader.Skip(ByNode))

@@ -7,10 +7,7 @@ using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv;
 
-/// <summary>
-/// All that the log, snapshots and messages between nodes may hold, by tag. Each command has a row here. A tag never
-/// changes its meaning and is never used again.
-/// </summary>
+/// <summary>Maps tags to the decoders of all commands, operations and results. Never change or reuse a tag.</summary>
 internal static class CommandTable
 {
     public static KvCommand ReadCommand(ref ByteReader reader) =>

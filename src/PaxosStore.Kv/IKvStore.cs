@@ -4,13 +4,13 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// The store as an API sees it: one node of the cluster, which serves any request. The cluster agrees on writes by
-/// consensus, linearizable reads get a barrier from the leader, and watchers follow the event history. All members are
-/// safe to call from any thread and never block.
+/// The interface between the APIs and a node. Any node serves any request: writes go through consensus, linearizable
+/// reads wait for a read barrier from the leader, and watchers read the event history. All methods and properties are
+/// thread-safe and non-blocking.
 /// </summary>
 public interface IKvStore
 {
-    /// <summary>This node's identity and its view of the cluster. Local, needs no quorum.</summary>
+    /// <summary>Gets this node's identity and its local view of the cluster. Needs no quorum.</summary>
     StoreStatus Status { get; }
 
     /// <summary>
@@ -20,76 +20,73 @@ public interface IKvStore
     /// </summary>
     bool HasState { get; }
 
-    /// <summary>The state that this node has applied: what a serializable, possibly stale read sees.</summary>
+    /// <summary>Gets the latest locally applied state, which may be stale.</summary>
     /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>.</exception>
     KvView View { get; }
 
     /// <summary>
-    /// Estimate of the log time if something were applied now. The log of an idle store stands still while key leases
-    /// run on, so APIs show remaining TTLs by this. No decision depends on it.
+    /// Gets an estimate of the current log time. Log time does not advance while the store is idle, so the APIs use
+    /// this value to report remaining TTLs. The state machine never uses it.
     /// </summary>
     TimeSpan LogTimeEstimate => View.LogTime;
 
-    /// <summary>Agrees on <paramref name="command"/>. Completes once this node has applied it.</summary>
+    /// <summary>Replicates <paramref name="command"/>, and completes when this node has applied it.</summary>
     /// <exception cref="KvException">
-    /// The state machine refused the command, or the store could not decide it in time.
-    /// <see cref="KvException.Outcome"/> tells <see cref="KvOutcome.DidNotHappen"/> from
-    /// <see cref="KvOutcome.Unknown"/>.
+    /// The command was rejected or timed out. <see cref="KvException.Outcome"/> indicates whether it may have been
+    /// applied.
     /// </exception>
-    /// <exception cref="OperationCanceledException">
-    /// <paramref name="cancellationToken"/> fired; the outcome is unknown.
-    /// </exception>
+    /// <exception cref="OperationCanceledException">The call was cancelled, and the outcome is unknown.</exception>
     ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns an immutable view that is at least as new as everything acknowledged before the call
-    /// (<see cref="ReadConsistency.Linearizable"/>), or this node's newest
-    /// (<see cref="ReadConsistency.Serializable"/>). Evaluate requests on it on the caller's own thread.
+    /// Returns an immutable view, which the caller reads on its own thread. With
+    /// <see cref="ReadConsistency.Linearizable"/>, the view includes all writes acknowledged before the call. With
+    /// <see cref="ReadConsistency.Serializable"/>, it is the latest local state.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Timeout"/>: no quorum answered within the request time-out.
+    /// <see cref="KvErrorCode.Timeout"/>: no quorum answered within the request timeout.
     /// <see cref="KvErrorCode.Overloaded"/>, <see cref="KvErrorCode.Stopped"/>.
     /// </exception>
     ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns this node's state once it has reached <paramref name="revision"/>, for a client that saw that revision
-    /// on another node and must not go back in time. Needs no quorum.
+    /// Waits until this node has applied <paramref name="revision"/>, and returns its state. This provides monotonic
+    /// reads to a client that switches nodes. Needs no quorum.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Timeout"/>: the node did not reach the revision within the request time-out.
+    /// <see cref="KvErrorCode.Timeout"/>: the node did not reach the revision within the request timeout.
     /// </exception>
     ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken);
 
-    /// <summary>Opens a watcher: a cursor into the event history plus a wake-up.</summary>
+    /// <summary>Opens a watcher on the event history.</summary>
     IKvWatcher Watch(WatchSpec spec);
 }
 
-/// <summary>How fresh a read must be.</summary>
+/// <summary>The consistency level of a read.</summary>
 public enum ReadConsistency
 {
     /// <summary>Reflects every write acknowledged before the read began. Needs a quorum.</summary>
     Linearizable,
 
-    /// <summary>Reflects what this node has applied. Needs no other node, may be stale.</summary>
+    /// <summary>Reflects the local state, which may be stale. Needs no quorum.</summary>
     Serializable,
 }
 
-/// <summary>A node's view of itself and the cluster. Ids are opaque positive integers, equal on all members.</summary>
-/// <param name="ClusterId">Identity of the cluster, equal on all members and stable for its life.</param>
+/// <summary>A node's view of itself and the cluster. IDs are opaque positive integers, equal on all members.</summary>
+/// <param name="ClusterId">The cluster ID, which never changes.</param>
 /// <param name="MemberId">Identity of this node.</param>
-/// <param name="LeaderId">The leader this node follows, or 0 when it knows none.</param>
+/// <param name="LeaderId">The ID of the leader, or 0 if it is unknown.</param>
 /// <param name="Term">
-/// Ballot round of the applied log, which etcd's clients know as <c>raft_term</c>. Never decreases on a node.
+/// The ballot round of the applied log, reported to etcd clients as <c>raft_term</c>. It never decreases on a node.
 /// </param>
-/// <param name="ChosenSlot">Highest slot that this node knows to be chosen together with all before it.</param>
+/// <param name="ChosenSlot">The slot up to which this node knows that all slots are chosen.</param>
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
 /// <param name="StorageBytes">Bytes that the node's durable storage occupies.</param>
 /// <param name="StorageBytesInUse">See <see cref="KvView.UsedBytes"/>.</param>
-/// <param name="IsNonVoting">True while the node has no vote.</param>
+/// <param name="IsNonVoting">Whether the node is a non-voting member.</param>
 /// <param name="LacksVote">
-/// True while the node is a voter whose vote does not count: its journal is new or has lost records, and the other
-/// members have not yet told it what it must know. Stopping another member now may leave the cluster without a quorum.
+/// Whether the node is a voting member that cannot vote yet, because its journal is new or has lost records and it is
+/// still recovering from its peers. Stopping another member in this state may cause a loss of quorum.
 /// </param>
 /// <param name="Members">All members in the order of the configuration.</param>
 public sealed record StoreStatus(
@@ -129,11 +126,11 @@ public sealed record StoreStatus(
 }
 
 /// <summary>One member of the cluster.</summary>
-/// <param name="Id">Its identity.</param>
-/// <param name="Name">Its human-readable name; empty until it has started once.</param>
-/// <param name="PeerUrls">The URLs for its peers.</param>
-/// <param name="ClientUrls">The URLs for its clients; empty until it has started once.</param>
-/// <param name="IsNonVoting">True when it has no vote (etcd: learner).</param>
+/// <param name="Id">The identity.</param>
+/// <param name="Name">The human-readable name; empty until it has started once.</param>
+/// <param name="PeerUrls">The peer URLs.</param>
+/// <param name="ClientUrls">The client URLs; empty until it has started once.</param>
+/// <param name="IsNonVoting">Whether the member is non-voting (a learner in etcd's terms).</param>
 public sealed record MemberInfo(
     ulong Id,
     string Name,
@@ -142,10 +139,10 @@ public sealed record MemberInfo(
     bool IsNonVoting
 )
 {
-    /// <summary>Whether the member left the last ping of this node unanswered.</summary>
+    /// <summary>Whether the member failed to respond to this node's last ping.</summary>
     public bool IsUnreachable { get; init; }
 
-    /// <summary>Whether the member reports a full disk. It does not vote then.</summary>
+    /// <summary>Whether the member reports a full disk, which prevents it from voting.</summary>
     public bool IsDiskFull { get; init; }
 
     /// <summary>Whether the member is reachable and can write.</summary>

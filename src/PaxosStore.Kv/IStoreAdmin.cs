@@ -1,58 +1,55 @@
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// What operators do with the cluster behind an <see cref="IKvStore"/>: members, leadership, space and backups. Any
-/// member serves these requests, and forwards those that only the leader can carry out. All members are safe to call
-/// from any thread and never block.
+/// Administers the cluster of an <see cref="IKvStore"/>: membership, leadership, disk space and backups. Any node
+/// accepts these requests and forwards them to the leader if necessary. All methods are thread-safe and non-blocking.
 /// </summary>
 public interface IStoreAdmin
 {
     /// <summary>
-    /// Adds a member. It has no vote until it has started and caught up. Then it gets one by itself, unless
-    /// <paramref name="nonVoting"/>.
+    /// Adds a non-voting member. It is promoted automatically when it has caught up, unless
+    /// <paramref name="nonVoting"/> is true.
     /// </summary>
-    /// <param name="peerUrl">The URL for its peers.</param>
-    /// <param name="nonVoting">Whether it stays without a vote until <see cref="PromoteMemberAsync"/>.</param>
-    /// <param name="cancellationToken">Gives up waiting; the outcome is then unknown.</param>
-    /// <returns>The new member, with the id it must start under.</returns>
+    /// <param name="peerUrl">The peer URL.</param>
+    /// <param name="nonVoting">
+    /// Whether the member stays non-voting until <see cref="PromoteMemberAsync"/> is called.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait, which leaves the outcome unknown.</param>
+    /// <returns>The new member, with its assigned ID.</returns>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.PeerUrlExists"/>, <see cref="KvErrorCode.TooManyNonVoting"/>,
-    /// <see cref="KvErrorCode.UnhealthyCluster"/>, or as for <see cref="IKvStore.ExecuteAsync"/>.
+    /// <see cref="KvErrorCode.UnhealthyCluster"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
     ValueTask<MemberInfo> AddMemberAsync(string peerUrl, bool nonVoting, CancellationToken cancellationToken);
 
-    /// <summary>
-    /// Removes a member, which stops by itself when it learns of it. A leader that is removed hands over first.
-    /// </summary>
+    /// <summary>Removes a member, which then shuts down. If it is the leader, it transfers leadership first.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.UnhealthyCluster"/> (too few started voters
     /// would be left), …
     /// </exception>
     ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken);
 
-    /// <summary>Changes the URL of a member for its peers.</summary>
+    /// <summary>Changes the peer URL of a member.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.PeerUrlExists"/>, …
     /// </exception>
     ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken);
 
-    /// <summary>Gives a non-voting member its vote.</summary>
+    /// <summary>Promotes a non-voting member to a voting member.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.MemberVotesAlready"/>,
     /// <see cref="KvErrorCode.NonVotingNotReady"/> (it has not caught up with the leader's log), …
     /// </exception>
     ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken);
 
-    /// <summary>Makes another voter lead. Completes when it does.</summary>
+    /// <summary>Transfers leadership to another voting member, and waits for the transfer to complete.</summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.NotLeader"/> when this node does not lead, <see cref="KvErrorCode.BadLeaderTarget"/> when
-    /// the target has no vote, <see cref="KvErrorCode.Timeout"/> when the target did not take over.
+    /// <see cref="KvErrorCode.NotLeader"/> when this node is not the leader, <see cref="KvErrorCode.BadLeaderTarget"/>
+    /// when the target is non-voting, <see cref="KvErrorCode.Timeout"/> when the target did not take over.
     /// </exception>
     ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken);
 
-    /// <summary>
-    /// Returns free space of this node's storage to the file system, in slices. Reads and writes go on.
-    /// </summary>
+    /// <summary>Releases this node's unused disk space incrementally, without blocking reads or writes.</summary>
     ValueTask DefragmentAsync(CancellationToken cancellationToken);
 
     /// <summary>
@@ -69,9 +66,9 @@ public interface IStoreBackup : IDisposable
     long Length { get; }
 
     /// <summary>
-    /// The bytes in order, produced while they are read. Each piece is valid until the next is asked for. The last one
-    /// is the SHA-256 of all before it.
+    /// Streams the backup in chunks. Each chunk is valid only until the enumerator advances. The last chunk is the
+    /// SHA-256 of all previous chunks.
     /// </summary>
-    /// <exception cref="KvException">While reading: the node is stopping.</exception>
+    /// <exception cref="KvException">Thrown during enumeration if the node is stopping.</exception>
     IEnumerable<ReadOnlyMemory<byte>> Pieces();
 }

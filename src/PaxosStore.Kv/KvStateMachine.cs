@@ -12,18 +12,18 @@ namespace PaxosStore.Kv;
 public sealed class KvStateMachine
 {
     /// <summary>
-    /// Maximum number of key leases that end at the start of one batch. The rest end with the next batches.
+    /// The maximum number of leases that expire per batch. The remaining leases expire in later batches.
     /// </summary>
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
-    /// <summary>A pin may hold this much compacted history, or as much as the quota if that is more.</summary>
+    /// <summary>A pin may retain compacted history up to this size or the quota, whichever is larger.</summary>
     private const long MinPinnedBytes = 1L << 30;
 
     private readonly ViewPins _pins = new();
     private KvState _state;
     private MvccStore _store;
 
-    /// <summary>True once another machine has taken over the state.</summary>
+    /// <summary>True after the state has been installed in another state machine.</summary>
     private bool _givenAway;
 
     /// <summary>Creates an empty state: revision 1, nothing compacted, slot 0.</summary>
@@ -44,9 +44,9 @@ public sealed class KvStateMachine
     public WatchHub Watches { get; }
 
     /// <summary>Applies the next batch of the log and returns the result of each command, in their order.</summary>
-    /// <exception cref="InvalidOperationException">The batch is not the next one. Nothing has happened.</exception>
+    /// <exception cref="InvalidOperationException">The batch is out of order. The state is unchanged.</exception>
     /// <exception cref="FormatException">
-    /// A command can't be decoded. Nothing has happened, and the node must stop rather than skip the command.
+    /// A command cannot be decoded. The state is unchanged. The node must stop rather than skip the command.
     /// </exception>
     public IReadOnlyList<AppliedCommand> Apply(in LogBatch batch)
     {
@@ -88,9 +88,8 @@ public sealed class KvStateMachine
     }
 
     /// <summary>
-    /// Frees another slice of the memory that compaction made unreadable, so that an idle store becomes small. Returns
-    /// true when there was something to free. Call it between batches, on the thread of <see cref="Apply"/>. It does
-    /// not change the state.
+    /// Frees part of the compacted history, so that an idle store releases memory. Returns whether there was anything
+    /// to free. Call it between batches on the <see cref="Apply"/> thread. It does not change the replicated state.
     /// </summary>
     public bool GiveBack()
     {
@@ -106,21 +105,18 @@ public sealed class KvStateMachine
     }
 
     /// <summary>
-    /// Pins the current state: its whole history stays until the pin is disposed, however many compactions follow. Any
-    /// thread may call this. Pins are local to the node: they only delay the freeing of memory and change no result. A
-    /// pin that holds more compacted history than the quota and 1 GiB is released, and its reader gets
-    /// <see cref="KvErrorCode.Compacted"/>.
+    /// Pins the current view, so that its history survives compactions until the pin is disposed. This method is
+    /// thread-safe. Pins are local and affect only memory use. A pin is released if it retains more compacted history
+    /// than both the quota and 1 GiB; its reader then gets <see cref="KvErrorCode.Compacted"/>.
     /// </summary>
     public KvPin PinView() => _pins.Pin(Watches);
 
     /// <summary>
-    /// Replaces this state by that of <paramref name="newer"/>, which can't be used afterwards. Only the thread of
-    /// <see cref="Apply"/> may call this. Watchers stay open: each continues from its cursor in the new history, or
-    /// gets <see cref="KvErrorCode.Compacted"/> when that history begins later.
+    /// Takes over the state of <paramref name="newer"/>, which must not be used afterwards. Call it only on the
+    /// <see cref="Apply"/> thread. Watchers continue in the new history, or get <see cref="KvErrorCode.Compacted"/> if
+    /// it starts after their position.
     /// </summary>
-    /// <exception cref="InvalidOperationException">
-    /// The other state is not newer: its slot or its revision lies below this one's.
-    /// </exception>
+    /// <exception cref="InvalidOperationException">The other state has a lower slot or revision.</exception>
     public void Install(KvStateMachine newer)
     {
         ArgumentNullException.ThrowIfNull(newer);
@@ -163,8 +159,7 @@ public sealed class KvStateMachine
 
     private void CompactAndExpire()
     {
-        // A suspect state does not change until an operator has looked at it. Leases that are due end once the alarm is
-        // disarmed.
+        // Freeze a possibly corrupt state for inspection. Overdue leases expire after the alarm is disarmed.
         if (_state.Alarms.IsUp(AlarmKind.Corrupt))
         {
             return;
@@ -187,7 +182,7 @@ public sealed class KvStateMachine
         var session = _state.Sessions.Use(client, _state.LogTime, _store.Edit);
         if (envelope.Command is OpenClientSessionCommand)
         {
-            // Opening is idempotent by itself, so the session does not remember it among the numbered requests.
+            // Opening a session is idempotent, so its result is not cached.
             session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, _store.Edit);
             session.Acknowledge(envelope.AcknowledgedBelow);
             return new AppliedCommand(client, number, Stamp(envelope.Command.Apply(_state)), Repeat: false);
@@ -205,7 +200,7 @@ public sealed class KvStateMachine
 
         if (number < session.AcknowledgedBelow || session.Find(number) is not null)
         {
-            // The result of an acknowledged request is forgotten. The client knows that the request happened.
+            // The result of an acknowledged request has been discarded, but the client has already received it.
             var known = session.Find(number) ?? Stamp(new RefusedResult(KvErrorCode.ClientSessionExpired));
             session.Acknowledge(envelope.AcknowledgedBelow);
             return new AppliedCommand(client, number, known, Repeat: true);

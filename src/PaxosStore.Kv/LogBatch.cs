@@ -3,12 +3,10 @@ using PaxosStore.Kv.Machine;
 namespace PaxosStore.Kv;
 
 /// <summary>The commands of one log entry, as the learner delivers them in slot order.</summary>
-/// <param name="Slot">Position in the log. The first is 1, and none is left out.</param>
+/// <param name="Slot">The log position. Slots are consecutive and start at 1.</param>
 /// <param name="Term">Round of the ballot under which the entry was first proposed.</param>
-/// <param name="LogTime">Elapsed time as the leaders counted it. A step back counts as standing still.</param>
-/// <param name="WallClockUnixMs">
-/// The leader's wall clock, only shown to people. A step back counts as standing still.
-/// </param>
+/// <param name="LogTime">The elapsed time measured by successive leaders. A decrease is ignored.</param>
+/// <param name="WallClockUnixMs">The leader's wall clock, used for timestamps. A decrease is ignored.</param>
 /// <param name="Commands">
 /// The commands, encoded by <see cref="CommandCodec.Encode(ulong, long, long, KvCommand)"/>; none in a no-op.
 /// </param>
@@ -40,17 +38,15 @@ public readonly record struct LogBatch(
 }
 
 /// <summary>The result of one command of a batch.</summary>
-/// <param name="ClientId">Client session it came from.</param>
-/// <param name="RequestNumber">Its number in that session.</param>
-/// <param name="Result">Its reply.</param>
-/// <param name="Repeat">
-/// True when the command had been applied before, and the reply comes from the memory of the client session.
-/// </param>
+/// <param name="ClientId">The ID of the client session.</param>
+/// <param name="RequestNumber">The request number within the session.</param>
+/// <param name="Result">The reply.</param>
+/// <param name="Repeat">Whether the command is a duplicate, whose result comes from the session's cache.</param>
 public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber, KvResult Result, bool Repeat);
 
-/// <summary>A command with the numbers that make it happen exactly once.</summary>
+/// <summary>A command with the metadata for exactly-once execution.</summary>
 /// <param name="ClientId">Client session.</param>
-/// <param name="RequestNumber">Number in the session, never used for another command.</param>
-/// <param name="AcknowledgedBelow">The client will not ask again for requests below this number.</param>
+/// <param name="RequestNumber">The unique request number within the session.</param>
+/// <param name="AcknowledgedBelow">The lowest request number that the client may still retry.</param>
 /// <param name="Command">The command.</param>
 public sealed record CommandEnvelope(ulong ClientId, long RequestNumber, long AcknowledgedBelow, KvCommand Command);

@@ -6,8 +6,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv;
 
 /// <summary>
-/// Commands of one client in their order. Each has a revision and a reply of its own, and a refused one does not stop
-/// those after it. All act for the caller of the sequence.
+/// Runs several commands of one caller in order. Each has its own revision and result. A rejected command does not
+/// affect later commands.
 /// </summary>
 public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCommand
 {
@@ -34,9 +34,7 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     internal override void Write(ByteWriter writer) =>
         writer.Enter().Byte(Tag).List(Commands, static (w, command) => command.Write(w)).Leave();
 
-    /// <summary>
-    /// The caller must be known. What it may do, and what alarms forbid, is decided for each command in its turn.
-    /// </summary>
+    /// <summary>Requires only a valid user. Permissions and alarms are checked separately for each command.</summary>
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal override KvErrorCode Refusal(KvState state) => Check(state.Authorise(Caller));
@@ -45,7 +43,7 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
         new SequenceResult([.. Commands.Select(command => state.Run(command with { Caller = Caller }))]);
 }
 
-/// <summary>Reply to <see cref="SequenceCommand"/>: one for each command.</summary>
+/// <summary>The result of a <see cref="SequenceCommand"/>, with one entry per command.</summary>
 public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
 {
     internal const byte Tag = 8;

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace PaxosStore.Formats.Etcd;
 
 /// <summary>
-/// The file format of bbolt, in which etcd keeps its data: pages of 4096 bytes. Two of them name the root of a B+ tree
-/// of buckets, and each bucket is a B+ tree of its own. Numbers are little-endian.
+/// Defines the file format of bbolt, etcd's database. A file consists of 4096-byte pages. Two meta pages point to a B+
+/// tree of buckets, and each bucket is itself a B+ tree. Numbers are little-endian.
 /// </summary>
 internal static class Bolt
 {
@@ -12,15 +12,15 @@ internal static class Bolt
     public const int MaxKeyBytes = 32_768;
 
     /// <summary>
-    /// Page number (64 bits), kind and number of entries (16 bits each), number of following pages that belong to this
-    /// one (32 bits).
+    /// The size of a page header: page ID (64 bits), type (16 bits), entry count (16 bits) and overflow page count (32
+    /// bits).
     /// </summary>
     public const int HeaderBytes = 16;
 
-    /// <summary>Bytes at the start of a page that locate one entry.</summary>
+    /// <summary>The size of an element, the descriptor that locates one entry within a page.</summary>
     public const int ElementBytes = 16;
 
-    /// <summary>Bytes of a bucket's entry in the tree of buckets: its root page and a counter.</summary>
+    /// <summary>The size of a bucket header, which contains the root page ID and a sequence number.</summary>
     public const int BucketBytes = 16;
 
     public const ushort Branch = 0x01;
@@ -34,9 +34,7 @@ internal static class Bolt
     public const uint Magic = 0xED0CDAED;
     public const uint Version = 2;
 
-    /// <summary>
-    /// Bytes of the meta page, after its header, that its checksum covers. The checksum follows them.
-    /// </summary>
+    /// <summary>The size of the checksummed part of a meta page, between the page header and the checksum.</summary>
     public const int MetaBytes = 56;
 
     /// <summary>64-bit FNV-1a.</summary>

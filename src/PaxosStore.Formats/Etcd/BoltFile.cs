@@ -3,13 +3,10 @@ using System.Text;
 
 namespace PaxosStore.Formats.Etcd;
 
-/// <summary>Fills the span with the bytes of a file from an offset on.</summary>
+/// <summary>Fills a span with the bytes at a file offset.</summary>
 public delegate void ReadAt(long offset, Span<byte> into);
 
-/// <summary>
-/// Reads a bbolt database, of etcd or of this store. A damaged page causes a <see cref="FormatException"/> that names
-/// it.
-/// </summary>
+/// <summary>Reads a bbolt database. Throws a <see cref="FormatException"/> that identifies any corrupt page.</summary>
 internal sealed class BoltFile
 {
     private static readonly int[] PageSizes = [4096, 8192, 16384, 32768, 65536, 1024, 2048];
@@ -19,7 +16,7 @@ internal sealed class BoltFile
     private readonly long _pages;
     private readonly Dictionary<string, byte[]> _buckets = new(StringComparer.Ordinal);
 
-    /// <exception cref="FormatException">The file is no database, damaged or incomplete.</exception>
+    /// <exception cref="FormatException">The file is corrupt, truncated or not a bbolt database.</exception>
     public BoltFile(ReadAt read, long length)
     {
         _read = read;
@@ -45,8 +42,8 @@ internal sealed class BoltFile
     /// <summary>Names of the top-level buckets.</summary>
     public IEnumerable<string> Buckets => _buckets.Keys;
 
-    /// <summary>The entries of a bucket in key order; none when there is no such bucket.</summary>
-    /// <exception cref="FormatException">While reading: the file is damaged.</exception>
+    /// <summary>Enumerates a bucket's entries in key order. A missing bucket has no entries.</summary>
+    /// <exception cref="FormatException">Thrown during enumeration if the file is corrupt.</exception>
     public IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Entries(string bucket)
     {
         if (!_buckets.TryGetValue(bucket, out var reference))
@@ -115,7 +112,7 @@ internal sealed class BoltFile
         return found ?? throw new FormatException("it is no etcd database: neither of its first pages begins one");
     }
 
-    /// <summary>All entries below a page, in key order.</summary>
+    /// <summary>Enumerates the entries of the tree rooted at a page, in key order.</summary>
     private IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket)> Walk(long root)
     {
         var open = new Stack<(byte[] Page, int Next)>();
@@ -123,7 +120,7 @@ internal sealed class BoltFile
         ReadOnlyMemory<byte>? last = null;
         for (var id = root; ; )
         {
-            // A damaged page may lead back to a page above it.
+            // A corrupt page can form a cycle.
             if (++seen > _pages)
             {
                 throw new FormatException($"page {id} is reached twice");

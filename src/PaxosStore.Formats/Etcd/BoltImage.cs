@@ -4,8 +4,8 @@ using System.Text;
 namespace PaxosStore.Formats.Etcd;
 
 /// <summary>
-/// An entry of a bucket. Its value is <paramref name="Head"/> followed by <paramref name="Tail"/>. Valid until the next
-/// one is asked for.
+/// A bucket entry whose value is <paramref name="Head"/> followed by <paramref name="Tail"/>. Its memory is valid only
+/// until the enumerator advances.
 /// </summary>
 internal readonly record struct BoltEntry(
     ReadOnlyMemory<byte> Key,
@@ -17,14 +17,14 @@ internal readonly record struct BoltEntry(
 }
 
 /// <summary>A bucket to write.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Entries">Its entries in key order, the same each time they are enumerated.</param>
+/// <param name="Name">The name.</param>
+/// <param name="Entries">The entries in key order. Every enumeration must yield the same entries.</param>
 internal sealed record BoltBucket(string Name, IEnumerable<BoltEntry> Entries);
 
 /// <summary>
-/// Writes buckets as a bbolt database in one pass from the first byte to the last. The first page names the root, which
-/// comes last. So the image goes through all entries twice: first to measure the trees, then to write them. Beside the
-/// buckets it holds some pages and the first key of each page.
+/// Writes buckets sequentially as a bbolt database. The first page points to the root, which is written last, so the
+/// entries are enumerated twice: to compute the layout and to write them. Only a few pages and the first key of each
+/// page are kept in memory.
 /// </summary>
 internal sealed class BoltImage
 {
@@ -60,7 +60,9 @@ internal sealed class BoltImage
     /// <summary>Length of the whole image in bytes.</summary>
     public long Length => _pages * Bolt.PageBytes;
 
-    /// <summary>The image in pieces of some pages. Each is valid until the next is asked for.</summary>
+    /// <summary>
+    /// Enumerates the image in chunks of pages. Each chunk is valid only until the enumerator advances.
+    /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> Pieces()
     {
         var writer = new BoltPages();
@@ -86,13 +88,13 @@ internal sealed class BoltImage
         yield return writer.Take();
     }
 
-    /// <summary>The levels of a tree from the leaves up. The last one holds only the root.</summary>
+    /// <summary>Computes the levels of a tree, from the leaves to the root.</summary>
     private static List<Level> Measure(BoltBucket bucket, ref long next)
     {
         var levels = new List<Level> { Pack(bucket.Entries.Select(e => (e.Key, e.Bytes)), minEntries: 1, ref next) };
         while (levels[^1].Pages.Count > 1)
         {
-            // bbolt expects two children in a branch. With fewer, long keys would add levels without end.
+            // bbolt expects at least two children per branch. With only one, long keys would add levels forever.
             var children = levels[^1]
                 .Pages.Select(p => ((ReadOnlyMemory<byte>)p.FirstKey, Bolt.ElementBytes + p.FirstKey.Length));
             levels.Add(Pack(children, minEntries: 2, ref next));
@@ -102,7 +104,7 @@ internal sealed class BoltImage
     }
 
     /// <summary>
-    /// Fills pages one after the other. An entry that is larger than a page gets as many pages as it needs.
+    /// Packs entries into consecutive pages. An entry that is larger than a page uses overflow pages.
     /// </summary>
     private static Level Pack(IEnumerable<(ReadOnlyMemory<byte> Key, int Bytes)> entries, int minEntries, ref long next)
     {
@@ -206,18 +208,18 @@ internal sealed class BoltImage
         return value;
     }
 
-    /// <param name="First">Number of its first page; the others follow.</param>
-    /// <param name="Pages">Its pages.</param>
+    /// <param name="First">The ID of the level's first page. Its pages are consecutive.</param>
+    /// <param name="Pages">The pages.</param>
     private sealed record Level(long First, List<Page> Pages);
 
     private readonly record struct Page(byte[] FirstKey, int Entries, int Bytes)
     {
-        /// <summary>Number of pages of the file that it takes.</summary>
+        /// <summary>Gets the number of file pages, including overflow pages.</summary>
         public int Span => (Bytes + Bolt.PageBytes - 1) / Bolt.PageBytes;
     }
 }
 
-/// <summary>Builds pages in memory that is used again.</summary>
+/// <summary>Builds pages in a reusable buffer.</summary>
 internal sealed class BoltPages
 {
     private const int FullAt = 32 * Bolt.PageBytes;

@@ -11,8 +11,8 @@ internal static class EtcdBuckets
     public const string Keys = "key";
 
     /// <summary>
-    /// This store's own bucket: versions of keys of other spaces, in the format of <see cref="Keys"/>. The space stands
-    /// before the key.
+    /// A PaxosStore-specific bucket for keys outside the user key space. It has the format of <see cref="Keys"/>, and
+    /// each key is prefixed with its key space.
     /// </summary>
     public const string OtherKeys = "paxosstoreKeys";
 
@@ -22,11 +22,11 @@ internal static class EtcdBuckets
     public const string Users = "authUsers";
     public const string Roles = "authRoles";
 
-    /// <summary>Last log entry in the database (64 bits), and the ballot round of the log.</summary>
+    /// <summary>The meta keys for the last applied log index (64 bits) and the term.</summary>
     public const string LogIndex = "consistent_index";
     public const string Term = "term";
 
-    /// <summary>Revisions up to which a compaction has begun and has ended.</summary>
+    /// <summary>The meta keys for the scheduled and the finished compaction revision.</summary>
     public const string CompactionBegun = "scheduledCompactRev";
     public const string CompactionEnded = "finishedCompactRev";
 
@@ -34,8 +34,7 @@ internal static class EtcdBuckets
     public const string AuthRevision = "authRevision";
 
     /// <summary>
-    /// Bytes of a version's key: revision, an underscore, position within the revision. A tombstone has a mark after
-    /// them.
+    /// The size of a version key: revision, underscore and sub-revision. A tombstone has an extra marker byte.
     /// </summary>
     public const int RevisionBytes = 17;
     public const byte TombstoneMark = (byte)'t';
@@ -44,7 +43,7 @@ internal static class EtcdBuckets
     public const string Members = "members";
 
     /// <summary>
-    /// Buckets that are empty in a backup, because a restored cluster has members, alarms and a version of its own.
+    /// Gets the buckets that a backup leaves empty: a restored cluster has its own members, alarms and version.
     /// </summary>
     public static IReadOnlyList<string> Empty { get; } = [Members, "alarm", "members_removed", "cluster"];
 

@@ -5,8 +5,8 @@ using PaxosStore.Kv.Snapshot;
 namespace PaxosStore.Formats.Etcd;
 
 /// <summary>
-/// The write-ahead log beside an etcd's database. etcd writes its database up to a tenth of a second late, so an etcd
-/// that was killed may have acknowledged writes that only its log holds.
+/// Reads etcd's write-ahead log (WAL). etcd commits to its database with a delay of up to 100 ms, so after a crash,
+/// acknowledged writes may exist only in the WAL.
 /// </summary>
 public static class EtcdLog
 {
@@ -16,21 +16,22 @@ public static class EtcdLog
     private const int SnapshotRecord = 5;
     private const int NormalEntry = 0;
 
-    // Fields of etcd's request that change keys: put, delete and transaction. Changes of users and roles begin at 1000;
-    // 1012 is a sign-in.
+    // The field numbers of put, delete and txn in etcd's request. Auth requests start at 1000; 1012 is a sign-in.
     private static readonly int[] KeyChanges = [4, 5, 6];
     private const int FirstAuthChange = 1000;
     private const int EndOfAuthChanges = 1300;
     private const int SignIn = 1012;
 
     /// <summary>
-    /// A request of etcd's v2 API holds a text in this field and uses the other fields differently. Members publish
-    /// their names with it after each start.
+    /// The field that identifies an etcd v2 request, whose other fields have different meanings. Members send such a
+    /// request at each start to publish their names.
     /// </summary>
     private const int SecondApi = 2;
 
-    /// <summary>Numbers of the log entries that change keys, users or roles and are missing in the database.</summary>
-    /// <param name="segments">The files of the log, in the order of their names.</param>
+    /// <summary>
+    /// Returns the indexes of WAL entries that change keys, users or roles and are missing from the database.
+    /// </summary>
+    /// <param name="segments">The WAL files, sorted by name.</param>
     /// <param name="applied">Last entry in the database: <see cref="KvBackupReader.LogIndex"/>.</param>
     /// <exception cref="FormatException">The log is damaged.</exception>
     public static IReadOnlyCollection<long> Missing(IEnumerable<ReadOnlyMemory<byte>> segments, long applied)
@@ -39,7 +40,7 @@ public static class EtcdLog
         var missing = new SortedDictionary<long, bool>();
         foreach (var (index, changes) in segments.SelectMany(segment => Entries(segment, applied)))
         {
-            // A new leader overwrites entries that were never agreed on, and all after them.
+            // A new leader can overwrite an uncommitted entry and all entries after it.
             while (missing.Count > 0 && missing.Keys.Last() is var last && last >= index)
             {
                 missing.Remove(last);
@@ -61,7 +62,7 @@ public static class EtcdLog
             segment.Length >= FrameBytes && BinaryPrimitives.ReadUInt64LittleEndian(segment.Span) is var head and not 0
         )
         {
-            // The highest byte tells how many bytes pad the record to a multiple of eight.
+            // The most significant byte contains the length of the padding to a multiple of eight.
             var length = (long)(head & 0x00FFFFFF_FFFFFFFF);
             var padding = head >> 63 == 0 ? 0 : (int)(head >> 56) & 7;
             if (FrameBytes + length + padding > segment.Length)
@@ -75,15 +76,15 @@ public static class EtcdLog
             var told = (uint)Field(record, 2).Number;
             var entry = Field(record, 3).Bytes;
 
-            // Each checksum continues the one before. A segment begins with the last one of the segment before.
+            // The checksums are chained. Each segment starts with the last checksum of the previous segment.
             checksum = kind == ChecksumRecord ? told : Crc32C.Compute(entry.Span, checksum);
             if (checksum != told || kind is < 1 or > SnapshotRecord)
             {
                 throw Damaged();
             }
 
-            // A member that was far behind gets a database in place of entries. If it was killed before it took that
-            // over, it has neither.
+            // A lagging member receives a snapshot instead of entries. If it crashed before installing the snapshot,
+            // the data is missing.
             if (kind == SnapshotRecord && Field(entry, 1).Number is var index && index > applied)
             {
                 yield return (index, true);

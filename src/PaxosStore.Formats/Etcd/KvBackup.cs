@@ -11,30 +11,29 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Formats.Etcd;
 
 /// <summary>
-/// Writes a state as an etcd database, which etcd's tools read and etcd starts from: keys with their history, leases,
-/// users and roles. It leaves out client sessions, members and alarms, because a cluster that begins from a backup has
-/// its own.
+/// Writes a state as an etcd database that etcd and its tools can load. The backup contains the keys with their
+/// history, leases, users and roles. It omits client sessions, members and alarms, which belong to one cluster.
 /// </summary>
 public sealed class KvBackup : IStoreBackup
 {
-    // Fields that etcd does not know, and passes over.
+    // Extension fields, which etcd ignores.
 
-    /// <summary>Field of a lease: its <see cref="LeaseEnding"/>.</summary>
+    /// <summary>The field number of a lease's <see cref="LeaseEnding"/>.</summary>
     internal const int Ending = 15;
 
-    /// <summary>Fields of a key: see <see cref="KeyAttributes"/>.</summary>
+    /// <summary>The field numbers of a key's <see cref="KeyAttributes"/>.</summary>
     internal const int Flags = 14;
 
     /// <inheritdoc cref="Flags"/>
     internal const int LockIndex = 15;
 
-    /// <summary>Field of a role: a permission for keys of another space than the users'.</summary>
+    /// <summary>The field number of a role's permissions outside the user key space.</summary>
     internal const int OtherPermission = 15;
 
     private readonly KvPin _pin;
     private readonly BoltImage _image;
 
-    /// <summary>Goes through all entries once to find the length. Values are not copied.</summary>
+    /// <summary>Creates a backup, and scans all entries once to compute its length. Values are not copied.</summary>
     /// <param name="pin">Keeps the history until the backup is disposed.</param>
     public KvBackup(KvPin pin)
     {

@@ -12,9 +12,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Formats.Etcd;
 
 /// <summary>
-/// Reads an etcd database: a backup of this store, a snapshot made by etcd, or the database in the data directory of a
-/// stopped etcd. Keys keep their revisions, versions and history. A damaged file causes a <see cref="FormatException"/>
-/// that names the damage.
+/// Reads an etcd database: a PaxosStore backup, an etcd snapshot, or the database of a stopped etcd member. Revisions,
+/// versions and history are preserved. Throws a <see cref="FormatException"/> if the file is corrupt.
 /// </summary>
 public sealed class KvBackupReader
 {
@@ -25,8 +24,8 @@ public sealed class KvBackupReader
 
     /// <summary>Opens the database and checks its first pages and the names of its buckets.</summary>
     /// <param name="read">Reads the file.</param>
-    /// <param name="length">Its length in bytes.</param>
-    /// <exception cref="FormatException">The file is no etcd database, or incomplete.</exception>
+    /// <param name="length">The length in bytes.</param>
+    /// <exception cref="FormatException">The file is truncated or not an etcd database.</exception>
     public KvBackupReader(ReadAt read, long length)
     {
         ArgumentNullException.ThrowIfNull(read);
@@ -37,13 +36,15 @@ public sealed class KvBackupReader
         }
     }
 
-    /// <summary>Number of the last log entry in the database.</summary>
+    /// <summary>Gets the index of the last log entry that was applied to the database.</summary>
     public long LogIndex => Number(EtcdBuckets.Meta, EtcdBuckets.LogIndex);
 
     /// <summary>Number of members of the etcd cluster that used the database; 0 in a backup of this store.</summary>
     public int EtcdMembers => _file.Entries(EtcdBuckets.Members).Count();
 
-    /// <summary>Whether the file ends with a hash. Snapshots do, databases in use don't.</summary>
+    /// <summary>
+    /// Returns whether a file of this length ends with a hash. Snapshots have one; live databases do not.
+    /// </summary>
     public static bool HasHash(long length) => length % 512 == SHA256.HashSizeInBytes;
 
     /// <summary>Checks the SHA-256 at the end of a snapshot.</summary>
@@ -75,7 +76,7 @@ public sealed class KvBackupReader
         }
     }
 
-    /// <summary>Finds the newest revision by a look at all versions.</summary>
+    /// <summary>Scans all versions and returns the latest revision.</summary>
     /// <exception cref="FormatException">The file is damaged.</exception>
     public long FindRevision()
     {
@@ -89,12 +90,11 @@ public sealed class KvBackupReader
     }
 
     /// <summary>
-    /// Returns the state as the first one of a new cluster. The same file and options give the same state on every
-    /// node.
+    /// Builds the initial state of a new cluster. The result depends only on the file and the options.
     /// </summary>
     /// <exception cref="FormatException">The file is damaged.</exception>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// The revision would jump back or out of range, or the slot is negative.
+    /// The revision bump is negative or too large, or the slot is negative.
     /// </exception>
     public KvStateMachine Restore(RestoreOptions options)
     {
@@ -149,8 +149,7 @@ public sealed class KvBackupReader
     }
 
     /// <summary>
-    /// Restores all versions, even those that etcd had compacted but not removed yet: the store frees them as it does
-    /// its own.
+    /// Restores all versions, including those that etcd had compacted but not yet removed. The store frees those later.
     /// </summary>
     private long ReadVersions(MvccStore store)
     {
@@ -160,7 +159,7 @@ public sealed class KvBackupReader
             var isTombstone = id.Length > EtcdBuckets.RevisionBytes;
             revision = RevisionOf(id.Span);
 
-            // An etcd that was restored with --bump-revision has an empty entry at the revision where it continued.
+            // A restore with etcd's --bump-revision leaves an empty entry at the new revision.
             if (value.IsEmpty && !isTombstone)
             {
                 continue;
@@ -177,7 +176,7 @@ public sealed class KvBackupReader
         return revision;
     }
 
-    /// <summary>The versions of both buckets in the order of history.</summary>
+    /// <summary>Merges the versions of both key buckets in revision order.</summary>
     private IEnumerable<(ReadOnlyMemory<byte> Id, ReadOnlyMemory<byte> Value, bool OfUser)> Versions()
     {
         using var others = _file.Entries(EtcdBuckets.OtherKeys).GetEnumerator();
@@ -317,7 +316,7 @@ public sealed class KvBackupReader
 
         permissions.Sort((x, y) => AuthState.Compare(x.Range, y.Range));
 
-        // etcd can hold several permissions for one range, and allows what any of them allows.
+        // etcd can store several permissions for one range, and grants their union.
         var merged = ImmutableArray.CreateBuilder<Permission>();
         foreach (var permission in permissions.Where(p => p.Access != Access.None))
         {
@@ -393,7 +392,7 @@ public sealed class KvBackupReader
 
     private long Number(string bucket, string name) => Find(bucket, name) is { } value ? BigEndian(value.Span) : 0;
 
-    /// <summary>The revision in an entry of the bucket 'meta'; −1 when the entry is missing.</summary>
+    /// <summary>The revision in an entry of the bucket 'meta'; -1 when the entry is missing.</summary>
     private long Revision(string name) =>
         Find(EtcdBuckets.Meta, name) is not { } value ? -1
         : value.Length == EtcdBuckets.RevisionBytes ? BinaryPrimitives.ReadInt64BigEndian(value.Span)
@@ -410,7 +409,7 @@ public sealed class KvBackupReader
             ? BinaryPrimitives.ReadInt64BigEndian(bytes)
             : throw new FormatException($"a number has {bytes.Length} bytes instead of 8");
 
-    // Replacing invalid bytes could give two users or roles the same name, and so each other's rights.
+    // Reject invalid UTF-8: replacing bytes could give two users or roles the same name and permissions.
     private static string Name(ReadOnlyMemory<byte> bytes)
     {
         var name = Encoding.UTF8.GetString(bytes.Span);

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Formats.Etcd;
 
 /// <summary>
-/// Reads and writes the fields of protobuf messages, as far as etcd's database needs them: numbers and byte strings.
+/// A minimal protobuf codec for etcd's database. It supports only varint and length-delimited fields.
 /// </summary>
 internal static class Protobuf
 {
@@ -12,7 +12,7 @@ internal static class Protobuf
     private const int Length = 2;
     private const int Fixed32 = 5;
 
-    /// <summary>Writes a number; leaves out 0.</summary>
+    /// <summary>Writes a varint field unless it is 0.</summary>
     public static void Number(ByteWriter writer, int field, long value)
     {
         if (value == 0)
@@ -24,7 +24,7 @@ internal static class Protobuf
         writer.Unsigned((ulong)value);
     }
 
-    /// <summary>Writes a byte string; leaves out an empty one.</summary>
+    /// <summary>Writes a bytes field unless it is empty.</summary>
     public static void Bytes(ByteWriter writer, int field, ReadOnlySpan<byte> value)
     {
         if (!value.IsEmpty)
@@ -40,7 +40,9 @@ internal static class Protobuf
         writer.Bytes(value);
     }
 
-    /// <summary>Writes the head of a byte string of <paramref name="length"/> bytes, which must follow.</summary>
+    /// <summary>
+    /// Writes the tag and length of a bytes field. The caller must append <paramref name="length"/> bytes.
+    /// </summary>
     public static void BytesHead(ByteWriter writer, int field, int length)
     {
         if (length == 0)
@@ -52,10 +54,8 @@ internal static class Protobuf
         writer.Unsigned((uint)length);
     }
 
-    /// <summary>
-    /// Reads the fields of a message in their order. A field holds a number or a byte string; other kinds are skipped.
-    /// </summary>
-    /// <exception cref="FormatException">While reading: the message is malformed.</exception>
+    /// <summary>Enumerates the varint and length-delimited fields of a message, and skips fixed-size fields.</summary>
+    /// <exception cref="FormatException">Thrown during enumeration if the message is malformed.</exception>
     public static IEnumerable<(int Field, long Number, ReadOnlyMemory<byte> Bytes)> Read(ReadOnlyMemory<byte> message)
     {
         for (var rest = message; !rest.IsEmpty; )

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Auth;
 /// <summary>Computes the <see cref="StateHash"/> of users, roles and tokens.</summary>
 internal static class AuthHash
 {
-    /// <summary>Covers a token.</summary>
+    /// <summary>Hashes a token.</summary>
     public static UInt128 Of(string id, AuthToken token)
     {
         var hash = new StateHash(4);
@@ -17,7 +17,7 @@ internal static class AuthHash
         return hash.End();
     }
 
-    /// <summary>Covers users and roles as a snapshot writes them.</summary>
+    /// <summary>Hashes the serialized users and roles.</summary>
     public static UInt128 Of(ReadOnlySpan<byte> records)
     {
         var hash = new StateHash(5);

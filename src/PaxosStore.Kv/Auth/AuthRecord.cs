@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
 
-/// <summary>The bytes of users, roles and tokens in snapshots and digests.</summary>
+/// <summary>Serializes users, roles and tokens for snapshots and digests.</summary>
 internal static class AuthRecord
 {
     public static void WriteSwitch(ByteWriter writer, AuthState auth)
@@ -60,7 +60,7 @@ internal static class AuthRecord
         var permissions = ImmutableArray.CreateBuilder<Permission>();
         for (var i = 0; i < count; i++)
         {
-            // Byte strings are slices of the record, whose buffer is used again, so they are copied.
+            // Copy the keys, because the record buffer is reused.
             var read = Permission.Read(ref reader);
             var end = read.Range.End is { } bytes ? bytes.ToArray() : (ReadOnlyMemory<byte>?)null;
             permissions.Add(read with { Range = read.Range with { Start = read.Range.Start.ToArray(), End = end } });

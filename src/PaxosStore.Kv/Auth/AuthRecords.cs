@@ -3,24 +3,24 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
 
-/// <summary>What a permission allows.</summary>
+/// <summary>The kind of access that a permission grants.</summary>
 [Flags]
 public enum Access
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>No access.</summary>
     None = 0,
 
-    /// <summary>To read and to watch.</summary>
+    /// <summary>Allows reads and watches.</summary>
     Read = 1,
 
-    /// <summary>To put and to delete.</summary>
+    /// <summary>Allows puts and deletes.</summary>
     Write = 2,
 
-    /// <summary>Both.</summary>
+    /// <summary>Allows both read and write access.</summary>
     ReadWrite = 3,
 }
 
-/// <summary>Access to some keys.</summary>
+/// <summary>Grants access to a key range.</summary>
 public readonly record struct Permission(Access Access, KeyRange Range)
 {
     internal static Permission Read(ref ByteReader reader) => new(reader.Enum<Access>(), reader.Range());
@@ -29,33 +29,34 @@ public readonly record struct Permission(Access Access, KeyRange Range)
 }
 
 /// <summary>A user.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="PasswordHash">Hash of its password; null for a user that has none and can't sign in with one.</param>
-/// <param name="Roles">Its roles, in order.</param>
+/// <param name="Name">The name.</param>
+/// <param name="PasswordHash">The password hash, or null if the user cannot sign in with a password.</param>
+/// <param name="Roles">The roles, in order.</param>
 public sealed record AuthUser(string Name, string? PasswordHash, ImmutableSortedSet<string> Roles)
 {
-    /// <summary>Whether the user may do everything.</summary>
+    /// <summary>Gets whether the user has the root role.</summary>
     public bool IsRoot => Roles.Contains(AuthState.Root);
 
     /// <summary>
-    /// Revision of users and roles that added the user, if this node has applied that change itself; else 0. It tells a
-    /// user from an earlier one of the same name. Nodes may differ in it, so no result of a command may depend on it.
+    /// Gets the auth revision at which the user was added, or 0 if this node did not apply that change itself. It
+    /// distinguishes a user from a deleted user with the same name. The value can differ between nodes, so command
+    /// results must not depend on it.
     /// </summary>
     internal long AddedAt { get; init; }
 }
 
 /// <summary>A role.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Permissions">One per range, in the order of the ranges.</param>
+/// <param name="Name">The name.</param>
+/// <param name="Permissions">The permissions, one per range, sorted by range.</param>
 public sealed record AuthRole(string Name, ImmutableArray<Permission> Permissions);
 
-/// <summary>A token that stands for a user.</summary>
+/// <summary>An authentication token.</summary>
 /// <param name="User">The user.</param>
-/// <param name="TtlSeconds">How long it lasts unused, in seconds of log time.</param>
-/// <param name="Deadline">Log time at which it ends.</param>
+/// <param name="TtlSeconds">The idle timeout, in seconds of log time.</param>
+/// <param name="Deadline">The log time at which the token expires.</param>
 public sealed record AuthToken(string User, long TtlSeconds, TimeSpan Deadline);
 
-/// <summary>What a user may do: the union of the permissions of its roles.</summary>
+/// <summary>The effective permissions of a user: the union of the permissions of all its roles.</summary>
 internal sealed record Grants(RangeSet Read, RangeSet Write)
 {
     public static Grants Of(AuthUser user, ImmutableSortedDictionary<string, AuthRole> roles)

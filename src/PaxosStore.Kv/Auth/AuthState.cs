@@ -5,17 +5,17 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Auth;
 
 /// <summary>
-/// Users, roles and tokens: a table of the replicated state. Immutable; every change makes a new one. Its revision
-/// counts changes of users and roles, not of keys.
+/// The immutable set of users, roles and tokens in the replicated state. It has its own revision, the auth revision,
+/// which is independent of the key revision.
 /// </summary>
 public sealed class AuthState
 {
     /// <summary>
-    /// Name of the user that must exist before checking can be switched on, and of the role that may do everything.
+    /// The name of the administrator role, and of the user that must exist before authentication can be enabled.
     /// </summary>
     public const string Root = "root";
 
-    /// <summary>Most tokens. One more ends the token with the earliest deadline.</summary>
+    /// <summary>The maximum number of tokens. At the limit, a new token evicts the one that expires first.</summary>
     public const int MaxTokens = 100_000;
 
     internal const int MaxExpiriesPerBatch = 1_000;
@@ -33,9 +33,7 @@ public sealed class AuthState
         AuthRole
     >(StringComparer.Ordinal);
 
-    /// <summary>
-    /// What each user may do, computed when first asked for. A change of users or roles begins with an empty cache.
-    /// </summary>
+    /// <summary>Caches each user's effective permissions. Any change to users or roles resets the cache.</summary>
     private readonly ConcurrentDictionary<string, Grants> _grants;
 
     private readonly Lazy<UInt128> _hash;
@@ -59,13 +57,13 @@ public sealed class AuthState
         _hash = hash ?? new Lazy<UInt128>(HashUsersAndRoles);
     }
 
-    /// <summary>Checking is off, and there are no users and roles.</summary>
+    /// <summary>Gets the initial state, with authentication disabled and no users or roles.</summary>
     public static AuthState Initial { get; } = new(enabled: false, 1, NoUsers, NoRoles, NoGrants(), AuthTokens.None);
 
-    /// <summary>Whether callers are checked.</summary>
+    /// <summary>Gets whether authentication is enabled.</summary>
     public bool Enabled { get; }
 
-    /// <summary>Grows with every change of users and roles.</summary>
+    /// <summary>Gets the auth revision, which increases with every change to users or roles.</summary>
     public long Revision { get; }
 
     /// <summary>Users by name.</summary>
@@ -75,30 +73,30 @@ public sealed class AuthState
     public ImmutableSortedDictionary<string, AuthRole> Roles { get; }
 
     /// <summary>
-    /// The caller for what this node does on its own: <see cref="Caller.Node"/>. Null while callers are not checked, so
-    /// that members of older versions understand the log during an upgrade.
+    /// Gets the caller for this node's own commands: <see cref="Caller.Node"/>, or null while authentication is
+    /// disabled, so that older members can read the log during an upgrade.
     /// </summary>
     public Caller? ThisNode => Enabled ? Caller.Node : null;
 
     internal AuthTokens Tokens { get; }
 
-    /// <summary>
-    /// Whether users, roles and tokens were never used. Such a state leaves no trace in snapshots and checksums.
-    /// </summary>
+    /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>
     internal bool IsUntouched =>
         ReferenceEquals(this, Initial)
         || (Revision == 1 && !Enabled && Users.IsEmpty && Roles.IsEmpty && Tokens.Count == 0);
 
-    /// <summary>Its share of the view's checksum. Users and roles are hashed again after each change of them.</summary>
+    /// <summary>
+    /// Gets this state's contribution to the view's checksum. Users and roles are rehashed after each change.
+    /// </summary>
     internal UInt128 Sum => IsUntouched ? 0 : _hash.Value + Tokens.Sum;
 
-    /// <summary>The token with that id; null when there is none or it has expired.</summary>
+    /// <summary>Returns a token, or null if it does not exist or has expired.</summary>
     public AuthToken? Token(string id, TimeSpan logTime) =>
         Tokens.Find(id) is { } token && token.Deadline > logTime ? token : null;
 
     /// <summary>
-    /// Brings a caller whose credentials were checked earlier up to this revision. Null when that user is gone, even if
-    /// another user has the name now.
+    /// Updates an authenticated caller to the current auth revision. Returns null if the user was deleted, even if a
+    /// new user has the same name.
     /// </summary>
     public Caller? Newest(Caller caller) =>
         Users.TryGetValue(caller.User, out var user) && user.AddedAt <= caller.AuthRevision
@@ -108,9 +106,7 @@ public sealed class AuthState
             }
             : null;
 
-    /// <summary>
-    /// Whether the caller is known and up to date: <see cref="KvErrorCode.None"/>, or the reason of the refusal.
-    /// </summary>
+    /// <summary>Checks that the caller exists and was authenticated at the current auth revision.</summary>
     public KvErrorCode CheckUser(Caller? caller)
     {
         if (!Enabled || caller is { IsNode: true })
@@ -131,13 +127,13 @@ public sealed class AuthState
         return Users.ContainsKey(known.User) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
     }
 
-    /// <summary>Whether the caller may do everything.</summary>
+    /// <summary>Checks that the caller has the root role.</summary>
     public KvErrorCode CheckAdmin(Caller? caller) =>
         CheckUser(caller) is var error && error != KvErrorCode.None ? error
         : IsRoot(caller) ? KvErrorCode.None
         : KvErrorCode.PermissionDenied;
 
-    /// <summary>Whether the caller has <paramref name="access"/> to all of <paramref name="range"/>.</summary>
+    /// <summary>Checks that the caller has <paramref name="access"/> to all of <paramref name="range"/>.</summary>
     public KvErrorCode Check(Caller? caller, Access access, in KeyRange range)
     {
         var error = CheckUser(caller);
@@ -149,20 +145,22 @@ public sealed class AuthState
         return GrantsOf(caller!.Value).Allow(access, range) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
     }
 
-    /// <summary>Whether the caller may read any key of a range. Valid only after <see cref="CheckUser"/>.</summary>
+    /// <summary>
+    /// Returns whether the caller may read at least one key in a range. Call <see cref="CheckUser"/> first.
+    /// </summary>
     internal bool MayReadAny(Caller? caller, in KeyRange range) =>
         IsRoot(caller) || GrantsOf(caller!.Value).Read.Overlaps(range);
 
     private Grants GrantsOf(Caller caller) =>
         _grants.GetOrAdd(caller.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this);
 
-    /// <summary>Whether the caller may see a user. Every user may see itself.</summary>
+    /// <summary>Checks that the caller may view a user. Users may always view themselves.</summary>
     public KvErrorCode CheckUserGet(Caller? caller, string user) =>
         CheckUser(caller) is var error && error != KvErrorCode.None ? error
         : caller?.User == user ? KvErrorCode.None
         : CheckAdmin(caller);
 
-    /// <summary>Whether the caller may see a role. Every user may see its own roles.</summary>
+    /// <summary>Checks that the caller may view a role. Users may always view their own roles.</summary>
     public KvErrorCode CheckRoleGet(Caller? caller, string role)
     {
         var error = CheckUser(caller);
@@ -174,7 +172,7 @@ public sealed class AuthState
         return Users[caller!.Value.User].Roles.Contains(role) ? KvErrorCode.None : CheckAdmin(caller);
     }
 
-    /// <summary>Whether the caller may do everything. Valid only after <see cref="CheckUser"/>.</summary>
+    /// <summary>Returns whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
     internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsNode: true } || Users[caller!.Value.User].IsRoot;
 
     /// <summary>Restores a state from its parts.</summary>
@@ -201,7 +199,7 @@ public sealed class AuthState
     /// <summary>Removes expired tokens, a bounded number at a time.</summary>
     internal AuthState Expire(TimeSpan now) => With(Tokens.Expire(now, MaxExpiriesPerBatch));
 
-    /// <summary>Switches checking on; or off, which ends all tokens.</summary>
+    /// <summary>Enables or disables authentication. Disabling it revokes all tokens.</summary>
     internal AuthState Switch(bool on) =>
         new(on, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);
 
@@ -220,7 +218,7 @@ public sealed class AuthState
     ) => new(Enabled, Revision + 1, users ?? Users, roles ?? Roles, NoGrants(), tokens ?? Tokens);
 
     /// <summary>
-    /// Order of permissions in a role: by space, by first key, then by end. The single key comes first and the open end
+    /// Compares ranges by key space, start and end. For equal starts, a single key sorts first and an unbounded range
     /// last.
     /// </summary>
     internal static int Compare(in KeyRange x, in KeyRange y)

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv.Auth;
 
-/// <summary>Tokens by id and by deadline. Immutable.</summary>
+/// <summary>An immutable set of tokens, indexed by ID and by deadline.</summary>
 internal sealed class AuthTokens
 {
     private readonly ImmutableSortedDictionary<string, AuthToken> _byId;
@@ -33,7 +33,7 @@ internal sealed class AuthTokens
 
     public int Count => _byId.Count;
 
-    /// <summary>All tokens in the order of their ids.</summary>
+    /// <summary>All tokens in the order of their IDs.</summary>
     public IEnumerable<KeyValuePair<string, AuthToken>> All => _byId;
 
     /// <summary>Sum of the hashes of all tokens.</summary>
@@ -75,9 +75,7 @@ internal sealed class AuthTokens
         return rest;
     }
 
-    /// <summary>
-    /// Removes tokens that end at or before <paramref name="now"/>, at most <paramref name="most"/> of them.
-    /// </summary>
+    /// <summary>Removes up to <paramref name="most"/> tokens that have expired by <paramref name="now"/>.</summary>
     public AuthTokens Expire(TimeSpan now, int most)
     {
         var rest = this;
@@ -89,6 +87,6 @@ internal sealed class AuthTokens
         return rest;
     }
 
-    /// <summary>Removes the token that ends first.</summary>
+    /// <summary>Removes the token that expires first.</summary>
     public AuthTokens RemoveFirst() => Remove(_byDeadline.Min.Id);
 }

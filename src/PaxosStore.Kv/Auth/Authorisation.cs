@@ -5,31 +5,31 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Auth;
 
 /// <summary>
-/// What a caller may do in one state. Each check returns <see cref="KvErrorCode.None"/> or the reason of the refusal.
+/// Checks a caller's permissions against one state. Each check returns <see cref="KvErrorCode.None"/> on success.
 /// </summary>
 internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary<long, KeyLease> leases, Caller? caller)
 {
-    // A command may name one large lease many times, so each is checked once. Only a named caller gets that far.
+    // Caches lease checks, because a command may refer to a large lease many times. Unused without a caller.
     private readonly Dictionary<(long Lease, Access Access), KvErrorCode>? _checkedLeases = caller is null ? null : [];
 
-    /// <summary>Whether the caller may do everything. Valid only after <see cref="CheckUser"/>.</summary>
+    /// <summary>Gets whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
     public bool IsRoot => auth.IsRoot(caller);
 
-    /// <summary>Whether the caller is known and up to date.</summary>
+    /// <summary>Checks that the caller exists and was authenticated at the current auth revision.</summary>
     public KvErrorCode CheckUser() => auth.CheckUser(caller);
 
-    /// <summary>Whether the caller may do everything.</summary>
+    /// <summary>Checks that the caller has the root role.</summary>
     public KvErrorCode CheckAdmin() => auth.CheckAdmin(caller);
 
-    /// <summary>Whether the caller has <paramref name="access"/> to all of <paramref name="range"/>.</summary>
+    /// <summary>Checks that the caller has <paramref name="access"/> to all of <paramref name="range"/>.</summary>
     public KvErrorCode Check(Access access, in KeyRange range) => auth.Check(caller, access, range);
 
     /// <inheritdoc cref="AuthState.MayReadAny"/>
     public bool MayReadAny(in KeyRange range) => auth.MayReadAny(caller, range);
 
     /// <summary>
-    /// Whether the caller has <paramref name="access"/> to all keys of a client's lease. Any known caller has it to one
-    /// that does not exist.
+    /// Checks that the caller has <paramref name="access"/> to all keys of a client lease. If the lease does not exist,
+    /// any valid user passes.
     /// </summary>
     public KvErrorCode CheckLease(long id, Access access)
     {

@@ -1,14 +1,12 @@
 namespace PaxosStore.Kv.Auth;
 
 /// <summary>
-/// The caller of a command or a read. APIs make callers from credentials that they have checked. The state machine
-/// trusts the name, and decides by its own users and roles what the caller may do. A client that showed no credentials
-/// has no caller at all.
+/// The identity behind a command or a read. An API creates it after verifying credentials. The state machine trusts the
+/// name and checks the user's permissions. An unauthenticated client has a null caller.
 /// </summary>
 /// <param name="User">Name of the user; empty for <see cref="Node"/>.</param>
 /// <param name="AuthRevision">
-/// Revision of users and roles at which the credentials were checked. Once it is outdated, the caller must show them
-/// again.
+/// The auth revision at which the credentials were verified. They must be verified again when it changes.
 /// </param>
 public readonly record struct Caller(string User, long AuthRevision)
 {

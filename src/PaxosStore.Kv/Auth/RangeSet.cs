@@ -14,7 +14,7 @@ internal sealed class RangeSet
 
     public static RangeSet Empty { get; } = new([]);
 
-    /// <summary>The union of <paramref name="ranges"/>. Empty ranges add nothing.</summary>
+    /// <summary>Returns the union of <paramref name="ranges"/>, ignoring empty ranges.</summary>
     public static RangeSet Of(IEnumerable<KeyRange> ranges)
     {
         var sorted = new List<Interval>();
@@ -53,8 +53,8 @@ internal sealed class RangeSet
     }
 
     /// <summary>
-    /// Whether the set contains every key of <paramref name="range"/>. An empty range must lie inside an interval when
-    /// its ends are swapped, as in etcd.
+    /// Returns whether the set contains every key of <paramref name="range"/>. As in etcd, an empty range is covered if
+    /// one interval contains it with its start and end swapped.
     /// </summary>
     public bool Covers(in KeyRange range)
     {
@@ -74,7 +74,7 @@ internal sealed class RangeSet
         return found.End is null || (asked.End is not null && asked.End.AsSpan().SequenceCompareTo(found.End) <= 0);
     }
 
-    /// <summary>Whether the set contains any key of a range that is not empty.</summary>
+    /// <summary>Returns whether the set intersects a non-empty range.</summary>
     public bool Overlaps(in KeyRange range)
     {
         if (_intervals.IsEmpty)
@@ -88,7 +88,8 @@ internal sealed class RangeSet
     }
 
     /// <summary>
-    /// The last interval that begins before <paramref name="key"/>, or also at it with <paramref name="orAt"/>.
+    /// Returns the last interval that starts before <paramref name="key"/>, or at it if <paramref name="orAt"/> is
+    /// true.
     /// </summary>
     private Interval? Last(byte[] key, bool orAt)
     {
@@ -117,7 +118,9 @@ internal sealed class RangeSet
     {
         public bool IsEmpty => End is not null && Start.AsSpan().SequenceCompareTo(End) >= 0;
 
-        /// <summary>A single key is the interval up to its immediate successor.</summary>
+        /// <summary>
+        /// Converts a range. A single key becomes the interval from the key to its immediate successor.
+        /// </summary>
         public static Interval Of(in KeyRange keys)
         {
             var range = keys.ToInner();

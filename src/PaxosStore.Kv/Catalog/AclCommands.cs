@@ -6,8 +6,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// A command on tokens and policies. It changes their records, and in the same step the users and roles that they stand
-/// for.
+/// A command that atomically changes ACL tokens or policies and the users and roles derived from them.
 /// </summary>
 public abstract record AclCommand : CatalogCommand
 {
@@ -33,7 +32,7 @@ public abstract record AclCommand : CatalogCommand
     internal abstract KvErrorCode Change(AclEdit acl);
 }
 
-/// <summary>Makes or replaces a policy.</summary>
+/// <summary>Creates or replaces a policy.</summary>
 public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
 {
     internal const byte Tag = 35;
@@ -71,22 +70,22 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
     }
 }
 
-/// <summary>How a token is written.</summary>
+/// <summary>Specifies whether a token is created or updated.</summary>
 public enum AclTokenMode : byte
 {
-    /// <summary>Its accessor and its secret must be new.</summary>
+    /// <summary>Creates a token. The accessor ID and the secret must be unused.</summary>
     Create = 0,
 
-    /// <summary>It must be there. Its secret and its times stay.</summary>
+    /// <summary>Updates an existing token, and keeps its secret and timestamps.</summary>
     Update = 1,
 
-    /// <summary>As <see cref="Create"/>, once in the life of the store.</summary>
+    /// <summary>Like <see cref="Create"/>, but succeeds only once per store.</summary>
     Bootstrap = 2,
 }
 
-/// <summary>Makes or replaces a token.</summary>
-/// <param name="Mode">Which of the two.</param>
-/// <param name="Roles">Roles of the store that its user has beside its own.</param>
+/// <summary>Creates or updates a token.</summary>
+/// <param name="Mode">Whether to create or update the token.</param>
+/// <param name="Roles">Additional store roles for the token's user.</param>
 /// <param name="Token">The token.</param>
 public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> Roles, AclToken Token) : AclCommand
 {

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Auth;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// Changes of tokens and policies that one command makes, with the users and roles that follow from them.
+/// Stages one command's changes to ACL tokens and policies, and to the users and roles derived from them.
 /// </summary>
 internal sealed class AclEdit
 {
@@ -14,8 +14,8 @@ internal sealed class AclEdit
     private AuthTokens _signedIn;
 
     /// <summary>
-    /// The first command makes the built-in records. Each command removes the tokens that have expired; APIs refuse
-    /// them before that.
+    /// Creates the built-in records if they are missing, and removes expired tokens. The APIs reject expired tokens
+    /// even before they are removed.
     /// </summary>
     public AclEdit(CatalogEdit edit)
     {
@@ -47,7 +47,7 @@ internal sealed class AclEdit
 
     public bool HasRole(string name) => name == AuthState.Root || _roles.ContainsKey(name);
 
-    /// <summary>Whether the secret of a new token, or the name of its user and role, is in use.</summary>
+    /// <summary>Returns whether a new token's secret, user name or role name is already in use.</summary>
     public bool IsTaken(AclToken token) =>
         _users.ContainsKey(token.User)
         || HasRole(token.User)
@@ -56,7 +56,7 @@ internal sealed class AclEdit
     public bool TryBootstrap() => _edit.Write(CatalogKeys.Of(CatalogKeys.Bootstrap), _ => { });
 
     /// <summary>
-    /// Writes a policy, or deletes it. A user or role that an operator has deleted does not come back by this.
+    /// Writes a policy, or deletes it if null. Does not recreate users or roles that an operator has deleted.
     /// </summary>
     public void SetPolicy(string id, AclPolicy? policy)
     {
@@ -132,7 +132,9 @@ internal sealed class AclEdit
         _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
     }
 
-    /// <summary>All policies of a token make one role, because a rule of one may deny what another allows.</summary>
+    /// <summary>
+    /// Merges all policies of a token into one role, because one policy may deny what another allows.
+    /// </summary>
     private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults) =>
         _roles = _roles.SetItem(
             token.User,

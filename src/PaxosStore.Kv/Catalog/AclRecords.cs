@@ -3,18 +3,18 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Catalog;
 
-/// <summary>A named set of rules of Consul's API.</summary>
+/// <summary>A Consul ACL policy: a named set of rules.</summary>
 /// <param name="Id">A UUID in lower case.</param>
-/// <param name="Name">Unique without regard to case.</param>
-/// <param name="Description">A note for people.</param>
-/// <param name="Source">The rules as the client wrote them.</param>
-/// <param name="Rules">The rules as the API has read them.</param>
+/// <param name="Name">A unique, case-insensitive name.</param>
+/// <param name="Description">A human-readable description.</param>
+/// <param name="Source">The original text of the rules.</param>
+/// <param name="Rules">The parsed rules.</param>
 public sealed record AclPolicy(string Id, string Name, string Description, string Source, ImmutableArray<AclRule> Rules)
 {
-    /// <summary>Name of the policy whose rules hold for every token where none of the token's own matches.</summary>
+    /// <summary>The name of the policy that applies when none of a token's own rules matches.</summary>
     public const string DefaultName = "default-policy";
 
-    /// <summary>The built-in policy that stands for the role <c>root</c>.</summary>
+    /// <summary>Gets the built-in policy that maps to the <c>root</c> role.</summary>
     public static AclPolicy Management { get; } =
         new(
             "00000000-0000-0000-0000-000000000001",
@@ -32,16 +32,18 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 }
 
 /// <summary>
-/// A long-lived token of Consul's API. It is a user of the store, with a role of the same name that holds what its
-/// policies allow.
+/// A Consul ACL token. Each token maps to a store user and a role of the same name, which has the permissions of the
+/// token's policies.
 /// </summary>
-/// <param name="Accessor">Its public id: a UUID in lower case.</param>
-/// <param name="Digest">Digest of its secret. Only its owner knows the secret itself.</param>
-/// <param name="Description">A note for people.</param>
-/// <param name="Policies">Ids of its policies. Those that were deleted since have no effect.</param>
-/// <param name="IsLocal">Kept for clients: there is one datacenter.</param>
-/// <param name="CreatedUnixMs">When it was made.</param>
-/// <param name="ExpiresUnixMs">When it ends; 0 for never. Clients name a date, so the wall clock decides.</param>
+/// <param name="Accessor">The public ID: a UUID in lower case.</param>
+/// <param name="Digest">The hash of the secret. The secret itself is not stored.</param>
+/// <param name="Description">A human-readable description.</param>
+/// <param name="Policies">The policy IDs. Deleted policies are ignored.</param>
+/// <param name="IsLocal">Stored for compatibility. It has no effect, because there is only one datacenter.</param>
+/// <param name="CreatedUnixMs">The creation time.</param>
+/// <param name="ExpiresUnixMs">
+/// The expiry time, or 0 for none. It uses the wall clock because clients specify a date.
+/// </param>
 public sealed record AclToken(
     string Accessor,
     string Digest,
@@ -52,14 +54,14 @@ public sealed record AclToken(
     long ExpiresUnixMs
 )
 {
-    /// <summary>The built-in token of clients that show none.</summary>
+    /// <summary>Gets the built-in token for clients that send no token.</summary>
     public static AclToken Anonymous { get; } =
         new("00000000-0000-0000-0000-000000000002", "", "Anonymous Token", [], false, 0, 0);
 
-    /// <summary>Name of its user and of its role.</summary>
+    /// <summary>Gets the name of the token's user and role.</summary>
     public string User => "consul-" + Accessor;
 
-    /// <summary>Whether it has ended by that time.</summary>
+    /// <summary>Returns whether the token has expired at the given time.</summary>
     public bool HasExpired(long unixMs) => ExpiresUnixMs != 0 && ExpiresUnixMs <= unixMs;
 
     internal static AclToken Read(ref ByteReader reader) =>

@@ -6,8 +6,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// What a rule is about. In permissions the number stands before the name; no record of the catalog begins with one of
-/// them.
+/// The resource type of a rule. A permission key consists of this value and the resource name. The values do not
+/// collide with catalog table prefixes.
 /// </summary>
 public enum AclResource : byte
 {
@@ -26,26 +26,25 @@ public enum AclResource : byte
     /// <summary>Events.</summary>
     Event = 4,
 
-    /// <summary>What an agent tells of itself, by the name of its node.</summary>
+    /// <summary>Agent information, by node name.</summary>
     Agent = 5,
 
-    /// <summary>The configuration and health of the cluster. It has no name.</summary>
+    /// <summary>Cluster configuration and health. This resource is unnamed.</summary>
     Operator = 6,
 
-    /// <summary>Tokens and policies. They have no name.</summary>
+    /// <summary>Tokens and policies. This resource is unnamed.</summary>
     Acl = 7,
 }
 
 /// <summary>A rule of a policy.</summary>
-/// <param name="Resource">What it is about.</param>
-/// <param name="Name">The name, or what names begin with.</param>
-/// <param name="IsPrefix">Which of the two.</param>
-/// <param name="Access">What it allows; nothing is Consul's <c>deny</c>.</param>
+/// <param name="Resource">The resource type.</param>
+/// <param name="Name">The resource name or name prefix.</param>
+/// <param name="IsPrefix">Whether the name is a prefix.</param>
+/// <param name="Access">The granted access. <c>None</c> corresponds to Consul's <c>deny</c>.</param>
 public readonly record struct AclRule(AclResource Resource, string Name, bool IsPrefix, Access Access)
 {
     /// <summary>
-    /// The key that stands for a resource in permissions. Names in the catalog do not differ by case alone, so their
-    /// permissions don't.
+    /// Returns the permission key of a resource. Like catalog names, catalog permissions are case-insensitive.
     /// </summary>
     public static KeyRange KeyOf(AclResource resource, string name) =>
         resource == AclResource.Key
@@ -61,8 +60,8 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
     internal void Write(ByteWriter writer) => writer.Byte((byte)Resource).Text(Name).Flag(IsPrefix).Byte((byte)Access);
 
     /// <summary>
-    /// Turns rules into the ordered permissions of a role. A role can't deny, so the keys are cut at both ends of every
-    /// rule, and each piece gets the access of the rule that wins there.
+    /// Converts rules to the sorted permissions of a role. Roles have no deny rules, so the key space is split at every
+    /// rule boundary, and each segment gets the access of its best-matching rule.
     /// </summary>
     internal static ImmutableArray<Permission> Permissions(IEnumerable<AclRule> rules, IEnumerable<AclRule> defaults)
     {
@@ -74,7 +73,7 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
         {
             var access = own.At(start) ?? others.At(start) ?? Access.None;
 
-            // Backups and etcd's clients take an end of one zero byte for no end at all.
+            // Backups and etcd clients interpret an end of one zero byte as unbounded.
             var range = end is [_, 0]
                 ? KeyRange.SingleKey(start.AsMemory(1))
                 : new KeyRange(start.AsMemory(1), end.AsMemory(1));
@@ -88,7 +87,7 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
     }
 
     /// <summary>
-    /// Rules by their key with its space. Among rules for the same name deny beats write, and write beats read.
+    /// Indexes rules by internal key. Among rules for the same name, deny overrides write, and write overrides read.
     /// </summary>
     private sealed class Table
     {
@@ -111,7 +110,9 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
 
         public List<byte[]> Cuts { get; } = [];
 
-        /// <summary>The exact rule wins, then the longest prefix; null when no rule matches.</summary>
+        /// <summary>
+        /// Returns the access of the exact match or else the longest prefix match, or null if no rule matches.
+        /// </summary>
         public Access? At(byte[] key)
         {
             if (_exact.TryGetValue(key, out var access))

@@ -8,13 +8,13 @@ namespace PaxosStore.Kv.Catalog;
 /// <summary>A command on nodes, services, checks and sessions.</summary>
 public abstract record CatalogCommand : KvCommand
 {
-    /// <summary>As etcd counts the metadata of a key.</summary>
+    /// <summary>The quota overhead per record, which matches etcd's overhead per key.</summary>
     internal const int RecordBytes = 256;
 
     /// <inheritdoc/>
     public override long AddedBytes() => RecordBytes + ByteCodec.Encode(Write).Length;
 
-    /// <summary>Estimates a record with its index entries and change marks, whose keys repeat its names.</summary>
+    /// <summary>Estimates the size of a record, including its index entries and change markers.</summary>
     internal static long SizeOf(CatalogItem item)
     {
         var keyBytes = item switch
@@ -51,19 +51,19 @@ public abstract record CatalogCommand : KvCommand
     /// <summary>Whether a caller other than <c>root</c> may run the command.</summary>
     internal virtual bool IsAllowed(CatalogRights may) => false;
 
-    /// <summary>Prepares the change, or refuses it.</summary>
+    /// <summary>Stages the change and returns the result, which may be an error.</summary>
     internal abstract KvResult Change(CatalogEdit edit);
 }
 
-/// <summary>Enters a node, a service on it, and checks.</summary>
+/// <summary>Registers a node, an optional service, and checks.</summary>
 /// <param name="Node">The node.</param>
-/// <param name="KeepsNode">A node that is there already stays as it is.</param>
+/// <param name="KeepsNode">Whether an existing node is left unchanged.</param>
 /// <param name="Service">The service; null for none.</param>
 /// <param name="Checks">Checks of the node or of services on it.</param>
 /// <param name="KeepsStatus">
-/// Checks that are there already keep what they say: their owner registers again, nothing was probed.
+/// Whether existing checks keep their status and output, as in a repeated agent registration.
 /// </param>
-/// <param name="ReplacesChecks">Other checks of the service go.</param>
+/// <param name="ReplacesChecks">Whether the service's other checks are removed.</param>
 public sealed record CatalogRegisterCommand(
     CatalogNode Node,
     bool KeepsNode,
@@ -78,7 +78,9 @@ public sealed record CatalogRegisterCommand(
     /// <inheritdoc/>
     public override long AddedBytes() => SizeOf(Node) + (Service is null ? 0 : SizeOf(Service)) + Checks.Sum(SizeOf);
 
-    /// <summary>The first session of a client brings its node along.</summary>
+    /// <summary>
+    /// A node-only registration may use the reserve, because a client needs a node for its first session.
+    /// </summary>
     internal override bool UsesReserve => KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty;
 
     internal static CatalogRegisterCommand Read(ref ByteReader reader) =>
@@ -101,7 +103,7 @@ public sealed record CatalogRegisterCommand(
 
     internal override bool IsAllowed(CatalogRights may)
     {
-        // An owner's node is chosen by the server, and comes with the first service, check or session on it.
+        // For agent requests, the server chooses the node and creates it with its first service, check or session.
         var bringsNode =
             KeepsStatus
             && KeepsNode
@@ -162,8 +164,8 @@ public sealed record CatalogRegisterCommand(
 }
 
 /// <summary>
-/// Removes a check, else a service with its checks, else a node with all it has. Removing what is not there changes
-/// nothing.
+/// Deregisters the check if one is specified, otherwise the service and its checks, otherwise the whole node. Does
+/// nothing if the record does not exist.
 /// </summary>
 /// <param name="Node">The node.</param>
 /// <param name="ServiceId">The service, or empty.</param>
@@ -207,21 +209,21 @@ public sealed record CatalogDeregisterCommand(string Node, string ServiceId, str
     }
 }
 
-/// <summary>What a check says now.</summary>
-/// <param name="Node">Its node.</param>
+/// <summary>Updates the status of a check.</summary>
+/// <param name="Node">The node.</param>
 /// <param name="CheckId">The check.</param>
-/// <param name="Status">What it says.</param>
-/// <param name="Output">What the probe, or its client, had to say.</param>
+/// <param name="Status">The new status.</param>
+/// <param name="Output">The output from the probe or the client.</param>
 /// <param name="Definition">
-/// Revision of the check that was probed; 0 when its client says so itself. The result of a probe that was begun before
-/// somebody changed the check is dropped.
+/// The check's mod revision when the probe started, or 0 for a client update. The result is discarded if the check has
+/// changed since.
 /// </param>
 public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus Status, string Output, long Definition)
     : CatalogCommand
 {
     internal const byte Tag = 25;
 
-    /// <summary>Returns 0: a result renews its check, so the quota never refuses it in advance.</summary>
+    /// <summary>Returns 0, so that the quota never blocks the renewal of a check.</summary>
     public override long AddedBytes() => 0;
 
     internal static CheckStatusCommand Read(ref ByteReader reader) =>

@@ -6,9 +6,9 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// Changes of nodes, services, checks, sessions and locked keys that one command makes, with all that follows from
-/// them: a check that turns critical ends the sessions bound to it, a session that ends releases its locks. Everything
-/// is written at one revision, or not at all.
+/// Stages one command's changes to nodes, services, checks, sessions and locks, including cascading effects: a critical
+/// check invalidates its sessions, and an invalidated session releases its locks. All changes are committed atomically
+/// at one revision.
 /// </summary>
 internal sealed class CatalogEdit
 {
@@ -16,12 +16,12 @@ internal sealed class CatalogEdit
     private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
     private const int MinCachedBytes = 256;
 
-    // Deadlines to be set, by lease; null ends the lease.
+    // The staged deadlines by lease ID. Null removes the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
     private readonly SortedDictionary<byte[], CatalogTopic> _marks = new(ByteOrder.Instance);
     private readonly SortedSet<byte[]> _markedNodes = new(ByteOrder.Instance);
 
-    // A cascade asks for the same large record once for each item.
+    // Caches large decoded records, which a cascade would otherwise decode once per item.
     private readonly SortedDictionary<byte[], (ReadOnlyMemory<byte> Bytes, object? Record)> _decoded = new(
         ByteOrder.Instance
     );
@@ -32,7 +32,7 @@ internal sealed class CatalogEdit
     public CatalogEdit(KvState state)
         : this(state.Store.Reader, state.Budget) => _state = state;
 
-    /// <summary>Creates an edit that only reads.</summary>
+    /// <summary>Creates a read-only edit.</summary>
     public CatalogEdit(MvccReader reader, WorkBudget budget)
     {
         _budget = budget;
@@ -44,11 +44,12 @@ internal sealed class CatalogEdit
     public KvState State => _state ?? throw new InvalidOperationException("A write must go through the log.");
 
     /// <summary>
-    /// Whether the command must be refused before its next operation. A reader delays no other request.
+    /// Gets whether the command has exhausted its work budget. Read-only edits are exempt, because they block no other
+    /// request.
     /// </summary>
     public bool IsTooCostly => _state is not null && _budget.IsExhausted;
 
-    /// <summary>Charges bytes of the reply, which the state remembers.</summary>
+    /// <summary>Charges reply bytes to the budget, because replies are cached in the replicated state.</summary>
     public void ChargeReply(long bytes) => _budget.ChargeBytes(bytes);
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
@@ -61,7 +62,7 @@ internal sealed class CatalogEdit
 
     public CatalogSession? Session(long id) => Find(CatalogKeys.Session(id), CatalogSession.Read);
 
-    /// <summary>Writes everything that was prepared.</summary>
+    /// <summary>Writes all staged changes.</summary>
     public void Commit()
     {
         foreach (var (key, topic) in _marks)
@@ -115,7 +116,7 @@ internal sealed class CatalogEdit
         }
     }
 
-    /// <summary>Its node must be there.</summary>
+    /// <summary>Adds or updates a service. Its node must exist.</summary>
     public void Put(CatalogService service)
     {
         var before = Service(service.Node, service.Id);
@@ -193,7 +194,7 @@ internal sealed class CatalogEdit
             .Select(key => Find(CatalogKeys.Found(key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
     }
 
-    /// <summary>Its node and its service must be there. The client has just been heard: a TTL begins anew.</summary>
+    /// <summary>Adds or updates a check and restarts its TTL. Its node and service must exist.</summary>
     public void Put(CatalogCheck check)
     {
         var key = CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id);
@@ -248,9 +249,7 @@ internal sealed class CatalogEdit
         }
     }
 
-    /// <summary>
-    /// Writes the new name of a check's service. The deadline of the check stays, since no client has reported.
-    /// </summary>
+    /// <summary>Updates the service name of a check without restarting its TTL.</summary>
     private void Rename(CatalogCheck check)
     {
         var key = CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id);
@@ -259,7 +258,8 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>
-    /// How long the check may keep its status; zero for ever. A critical check removes its service, never a node.
+    /// Returns how long a check may stay in its current status, or zero for no limit. A critical check can deregister a
+    /// service, but not a node.
     /// </summary>
     private static TimeSpan LimitOf(CatalogCheck check) =>
         check.Status != CheckStatus.Critical ? check.Ttl
@@ -287,7 +287,7 @@ internal sealed class CatalogEdit
         RemoveIfUnused(node);
     }
 
-    /// <summary>Enters a server that runs checks. Renewing its time changes no key.</summary>
+    /// <summary>Registers or renews a check runner. A renewal does not change any key.</summary>
     public void KeepRunner(ulong member, TimeSpan lifetime)
     {
         var key = CatalogKeys.Runner(member);
@@ -296,7 +296,7 @@ internal sealed class CatalogEdit
         Keys.Put(key, new KeyContent(default, lease));
     }
 
-    /// <summary>Notes which runner finds a check critical; 0 for none.</summary>
+    /// <summary>Records the runner that suspects a check of being critical. Runner 0 clears the suspicion.</summary>
     public void Doubt(CatalogCheck check, ulong runner)
     {
         var key = CatalogKeys.Of(CatalogKeys.Doubts, check.Node, check.Id);
@@ -312,7 +312,7 @@ internal sealed class CatalogEdit
 
     // Sessions and locks.
 
-    /// <summary>Its node and its checks must be there.</summary>
+    /// <summary>Creates a session. Its node and checks must exist.</summary>
     public void Begin(CatalogSession session)
     {
         _leases[session.Id] = DeadlineOf(session);
@@ -325,10 +325,10 @@ internal sealed class CatalogEdit
         Mark(CatalogTopic.Sessions);
     }
 
-    /// <summary>Renewing a session changes no key.</summary>
+    /// <summary>Renews a session without changing any key.</summary>
     public void Renew(CatalogSession session) => _leases[session.Id] = DeadlineOf(session);
 
-    /// <summary>Ends a session; for its lock delay nobody gets the locks that it held.</summary>
+    /// <summary>Invalidates a session. Its locks cannot be acquired until its lock delay has elapsed.</summary>
     public void End(CatalogSession session)
     {
         var held = Keys.AttachedTo(session.Id)
@@ -370,15 +370,15 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>
-    /// The session that holds the lock on a user key, or 0. The lease of a key may also be a client's.
+    /// Returns the session that has locked a key, or 0 if the key has no lease or an ordinary client lease.
     /// </summary>
     public long HolderOf(KeyContent content) =>
         content.Lease != 0 && Session(content.Lease) is not null ? content.Lease : 0;
 
-    /// <summary>Whether the lock on a user key is withheld because a session that held it has ended.</summary>
+    /// <summary>Returns whether a lock delay is in effect for a key.</summary>
     public bool IsDelayed(byte[] key) => Keys.Find(CatalogKeys.Delay(key.AsSpan(1))) is not null;
 
-    /// <summary>Keeps an event, and drops the oldest beyond those that are kept.</summary>
+    /// <summary>Stores an event, and evicts the oldest events if the limit is exceeded.</summary>
     public void Add(CatalogEvent told)
     {
         var known = Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events));
@@ -391,7 +391,7 @@ internal sealed class CatalogEdit
         Mark(CatalogTopic.Events);
     }
 
-    /// <summary>The time of a lease is up: what hangs on it says what that means.</summary>
+    /// <summary>Expires the record that owns the lease.</summary>
     public void Lapse(KeyLease lease)
     {
         _leases[lease.Id] = null;
@@ -437,7 +437,7 @@ internal sealed class CatalogEdit
         Put(check with { Status = CheckStatus.Critical, Output = output });
     }
 
-    /// <summary>An id for a lease that nobody else has, decided by the log alone.</summary>
+    /// <summary>Generates an unused lease ID deterministically.</summary>
     public long NewLease()
     {
         for (var attempt = _leases.Count; ; attempt++)
@@ -450,12 +450,12 @@ internal sealed class CatalogEdit
         }
     }
 
-    // Parts.
+    // Helpers.
 
     private TimeSpan DeadlineOf(CatalogSession session) =>
         session.Lifetime > TimeSpan.Zero ? DeadlineAfter(session.Lifetime) : TimeSpan.MaxValue;
 
-    // The bounds prevent an overflow, and a TTL of zero, which a restore takes for an endless lease.
+    // Clamp to avoid an overflow, and to avoid a TTL of zero, which a restore interprets as no expiry.
     private TimeSpan DeadlineAfter(TimeSpan lifetime) =>
         State.LogTime + new TimeSpan(Math.Clamp(lifetime.Ticks, 1, MaxLifetimeTicks));
 
@@ -470,7 +470,7 @@ internal sealed class CatalogEdit
         }
     }
 
-    /// <summary>A node that was made for a client's address goes with the last thing on it.</summary>
+    /// <summary>Removes an implicitly created node that has no services, checks or sessions left.</summary>
     private void RemoveIfUnused(string node)
     {
         if (Node(node) is not { IsImplied: true })
@@ -500,7 +500,7 @@ internal sealed class CatalogEdit
         }
         else if (_markedNodes.Add(CatalogKeys.Of(CatalogKeys.Nodes, check.Node)))
         {
-            // Once for a node is enough: a service that comes later marks itself.
+            // Each node is processed only once. A service that is added later updates its own marker.
             foreach (var service in ServicesOf(check.Node))
             {
                 Mark(CatalogTopic.Health(service.Name));
@@ -508,7 +508,9 @@ internal sealed class CatalogEdit
         }
     }
 
-    /// <summary>With a node comes and goes the check that has no record.</summary>
+    /// <summary>
+    /// Marks a node as changed. This includes the checks topic, because every node has an implicit check.
+    /// </summary>
     private void MarkNode(string name)
     {
         Mark(CatalogTopic.Nodes);
@@ -516,7 +518,9 @@ internal sealed class CatalogEdit
         Mark(CatalogTopic.Checks);
     }
 
-    /// <summary>Its checks are shown with its tags.</summary>
+    /// <summary>
+    /// Marks a service instance as changed. This includes the checks topic, because checks show service tags.
+    /// </summary>
     private void MarkInstance(CatalogService service)
     {
         Mark(CatalogTopic.Services);
@@ -529,7 +533,7 @@ internal sealed class CatalogEdit
     public void Mark(CatalogTopic changed) => _marks[changed.Key] = changed;
 
     /// <summary>
-    /// Two names are the same exactly when their keys are. Any other rule would leave keys behind that find no record.
+    /// Compares names by their encoded keys. Any other comparison could leave dangling index entries.
     /// </summary>
     public static bool IsSame(string name, string other) =>
         CatalogKeys.Of(0, name).AsSpan().SequenceEqual(CatalogKeys.Of(0, other));
@@ -541,7 +545,7 @@ internal sealed class CatalogEdit
         return bytes;
     }
 
-    /// <summary>Whether that changes anything.</summary>
+    /// <summary>Stages a record, and returns whether it differs from the current record.</summary>
     public bool Write(byte[] key, Action<ByteWriter> write, long lease = 0)
     {
         var writer = new ByteWriter(256);

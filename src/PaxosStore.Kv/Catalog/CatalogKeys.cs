@@ -5,8 +5,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// Where the records of the catalog lie in <see cref="KeySpace.Catalog"/>: a letter for the table, then names in lower
-/// case with a zero byte behind each, since names do not differ by case alone.
+/// Defines the key layout of <see cref="KeySpace.Catalog"/>. A key consists of a one-letter table prefix and
+/// zero-terminated names. Names are lowercased because they are case-insensitive. Indexes are keys with empty values.
 /// </summary>
 internal static class CatalogKeys
 {
@@ -15,46 +15,50 @@ internal static class CatalogKeys
     public const byte Checks = (byte)'c';
     public const byte Sessions = (byte)'e';
 
-    /// <summary>By revision.</summary>
+    /// <summary>User events, keyed by revision.</summary>
     public const byte Events = (byte)'v';
 
-    /// <summary>By name of the service, node and id, without content: finds the instances of a service.</summary>
+    /// <summary>The index of service instances, keyed by service name, node and service ID.</summary>
     public const byte Instances = (byte)'i';
 
-    /// <summary>By address and node, without content: finds the node of a client.</summary>
+    /// <summary>The index of nodes, keyed by address and node name.</summary>
     public const byte Addresses = (byte)'a';
 
     /// <summary>
-    /// By node, service and check, without content: finds the checks of a service, and by an empty service those of the
-    /// node itself.
+    /// The index of checks, keyed by node, service ID and check ID. Node checks have an empty service ID.
     /// </summary>
     public const byte ServiceChecks = (byte)'h';
 
-    /// <summary>By node, check and session, without content: finds the sessions that a check ends.</summary>
+    /// <summary>The index of the sessions that depend on a check, keyed by node, check ID and session ID.</summary>
     public const byte Bindings = (byte)'b';
 
-    /// <summary>By user key: until when nobody gets the lock on it.</summary>
+    /// <summary>Active lock delays, keyed by user key.</summary>
     public const byte Delays = (byte)'d';
 
-    /// <summary>By member, without content, each on a lease: the servers that run checks.</summary>
+    /// <summary>The servers that run checks, keyed by member ID. Each entry has a lease and no value.</summary>
     public const byte Runners = (byte)'r';
 
-    /// <summary>By node and check: the runner that finds the check critical, and asks a second one to probe.</summary>
+    /// <summary>
+    /// Suspected failures that a second runner should verify, keyed by node and check ID. The value is the first
+    /// runner.
+    /// </summary>
     public const byte Doubts = (byte)'q';
 
-    /// <summary>By id: ACL policies.</summary>
+    /// <summary>ACL policies, keyed by ID.</summary>
     public const byte Policies = (byte)'p';
 
-    /// <summary>By accessor: ACL tokens.</summary>
+    /// <summary>ACL tokens, keyed by accessor ID.</summary>
     public const byte Tokens = (byte)'t';
 
-    /// <summary>By digest of the secret and accessor, without content: finds the token of a client.</summary>
+    /// <summary>The index of ACL tokens, keyed by secret hash and accessor ID.</summary>
     public const byte Secrets = (byte)'k';
 
-    /// <summary>One key without content: the bootstrap token has been made.</summary>
+    /// <summary>A single marker key that exists once the bootstrap token has been created.</summary>
     public const byte Bootstrap = (byte)'o';
 
-    /// <summary>By what has changed: written with each change, so that a waiting query watches one key.</summary>
+    /// <summary>
+    /// Change markers, keyed by topic. Every change updates them, so a blocking query watches only one key.
+    /// </summary>
     public const byte Marks = (byte)'m';
 
     public static byte[] Of(byte table, params ReadOnlySpan<string> names)
@@ -70,8 +74,7 @@ internal static class CatalogKeys
     }
 
     /// <summary>
-    /// Key of a record, from one that finds it: what follows <paramref name="prefix"/> there is the end of the record's
-    /// own key.
+    /// Converts an index key to a record key by replacing <paramref name="prefix"/> with the record's table and names.
     /// </summary>
     public static byte[] Found(byte[] key, byte[] prefix, byte table, params ReadOnlySpan<string> names) =>
         [.. Of(table, names), .. key.AsSpan(prefix.Length)];

@@ -5,9 +5,9 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>An operation on a node, a service or a check.</summary>
-/// <param name="Verb">Set, cas, delete or delete-cas; any other reads.</param>
-/// <param name="Index">The revision that is expected.</param>
-/// <param name="Item">What is written. Of what is read or deleted only node and id matter.</param>
+/// <param name="Verb">Set, CAS, delete or delete-CAS. Any other verb is a read.</param>
+/// <param name="Index">The expected mod revision.</param>
+/// <param name="Item">The record to write. Reads and deletes use only its node and ID.</param>
 public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : ConsulOp(Verb)
 {
     private bool Puts => Verb is ConsulVerb.Set or ConsulVerb.Cas;

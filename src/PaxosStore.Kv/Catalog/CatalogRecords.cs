@@ -18,7 +18,7 @@ public abstract record CatalogItem
             _ => throw ByteReader.Malformed("record is unknown"),
         };
 
-    /// <summary>Writes the letter of its table, then its fields.</summary>
+    /// <summary>Writes the table prefix, then the fields.</summary>
     internal void WriteAny(ByteWriter writer) =>
         Write(
             writer.Byte(
@@ -35,13 +35,14 @@ public abstract record CatalogItem
 }
 
 /// <summary>A host that services run on.</summary>
-/// <param name="Name">Its name; unique without regard to case.</param>
+/// <param name="Name">A unique, case-insensitive name.</param>
 /// <param name="Id">A UUID, or empty.</param>
-/// <param name="Address">Where it is reached.</param>
-/// <param name="TaggedAddresses">Other addresses, by purpose.</param>
-/// <param name="Meta">Whatever its operators note.</param>
+/// <param name="Address">The network address.</param>
+/// <param name="TaggedAddresses">Additional addresses, by tag.</param>
+/// <param name="Meta">User-defined metadata.</param>
 /// <param name="IsImplied">
-/// The store made it for a client's address: it goes with the last service, check and session on it.
+/// Whether the node was created automatically for a client address. Such a node is removed with its last service, check
+/// or session.
 /// </param>
 public sealed record CatalogNode(
     string Name,
@@ -63,16 +64,16 @@ public sealed record CatalogNode(
 
 /// <summary>An instance of a service.</summary>
 /// <param name="Node">The node it runs on.</param>
-/// <param name="Id">Unique on that node without regard to case.</param>
+/// <param name="Id">A case-insensitive ID that is unique on the node.</param>
 /// <param name="Name">Name of the service.</param>
-/// <param name="Tags">In the order in which they were given.</param>
-/// <param name="Address">Its own address; empty for that of the node.</param>
-/// <param name="Port">Its port, or 0.</param>
-/// <param name="TaggedAddresses">Other addresses by purpose, each as <c>port address</c>.</param>
-/// <param name="Meta">Whatever its owners note.</param>
-/// <param name="PassingWeight">Share of the load while it is healthy.</param>
-/// <param name="WarningWeight">Share of the load while a check warns.</param>
-/// <param name="EnableTagOverride">Others than its owner may change the tags.</param>
+/// <param name="Tags">The tags, in their original order.</param>
+/// <param name="Address">The service address, or empty to use the node's address.</param>
+/// <param name="Port">The port, or 0.</param>
+/// <param name="TaggedAddresses">Additional addresses by tag, each formatted as <c>port address</c>.</param>
+/// <param name="Meta">User-defined metadata.</param>
+/// <param name="PassingWeight">The load-balancing weight while all checks pass.</param>
+/// <param name="WarningWeight">The load-balancing weight while a check has the warning status.</param>
+/// <param name="EnableTagOverride">Whether external clients may change the tags.</param>
 public sealed record CatalogService(
     string Node,
     string Id,
@@ -119,32 +120,36 @@ public sealed record CatalogService(
             .Flag(EnableTagOverride);
 }
 
-/// <summary>What a check says, best first.</summary>
+/// <summary>The status of a health check, ordered from best to worst.</summary>
 public enum CheckStatus : byte
 {
-    /// <summary>All is well.</summary>
+    /// <summary>The target is healthy.</summary>
     Passing = 0,
 
-    /// <summary>The service works, but not as it should.</summary>
+    /// <summary>The target is degraded.</summary>
     Warning = 1,
 
-    /// <summary>The service is not to be used.</summary>
+    /// <summary>The target is unhealthy and should not be used.</summary>
     Critical = 2,
 }
 
 /// <summary>A health check of a node or of one service on it.</summary>
 /// <param name="Node">The node.</param>
-/// <param name="Id">Unique on that node without regard to case.</param>
-/// <param name="Name">Its name.</param>
-/// <param name="ServiceId">The service it is about; empty for the node itself.</param>
+/// <param name="Id">A case-insensitive ID that is unique on the node.</param>
+/// <param name="Name">The name.</param>
+/// <param name="ServiceId">The ID of the checked service, or empty for a node check.</param>
 /// <param name="ServiceName">Name of that service.</param>
-/// <param name="Status">What it says.</param>
-/// <param name="Notes">A note for people.</param>
-/// <param name="Output">What the last probe said.</param>
-/// <param name="Kind"><c>http</c>, <c>tcp</c>, <c>ttl</c>, … or empty for one that nobody runs.</param>
-/// <param name="Definition">How servers run it, as JSON; the state machine does not look into it.</param>
-/// <param name="Ttl">It turns critical when its client is silent for longer; zero for never.</param>
-/// <param name="DeregisterAfter">Its service is removed when it was critical for so long; zero for never.</param>
+/// <param name="Status">The current status.</param>
+/// <param name="Notes">Human-readable notes.</param>
+/// <param name="Output">The output of the last probe.</param>
+/// <param name="Kind">
+/// The type, such as <c>http</c>, <c>tcp</c> or <c>ttl</c>, or empty for a check that is not run.
+/// </param>
+/// <param name="Definition">The probe definition as JSON. It is opaque to the state machine.</param>
+/// <param name="Ttl">The time without updates after which the check becomes critical, or zero to disable.</param>
+/// <param name="DeregisterAfter">
+/// The time in critical status after which the service is deregistered, or zero to disable.
+/// </param>
 public sealed record CatalogCheck(
     string Node,
     string Id,
@@ -160,12 +165,10 @@ public sealed record CatalogCheck(
     TimeSpan DeregisterAfter
 ) : CatalogItem
 {
-    /// <summary>
-    /// The check that every node has without a record. It always passes: there is no agent on the node that could die.
-    /// </summary>
+    /// <summary>The ID of the implicit check of every node. It always passes, because nodes run no agent.</summary>
     public const string NodeAlive = "serfHealth";
 
-    /// <summary>The check that a node has while it is in maintenance.</summary>
+    /// <summary>The ID of the check that marks a node as in maintenance.</summary>
     public const string NodeMaintenance = "_node_maintenance";
 
     internal override string NodeName => Node;
@@ -202,16 +205,16 @@ public sealed record CatalogCheck(
             .Signed(DeregisterAfter.Ticks);
 }
 
-/// <summary>A session: a lease that holds locks on keys and ends with the checks it is bound to.</summary>
-/// <param name="Id">Id of its lease.</param>
-/// <param name="Name">Its name, or empty.</param>
+/// <summary>A Consul session: a lease that can lock keys and is invalidated when one of its checks fails.</summary>
+/// <param name="Id">ID of its lease.</param>
+/// <param name="Name">The name, or empty.</param>
 /// <param name="Node">The node of its client.</param>
-/// <param name="LockDelay">How long nobody gets a lock that it held when it ended.</param>
-/// <param name="DeletesKeys">Keys that it has locked are deleted with it; else they are only released.</param>
-/// <param name="Ttl">As its client wrote it; empty for none.</param>
-/// <param name="Lifetime">How long it lasts without being renewed; zero for ever.</param>
-/// <param name="NodeChecks">Checks of the node that end it when they turn critical.</param>
-/// <param name="ServiceChecks">Checks of services on the node that do so too.</param>
+/// <param name="LockDelay">How long the session's locks stay unavailable after it is invalidated.</param>
+/// <param name="DeletesKeys">Whether invalidation deletes the locked keys instead of releasing them.</param>
+/// <param name="Ttl">The TTL as the client specified it, or empty.</param>
+/// <param name="Lifetime">The time without renewal after which the session expires, or zero for no expiry.</param>
+/// <param name="NodeChecks">The node checks that invalidate the session when they become critical.</param>
+/// <param name="ServiceChecks">The service checks that invalidate the session when they become critical.</param>
 public sealed record CatalogSession(
     long Id,
     string Name,
@@ -250,12 +253,12 @@ public sealed record CatalogSession(
             .Texts(ServiceChecks);
 }
 
-/// <summary>Something that a client has told everybody.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Payload">What its client sends with it.</param>
-/// <param name="NodeFilter">A pattern of the nodes that it concerns; empty for all.</param>
-/// <param name="ServiceFilter">The same for services.</param>
-/// <param name="TagFilter">The same for tags of those services.</param>
+/// <summary>A Consul user event.</summary>
+/// <param name="Name">The name.</param>
+/// <param name="Payload">The opaque payload.</param>
+/// <param name="NodeFilter">A pattern that selects the target nodes, or empty for all.</param>
+/// <param name="ServiceFilter">A pattern that selects the target services.</param>
+/// <param name="TagFilter">A pattern that selects the target service tags.</param>
 public sealed record CatalogEvent(
     string Name,
     ReadOnlyMemory<byte> Payload,

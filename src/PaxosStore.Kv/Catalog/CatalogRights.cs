@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// What a caller may do in the catalog. Commands name ids and permissions name services, so the answer depends on the
-/// records.
+/// Checks a caller's catalog permissions. The checks read records, because commands refer to IDs whereas permissions
+/// refer to service names.
 /// </summary>
 internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
 {
@@ -15,7 +15,9 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
     public bool Write(AclResource resource, string name) =>
         caller.Check(Access.Write, AclRule.KeyOf(resource, name)) == KvErrorCode.None;
 
-    /// <summary>Naming a node as it is needs no permission.</summary>
+    /// <summary>
+    /// Returns whether the caller may register a node. No permission is needed if the node is unchanged.
+    /// </summary>
     public bool Put(CatalogNode node, bool keepsKnown) =>
         Write(AclResource.Node, node.Name)
         || (
@@ -23,11 +25,11 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
             && (keepsKnown || ByteCodec.Encode(known.Write).AsSpan().SequenceEqual(ByteCodec.Encode(node.Write)))
         );
 
-    /// <summary>The service whose id it takes counts too.</summary>
+    /// <summary>Returns whether the caller may write a service, and any existing service with the same ID.</summary>
     public bool Put(CatalogService service) =>
         Write(AclResource.Service, service.Name) && ChangeService(service.Node, service.Id);
 
-    /// <summary>The check whose id it takes counts too.</summary>
+    /// <summary>Returns whether the caller may write a check, and any existing check with the same ID.</summary>
     public bool Put(CatalogCheck check) => Owns(check) && ChangeCheck(check.Node, check.Id);
 
     // A missing record needs no permission: the command changes nothing, or fails.
@@ -41,7 +43,8 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
         edit.Session(id) is not { } session || Write(AclResource.Session, session.Node);
 
     /// <summary>
-    /// Two ids stand for the node, whatever service the check names: the sessions of other clients end with them.
+    /// Returns whether the caller may write a check. The two reserved node check IDs always require node permission,
+    /// because they can invalidate other clients' sessions.
     /// </summary>
     private bool Owns(CatalogCheck check) =>
         check.ServiceId.Length == 0

@@ -5,9 +5,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Catalog;
 
-/// <summary>
-/// As <see cref="ConsulTxnCommand"/>, with operations on nodes, services and checks among those on keys.
-/// </summary>
+/// <summary>Like <see cref="ConsulTxnCommand"/>, but also supports operations on nodes, services and checks.</summary>
 public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 {
     internal const byte Tag = 34;
@@ -25,7 +23,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 
     internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
 
-    /// <summary>Evaluates a transaction that only reads on a view, without the log.</summary>
+    /// <summary>Evaluates a read-only transaction against a view, bypassing the log.</summary>
     /// <exception cref="InvalidOperationException">An operation writes.</exception>
     /// <exception cref="KvException">The caller is unknown.</exception>
     public CatalogTxnResult Evaluate(KvView view, Caller? caller)
@@ -79,15 +77,15 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     }
 }
 
-/// <summary>One operation of a transaction of Consul's API.</summary>
-/// <param name="Verb">What it does.</param>
+/// <summary>An operation in a Consul transaction.</summary>
+/// <param name="Verb">The operation type.</param>
 public abstract record ConsulOp(ConsulVerb Verb)
 {
     internal abstract long AddedBytes();
 
     internal abstract void Write(ByteWriter writer);
 
-    /// <summary>Prepares the change and adds what is to be answered, or says why it fails.</summary>
+    /// <summary>Stages the change and adds its result entries. Returns the failure, or null on success.</summary>
     internal abstract ConsulFailure? Run(
         CatalogEdit edit,
         in Authorisation caller,
@@ -97,7 +95,7 @@ public abstract record ConsulOp(ConsulVerb Verb)
     private protected static ConsulFailure Fails(ConsulError error, long found = 0) => new(0, error, found);
 }
 
-/// <summary>What an operation answers.</summary>
+/// <summary>A result entry of a Consul transaction.</summary>
 public abstract record TxnEntry
 {
     internal abstract void Write(ByteWriter writer);
@@ -112,7 +110,7 @@ public sealed record CatalogEntry(long CreateRevision, long ModRevision, Catalog
     internal override void Write(ByteWriter writer) => Item.WriteAny(writer.Signed(CreateRevision).Signed(ModRevision));
 }
 
-/// <summary>Reply to <see cref="CatalogTxnCommand"/>: what was asked for, or all that failed.</summary>
+/// <summary>The result of a <see cref="CatalogTxnCommand"/>: either the entries or all failures.</summary>
 public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, ImmutableArray<ConsulFailure> Failures)
     : KvResult
 {

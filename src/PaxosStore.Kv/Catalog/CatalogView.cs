@@ -9,8 +9,7 @@ namespace PaxosStore.Kv.Catalog;
 public sealed record Recorded<T>(T Record, long CreateRevision, long ModRevision);
 
 /// <summary>
-/// Nodes, services, checks and sessions as one state holds them. Names are found without regard to case; lists are in
-/// the order of names, then ids.
+/// Reads the catalog from a view. Lookups are case-insensitive. Lists are sorted by name, then by ID.
 /// </summary>
 /// <param name="view">The state.</param>
 public sealed class CatalogView(KvView view)
@@ -25,14 +24,14 @@ public sealed class CatalogView(KvView view)
     /// <summary>All checks of all nodes.</summary>
     public IEnumerable<Recorded<CatalogCheck>> Checks => All(CatalogKeys.Of(CatalogKeys.Checks), CatalogCheck.Read);
 
-    /// <summary>All sessions by id.</summary>
+    /// <summary>All sessions by ID.</summary>
     public IEnumerable<Recorded<CatalogSession>> Sessions =>
         All(CatalogKeys.Of(CatalogKeys.Sessions), CatalogSession.Read);
 
     /// <summary>The newest events, oldest first.</summary>
     public IEnumerable<Recorded<CatalogEvent>> Events => All(CatalogKeys.Of(CatalogKeys.Events), CatalogEvent.Read);
 
-    /// <summary>All ACL policies by id.</summary>
+    /// <summary>All ACL policies by ID.</summary>
     public IEnumerable<Recorded<AclPolicy>> Policies => All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read);
 
     /// <summary>All ACL tokens by accessor, expired ones included.</summary>
@@ -49,14 +48,16 @@ public sealed class CatalogView(KvView view)
                 version.CreateRevision
             ));
 
-    /// <summary>Revision of the last change of checks, runners and doubts: these decide who probes what.</summary>
+    /// <summary>
+    /// Gets the revision of the last change to checks, runners or suspicions, which determine probe assignments.
+    /// </summary>
     public long LastChangeOfDuties =>
         Math.Max(
             LastChange(CatalogKeys.Checks),
             Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Doubts))
         );
 
-    /// <summary>The runner that finds a check critical, or 0.</summary>
+    /// <summary>Returns the runner that suspects a check of being critical, or 0.</summary>
     public ulong Doubter(string node, string id) =>
         view.Find(CatalogKeys.Of(CatalogKeys.Doubts, node, id)) is { } doubt
             ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span)
@@ -139,7 +140,7 @@ public sealed class CatalogView(KvView view)
             .Max();
     }
 
-    /// <summary>A user key as Consul's API shows it, or null.</summary>
+    /// <summary>Returns a user key as a Consul entry, or null.</summary>
     public ConsulEntry? Key(ReadOnlyMemory<byte> key) =>
         view.Find(KeyRange.Inner(KeySpace.User, key.Span)) is { } version ? Entry(version) : null;
 
@@ -147,7 +148,7 @@ public sealed class CatalogView(KvView view)
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) =>
         view.Under(KeyRange.Inner(KeySpace.User, prefix.Span)).Select(Entry);
 
-    /// <summary>Revision of the last change of what a query is about. It never falls.</summary>
+    /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>
     public long LastChange(CatalogTopic topic)
     {
         if (view.Find(topic.Key) is { } mark)
@@ -155,7 +156,7 @@ public sealed class CatalogView(KvView view)
             return mark.ModRevision;
         }
 
-        // The mark of a name goes with its last record. Its tombstone, and later the compact revision, stand in for it.
+        // A marker is deleted with its last record. Use its tombstone or, after compaction, the compact revision.
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
     }
 
@@ -191,31 +192,32 @@ public sealed class CatalogView(KvView view)
 }
 
 /// <summary>
-/// What queries of the catalog wait for: one key that is written with each change, however many records there are.
+/// A set of catalog changes that a blocking query can wait for. Each topic has one marker key, which every change
+/// updates.
 /// </summary>
 public readonly struct CatalogTopic
 {
     private CatalogTopic(params ReadOnlySpan<string> names) => Key = CatalogKeys.Of(CatalogKeys.Marks, names);
 
-    /// <summary>Nodes.</summary>
+    /// <summary>Changes to any node.</summary>
     public static CatalogTopic Nodes { get; } = new("nodes");
 
-    /// <summary>Services of any name.</summary>
+    /// <summary>Changes to any service.</summary>
     public static CatalogTopic Services { get; } = new("services");
 
-    /// <summary>Checks of anything.</summary>
+    /// <summary>Changes to any check.</summary>
     public static CatalogTopic Checks { get; } = new("checks");
 
-    /// <summary>Sessions that begin or end.</summary>
+    /// <summary>The creation or invalidation of any session.</summary>
     public static CatalogTopic Sessions { get; } = new("sessions");
 
-    /// <summary>Events.</summary>
+    /// <summary>New user events.</summary>
     public static CatalogTopic Events { get; } = new("events");
 
-    /// <summary>Tokens and policies.</summary>
+    /// <summary>Changes to ACL tokens and policies.</summary>
     public static CatalogTopic Acl { get; } = new("acl");
 
-    /// <summary>What the store does not have, and so never changes.</summary>
+    /// <summary>A topic that never changes, for unsupported features.</summary>
     public static CatalogTopic Nothing { get; } = new("nothing");
 
     /// <summary>The keys to watch.</summary>
@@ -223,18 +225,21 @@ public readonly struct CatalogTopic
 
     internal byte[] Key { get; }
 
-    /// <summary>The prefix of the records that keep the topic's key alive; null if the key stays.</summary>
+    /// <summary>
+    /// Gets the record prefix of the topic. The marker is deleted when no such record is left. Null for a permanent
+    /// marker.
+    /// </summary>
     internal byte[]? Subject { get; private init; }
 
-    /// <summary>One node and the services on it.</summary>
+    /// <summary>Changes to one node or its services.</summary>
     public static CatalogTopic Node(string name) =>
         new("node", name) { Subject = CatalogKeys.Of(CatalogKeys.Nodes, name) };
 
-    /// <summary>Instances of a service, and their nodes.</summary>
+    /// <summary>Changes to the instances of a service or their nodes.</summary>
     public static CatalogTopic Instances(string service) =>
         new("service", service) { Subject = CatalogKeys.Of(CatalogKeys.Instances, service) };
 
-    /// <summary>The same, and their checks.</summary>
+    /// <summary>Changes to the instances of a service, their nodes or their checks.</summary>
     public static CatalogTopic Health(string service) =>
         new("health", service) { Subject = CatalogKeys.Of(CatalogKeys.Instances, service) };
 }

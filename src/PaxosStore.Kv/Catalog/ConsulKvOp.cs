@@ -6,56 +6,56 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Catalog;
 
-/// <summary>What an operation of Consul's API does with keys.</summary>
+/// <summary>The type of a Consul transaction operation.</summary>
 public enum ConsulVerb : byte
 {
-    /// <summary>Writes the key. A lock on it stays, but its count begins anew.</summary>
+    /// <summary>Writes the key. Keeps any lock, but resets the lock index.</summary>
     Set = 0,
 
-    /// <summary>Writes the key if it has not changed since the revision given; 0: if it is not there.</summary>
+    /// <summary>Writes the key if its mod revision matches. Revision 0 requires that the key does not exist.</summary>
     Cas = 1,
 
-    /// <summary>Takes the lock for a session and writes the key.</summary>
+    /// <summary>Acquires the lock for a session and writes the key.</summary>
     Lock = 2,
 
-    /// <summary>Gives the lock back and writes the key.</summary>
+    /// <summary>Releases the lock and writes the key.</summary>
     Unlock = 3,
 
-    /// <summary>Reads the key, which must be there.</summary>
+    /// <summary>Reads the key, which must exist.</summary>
     Get = 4,
 
-    /// <summary>Reads the key if it is there.</summary>
+    /// <summary>Reads the key if it exists.</summary>
     GetOrEmpty = 5,
 
-    /// <summary>Reads all keys that begin with the key.</summary>
+    /// <summary>Reads all keys with the prefix.</summary>
     GetTree = 6,
 
-    /// <summary>Fails unless the key's last change was at the revision given.</summary>
+    /// <summary>Fails unless the key's mod revision matches.</summary>
     CheckIndex = 7,
 
     /// <summary>Fails unless the session holds the lock.</summary>
     CheckSession = 8,
 
-    /// <summary>Fails if the key is there.</summary>
+    /// <summary>Fails if the key exists.</summary>
     CheckNotExists = 9,
 
-    /// <summary>Deletes the key if it is there.</summary>
+    /// <summary>Deletes the key if it exists.</summary>
     Delete = 10,
 
-    /// <summary>Deletes the key if it has not changed since the revision given.</summary>
+    /// <summary>Deletes the key if its mod revision matches.</summary>
     DeleteCas = 11,
 
-    /// <summary>Deletes all keys that begin with the key.</summary>
+    /// <summary>Deletes all keys with the prefix.</summary>
     DeleteTree = 12,
 }
 
 /// <summary>One operation of a <see cref="ConsulTxnCommand"/>.</summary>
-/// <param name="Verb">What it does.</param>
-/// <param name="Key">The key, or what the keys begin with.</param>
-/// <param name="Value">What is written.</param>
-/// <param name="Flags">A number of the client's, kept beside the value.</param>
-/// <param name="Index">The revision that is expected.</param>
-/// <param name="Session">The session that locks.</param>
+/// <param name="Verb">The operation type.</param>
+/// <param name="Key">The key or key prefix.</param>
+/// <param name="Value">The value to write.</param>
+/// <param name="Flags">An opaque client value that is stored with the key.</param>
+/// <param name="Index">The expected mod revision.</param>
+/// <param name="Session">The session for lock operations.</param>
 public sealed record ConsulKvOp(
     ConsulVerb Verb,
     ReadOnlyMemory<byte> Key,

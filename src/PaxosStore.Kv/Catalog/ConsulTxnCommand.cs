@@ -6,8 +6,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>
-/// Operations of Consul's API on keys, locks included: all of them or none, at one revision. Each sees what those
-/// before it have changed; all are tried, so that the client hears of everything that fails.
+/// Applies Consul key and lock operations atomically at one revision. Each operation sees the changes of earlier ones.
+/// Evaluation continues after a failure, so that all failures are reported.
 /// </summary>
 public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvCommand
 {
@@ -20,7 +20,9 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w));
 
-    /// <summary>Each operation is judged by itself: reads leave out what the caller may not see.</summary>
+    /// <summary>
+    /// Requires only a valid user. Operations are authorized individually, and reads omit inaccessible keys.
+    /// </summary>
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
@@ -35,7 +37,7 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
     }
 }
 
-/// <summary>Reply to <see cref="ConsulTxnCommand"/>: what was asked for, or all that failed.</summary>
+/// <summary>The result of a <see cref="ConsulTxnCommand"/>: either the entries or all failures.</summary>
 public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, ImmutableArray<ConsulFailure> Failures)
     : KvResult
 {
@@ -50,11 +52,11 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
             .List(Failures, static (w, failure) => failure.Write(w));
 }
 
-/// <summary>A key as Consul's API shows it.</summary>
+/// <summary>A key-value entry of the Consul API.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Value">Its value; null where the operation does not return it.</param>
-/// <param name="Flags">The client's number.</param>
-/// <param name="LockIndex">How often a lock was taken on it.</param>
+/// <param name="Value">The value; null where the operation does not return it.</param>
+/// <param name="Flags">The opaque client flags.</param>
+/// <param name="LockIndex">The number of times that the lock was acquired.</param>
 /// <param name="Session">The session that holds the lock, or 0.</param>
 /// <param name="CreateRevision">Revision of its creation.</param>
 /// <param name="ModRevision">Revision of its last change.</param>
@@ -91,25 +93,25 @@ public sealed record ConsulEntry(
     }
 }
 
-/// <summary>Why an operation of a transaction failed.</summary>
+/// <summary>The reason why an operation of a transaction failed.</summary>
 public enum ConsulError : byte
 {
-    /// <summary>The caller may not do it.</summary>
+    /// <summary>The caller lacks the required permission.</summary>
     PermissionDenied = 0,
 
-    /// <summary>The key is not there.</summary>
+    /// <summary>The key does not exist.</summary>
     KeyMissing = 1,
 
-    /// <summary>The key is there.</summary>
+    /// <summary>The key exists.</summary>
     KeyExists = 2,
 
-    /// <summary>The key has changed since the revision that was given.</summary>
+    /// <summary>The mod revision does not match.</summary>
     StaleIndex = 3,
 
-    /// <summary>Another session holds the lock than the one that was given.</summary>
+    /// <summary>The lock holder is not the expected session.</summary>
     OtherSession = 4,
 
-    /// <summary>A session holds the lock, or it is withheld after one has ended.</summary>
+    /// <summary>The lock is held, or a lock delay is in effect.</summary>
     LockHeld = 5,
 
     /// <summary>The session does not hold the lock.</summary>
@@ -118,19 +120,17 @@ public enum ConsulError : byte
     /// <summary>There is no such session.</summary>
     InvalidSession = 7,
 
-    /// <summary>The node of a service or check is not there.</summary>
+    /// <summary>The node of a service or check does not exist.</summary>
     NodeMissing = 8,
 
-    /// <summary>The service of a check is not there.</summary>
+    /// <summary>The service of a check does not exist.</summary>
     ServiceMissing = 9,
 }
 
 /// <summary>A failed operation.</summary>
-/// <param name="Op">Its place in the transaction.</param>
-/// <param name="Error">Why.</param>
-/// <param name="Found">
-/// What was found instead: the revision of the last change, or the session that holds the lock.
-/// </param>
+/// <param name="Op">The index of the operation in the transaction.</param>
+/// <param name="Error">The reason for the failure.</param>
+/// <param name="Found">The actual mod revision or lock holder, depending on the error.</param>
 public readonly record struct ConsulFailure(long Op, ConsulError Error, long Found)
 {
     internal static ConsulFailure Read(ref ByteReader reader) =>

@@ -3,8 +3,8 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Catalog;
 
-/// <summary>Tells everybody who waits for events of one. The store keeps the newest.</summary>
-/// <param name="Event">What is told.</param>
+/// <summary>Publishes a user event. The store keeps only the most recent events.</summary>
+/// <param name="Event">The event to publish.</param>
 public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
 {
     internal const byte Tag = 29;

@@ -4,12 +4,14 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Catalog;
 
 /// <summary>A server that runs health checks.</summary>
-/// <param name="Member">Its member id.</param>
-/// <param name="Since">Revision at which it was entered. A server that lapses and comes back has a newer one.</param>
+/// <param name="Member">The member ID.</param>
+/// <param name="Since">
+/// The revision at which the runner registered. It changes if the runner expires and registers again.
+/// </param>
 public readonly record struct CatalogRunner(ulong Member, long Since);
 
 /// <summary>
-/// A server offers to run checks. It loses its share when it does not repeat this within <paramref name="Lifetime"/>.
+/// Registers or renews a check runner. Its checks are reassigned unless it renews within <paramref name="Lifetime"/>.
 /// </summary>
 public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : CatalogCommand
 {
@@ -30,25 +32,25 @@ public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : Catal
     }
 }
 
-/// <summary>What the result of a probe means for the doubt about its check.</summary>
+/// <summary>Specifies whether a probe result needs verification by a second runner.</summary>
 public enum ProbeVerdict : byte
 {
-    /// <summary>The first runner needs no second one. A doubt ends.</summary>
+    /// <summary>A result of the primary runner that needs no verification. It clears any suspicion.</summary>
     Sure = 0,
 
-    /// <summary>The first runner finds the check critical, and asks a second one to probe.</summary>
+    /// <summary>The primary runner suspects that the check is critical, and requests verification.</summary>
     Doubt = 1,
 
-    /// <summary>The second runner answers. Its result counts only while the doubt lasts.</summary>
+    /// <summary>A result of the second runner. It is ignored if the suspicion has been cleared.</summary>
     Second = 2,
 }
 
 /// <summary>
-/// The result of a probe. It is dropped if the runner has lapsed or the check has changed since the probe began.
+/// Reports a probe result. It is ignored if the runner has expired or the check has changed since the probe began.
 /// </summary>
-/// <param name="Runner">The server that probed, as it was entered then.</param>
-/// <param name="Verdict">What becomes of the doubt.</param>
-/// <param name="Result">What the check says from now on.</param>
+/// <param name="Runner">The runner's registration at the time of the probe.</param>
+/// <param name="Verdict">The role of this result in failure verification.</param>
+/// <param name="Result">The status update to apply.</param>
 public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, CheckStatusCommand Result)
     : CatalogCommand
 {

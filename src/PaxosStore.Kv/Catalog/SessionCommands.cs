@@ -3,8 +3,8 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Catalog;
 
-/// <summary>Begins a session. Its id is drawn by the state machine.</summary>
-/// <param name="Session">What its client asked for; the id does not matter.</param>
+/// <summary>Creates a session. The state machine generates its ID.</summary>
+/// <param name="Session">The requested session. Its ID is ignored.</param>
 public sealed record SessionCreateCommand(CatalogSession Session) : CatalogCommand
 {
     internal const byte Tag = 26;
@@ -44,7 +44,7 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
     }
 }
 
-/// <summary>Gives a session its full time again.</summary>
+/// <summary>Restarts a session's TTL.</summary>
 public sealed record SessionRenewCommand(long Id) : CatalogCommand
 {
     internal const byte Tag = 27;
@@ -70,7 +70,7 @@ public sealed record SessionRenewCommand(long Id) : CatalogCommand
     }
 }
 
-/// <summary>Ends a session, if there is one.</summary>
+/// <summary>Invalidates a session if it exists.</summary>
 public sealed record SessionDestroyCommand(long Id) : CatalogCommand
 {
     internal const byte Tag = 28;
@@ -95,7 +95,7 @@ public sealed record SessionDestroyCommand(long Id) : CatalogCommand
     }
 }
 
-/// <summary>Reply of a session that was begun or renewed.</summary>
+/// <summary>The result of creating or renewing a session.</summary>
 public sealed record SessionResult(CatalogSession Session) : KvResult
 {
     internal const byte Tag = 10;

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
-/// <summary>Compacts the history below <paramref name="Revision"/>: it can't be read any more.</summary>
+/// <summary>Discards the history before <paramref name="Revision"/>.</summary>
 public sealed record CompactCommand(long Revision) : KvCommand
 {
     internal const byte Tag = 2;

@@ -2,7 +2,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
-/// <summary>Field a comparison looks at.</summary>
+/// <summary>The field to compare.</summary>
 public enum CompareTarget
 {
     Version,
@@ -12,7 +12,7 @@ public enum CompareTarget
     Lease,
 }
 
-/// <summary>Relation a comparison demands: <c>actual RELATION operand</c>.</summary>
+/// <summary>The comparison operator, applied as <c>actual OPERATOR operand</c>.</summary>
 public enum CompareResult
 {
     Equal,
@@ -22,8 +22,8 @@ public enum CompareResult
 }
 
 /// <summary>
-/// One condition; over a range it must hold for every key in it. A missing key compares as zero, and never satisfies a
-/// value comparison.
+/// A transaction condition, which must be true for every key in its range. A missing key compares as zero, and never
+/// satisfies a value comparison.
 /// </summary>
 /// <param name="Range">Key or keys.</param>
 /// <param name="Target">Field.</param>

@@ -34,7 +34,7 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
     }
 }
 
-/// <summary>Reply to <see cref="DeleteRangeOp"/>.</summary>
+/// <summary>The result of <see cref="DeleteRangeOp"/>.</summary>
 public sealed record DeleteRangeResult(long Deleted, ImmutableArray<KeyValue> Previous) : KvOpResult
 {
     internal static DeleteRangeResult Read(ref ByteReader reader) => new(reader.Signed(), reader.List(KeyValue.Read));

@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 public abstract record KvOp
 {
-    /// <summary>Roughly how many bytes the operation may add to the store.</summary>
+    /// <summary>Estimates the bytes that the operation may add to the store.</summary>
     public virtual long AddedBytes() => 0;
 
     /// <summary>Whether the operation must go through the log.</summary>
@@ -19,22 +19,22 @@ public abstract record KvOp
     internal abstract void Write(ByteWriter writer);
 
     /// <summary>
-    /// Whether the caller may do all that the operation does or would do. Branches that will not run are checked too,
-    /// so that the answer never depends on what the caller may not see.
+    /// Authorizes the operation. Both branches of a transaction are checked, so that the outcome cannot leak data that
+    /// the caller may not read.
     /// </summary>
     internal abstract KvErrorCode Check(in Authorisation caller);
 
     /// <summary>
-    /// Why the state before the transaction refuses the operation. Asked before anything is written: after that,
-    /// nothing can fail.
+    /// Validates the operation against the state before the transaction. Operations must not fail once writing has
+    /// begun.
     /// </summary>
     internal virtual KvErrorCode Refusal(Transaction transaction) => KvErrorCode.None;
 
-    /// <summary>Reads and changes the state as the operations before this one have left it.</summary>
+    /// <summary>Executes the operation, which sees the changes of earlier operations in the transaction.</summary>
     internal abstract KvOpResult Run(Transaction transaction);
 }
 
-/// <summary>Reply to one operation.</summary>
+/// <summary>The result of one operation.</summary>
 public abstract record KvOpResult
 {
     /// <summary>Writes the operation's tag, then the fields.</summary>

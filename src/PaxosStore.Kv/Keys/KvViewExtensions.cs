@@ -9,19 +9,19 @@ public static class KvViewExtensions
 {
     /// <summary>Reads keys.</summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/> (also when a compaction newer than this view overtook the read) or
+    /// <see cref="KvErrorCode.Compacted"/> (possibly due to a concurrent compaction) or
     /// <see cref="KvErrorCode.FutureRevision"/>.
     /// </exception>
     public static RangeResult Range(this KvView view, RangeOp op) => view.Reader.Range(op);
 
-    /// <summary>Evaluates a transaction that writes nothing.</summary>
-    /// <exception cref="KvException">As for <see cref="Range"/>.</exception>
-    /// <exception cref="InvalidOperationException">A branch of it holds a write.</exception>
+    /// <summary>Evaluates a read-only transaction.</summary>
+    /// <exception cref="KvException">See <see cref="Range"/>.</exception>
+    /// <exception cref="InvalidOperationException">The transaction contains a write.</exception>
     public static TxnResult Evaluate(this KvView view, TxnOp txn) => (TxnResult)view.Evaluate((KvOp)txn);
 
-    /// <summary>Evaluates an operation that writes nothing.</summary>
-    /// <exception cref="KvException">As for <see cref="Range"/>.</exception>
-    /// <exception cref="InvalidOperationException">It writes.</exception>
+    /// <summary>Evaluates a read-only operation.</summary>
+    /// <exception cref="KvException">See <see cref="Range"/>.</exception>
+    /// <exception cref="InvalidOperationException">The operation is a write.</exception>
     public static KvOpResult Evaluate(this KvView view, KvOp op)
     {
         if (op.Writes)
@@ -31,15 +31,12 @@ public static class KvViewExtensions
 
         var transaction = new Transaction(view);
 
-        // This pass charges the scans. A range that is refused throws when it runs.
+        // This pass only charges the budget. An invalid range throws later, when it runs.
         op.Refusal(transaction);
         return transaction.IsTooCostly ? throw new KvException(KvErrorCode.TooCostly) : op.Run(transaction);
     }
 
-    /// <summary>
-    /// Whether the caller may do all that <paramref name="op"/> does or would do: <see cref="KvErrorCode.None"/>, or
-    /// the reason of the refusal.
-    /// </summary>
+    /// <summary>Checks that the caller has all permissions that <paramref name="op"/> requires.</summary>
     public static KvErrorCode Check(this KvView view, Caller? caller, KvOp op) =>
         op.Check(new Authorisation(view.Auth, view.Leases, caller));
 }

@@ -4,9 +4,9 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
-/// <summary>Creates a key lease.</summary>
-/// <param name="Id">Its id; 0 lets the state machine pick a positive one.</param>
-/// <param name="TtlSeconds">Time to live, granted as given: APIs apply their minimum.</param>
+/// <summary>Creates a lease.</summary>
+/// <param name="Id">The ID; 0 lets the state machine pick a positive one.</param>
+/// <param name="TtlSeconds">The time to live. The APIs enforce any minimum.</param>
 public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 {
     internal const byte Tag = 3;
@@ -33,7 +33,7 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
     }
 }
 
-/// <summary>Reply to <see cref="LeaseGrantCommand"/>.</summary>
+/// <summary>The result of <see cref="LeaseGrantCommand"/>.</summary>
 public sealed record LeaseGrantResult(long Id, long TtlSeconds) : KvResult
 {
     internal const byte Tag = 3;

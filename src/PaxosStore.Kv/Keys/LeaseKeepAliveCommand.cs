@@ -5,19 +5,19 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
-/// <summary>Renews key leases. The reply has one TTL for each lease, 0 for one that does not exist.</summary>
+/// <summary>Renews leases. The reply has one TTL for each lease, 0 for one that does not exist.</summary>
 public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
 {
     internal const byte Tag = 5;
 
-    /// <summary>While the alarm is up no lease ends, renewed or not.</summary>
+    /// <summary>Renewals are harmless, because leases do not expire while the alarm is active.</summary>
     internal override bool RunsWhenCorrupt => true;
 
     internal static LeaseKeepAliveCommand Read(ref ByteReader reader) => new(reader.Numbers());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Numbers(Ids);
 
-    /// <summary>Any user may ask. The permission for each lease is checked when it is renewed.</summary>
+    /// <summary>Requires only a valid user. Permissions are checked per lease when the command is applied.</summary>
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
@@ -35,12 +35,12 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
 }
 
 /// <summary>
-/// Reply to <see cref="LeaseKeepAliveCommand"/>: for each id the granted TTL in seconds, 0 if the lease does not exist,
-/// <see cref="Denied"/> if the caller may not renew it.
+/// The result of <see cref="LeaseKeepAliveCommand"/>: for each ID the granted TTL in seconds, 0 if the lease does not
+/// exist, <see cref="Denied"/> if the caller may not renew it.
 /// </summary>
 public sealed record LeaseKeepAliveResult(ImmutableArray<long> TtlSeconds) : KvResult
 {
-    /// <summary>In place of a TTL: the caller may not write all keys of the lease, so it was not renewed.</summary>
+    /// <summary>The TTL value for a lease that was not renewed because the caller may not write all its keys.</summary>
     public const long Denied = -1;
 
     internal const byte Tag = 5;

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
-/// <summary>Ends a client's key lease, and deletes its keys in one revision.</summary>
+/// <summary>Revokes a client lease and deletes its keys in one revision.</summary>
 public sealed record LeaseRevokeCommand(long Id) : KvCommand
 {
     internal const byte Tag = 4;
@@ -21,7 +21,7 @@ public sealed record LeaseRevokeCommand(long Id) : KvCommand
             : new RefusedResult(KvErrorCode.LeaseNotFound);
 }
 
-/// <summary>Reply to <see cref="LeaseRevokeCommand"/>: the number of deleted keys.</summary>
+/// <summary>The result of <see cref="LeaseRevokeCommand"/>: the number of deleted keys.</summary>
 public sealed record LeaseRevokeResult(long DeletedKeys) : KvResult
 {
     internal const byte Tag = 4;

@@ -11,13 +11,13 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 {
     internal const byte Tag = 2;
 
-    /// <summary>The size that etcd counts for the metadata of a key.</summary>
+    /// <summary>The quota overhead per key, as in etcd.</summary>
     private const int MetadataBytes = 256;
 
     /// <summary>The space of the key.</summary>
     public KeySpace Space { get; init; }
 
-    /// <summary>The key lease to attach; 0 detaches.</summary>
+    /// <summary>The lease to attach; 0 detaches.</summary>
     public long Lease { get; init; }
 
     /// <summary>Whether to return the previous key-value.</summary>
@@ -58,8 +58,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
     internal override KvErrorCode Check(in Authorisation caller)
     {
-        // Where the value or the lease is kept or returned, the caller learns whether the key exists, so it needs the
-        // permission to read it.
+        // These options reveal whether the key exists, so they also require read permission.
         var reads = PreviousKv || IgnoreValue || IgnoreLease;
         var error = caller.Check(
             reads ? Access.ReadWrite : Access.Write,
@@ -69,7 +68,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
             }
         );
 
-        // The end of a lease deletes or rewrites all its keys, so the caller needs the permission to write them.
+        // A lease affects all its keys when it expires, so the caller needs write permission for all of them.
         return error != KvErrorCode.None || Lease == 0 ? error : caller.CheckLease(Lease, Access.Write);
     }
 
@@ -85,7 +84,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
             (IgnoreValue || IgnoreLease)
             && KeyTree.Find(transaction.Before.Root, KeyRange.Inner(Space, Key.Span)) is not { IsTombstone: false };
 
-        // If both are missing, etcd reports the lease for a put that stands alone, else the key.
+        // If both are missing, etcd reports the lease for a standalone put, and the key inside a transaction.
         if (lacksLease && !(lacksKey && transaction.HasBranches))
         {
             return KvErrorCode.LeaseNotFound;
@@ -107,7 +106,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
     }
 }
 
-/// <summary>Reply to <see cref="PutOp"/>.</summary>
+/// <summary>The result of <see cref="PutOp"/>.</summary>
 public sealed record PutResult(KeyValue? Previous) : KvOpResult
 {
     internal static PutResult Nothing { get; } = new(Previous: null);

@@ -22,15 +22,15 @@ public enum SortTarget
     Value,
 }
 
-/// <summary>Reads keys. Each option means exactly what it means in etcd's RangeRequest.</summary>
+/// <summary>Reads keys. The options have the same meaning as in etcd's RangeRequest.</summary>
 public sealed record RangeOp(KeyRange Range) : KvOp
 {
     internal const byte Tag = 1;
 
-    /// <summary>Most keys returned; 0 = all.</summary>
+    /// <summary>The maximum number of keys to return, or 0 for no limit.</summary>
     public long Limit { get; init; }
 
-    /// <summary>Revision to read at; ≤ 0 = newest.</summary>
+    /// <summary>The revision to read. Zero or less selects the latest revision.</summary>
     public long Revision { get; init; }
 
     /// <summary>Sort order.</summary>
@@ -39,7 +39,7 @@ public sealed record RangeOp(KeyRange Range) : KvOp
     /// <summary>Sort target.</summary>
     public SortTarget Target { get; init; }
 
-    /// <summary>Whether to leave out the values.</summary>
+    /// <summary>Whether to omit the values.</summary>
     public bool KeysOnly { get; init; }
 
     /// <summary>Whether to return only the count.</summary>
@@ -105,7 +105,7 @@ public sealed record RangeOp(KeyRange Range) : KvOp
     internal override KvOpResult Run(Transaction transaction) => transaction.Now.Range(this);
 }
 
-/// <summary>Reply to <see cref="RangeOp"/>.</summary>
+/// <summary>The result of <see cref="RangeOp"/>.</summary>
 /// <param name="Kvs">The keys after filters, sort and limit.</param>
 /// <param name="More">Whether the limit cut off keys.</param>
 /// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>

@@ -83,12 +83,12 @@ internal static class RangeQueries
             && ComparisonCheck.Satisfies(comparison, 0L.CompareTo(comparison.Number));
     }
 
-    /// <summary>The number of live keys that a range at a readable revision may visit.</summary>
+    /// <summary>Returns the number of live keys that a range read may visit. The revision must be readable.</summary>
     public static long CostOf(this MvccReader reader, RangeOp op)
     {
         if (op.Revision > 0)
         {
-            // Counting at an old revision may visit every key, also the newer ones.
+            // A count at an old revision may also visit keys that were created later.
             var range = op.Range.ToInner();
             return Math.Max(
                 KeyTree.Count(reader.Root, range, op.Revision),
@@ -178,7 +178,7 @@ internal static class RangeQueries
             };
     }
 
-    /// <summary>Order of a sorted range. Equal targets come in ascending key order.</summary>
+    /// <summary>Sorts range results by the target field, then by ascending key.</summary>
     private sealed class VersionOrder(SortTarget target, bool descending) : IComparer<KeyVersion>
     {
         public int Compare(KeyVersion? x, KeyVersion? y)

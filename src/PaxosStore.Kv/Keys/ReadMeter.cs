@@ -4,22 +4,22 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Keys;
 
 /// <summary>
-/// Charges the reads of one transaction to its budget before it runs. A read is priced only when another one follows,
-/// so a single read always fits and costs nothing extra.
+/// Charges a transaction's reads to its budget before it runs. A read is charged only when another read follows, so a
+/// single read is always allowed and has no metering overhead.
 /// </summary>
 /// <param name="before">The state before the transaction.</param>
 /// <param name="history">The history of that state.</param>
 /// <param name="budget">The budget to charge.</param>
-/// <param name="isLogged">Whether the applier runs the transaction and remembers its reply.</param>
+/// <param name="isLogged">Whether the transaction goes through the log, which caches its result.</param>
 internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudget budget, bool isLogged)
 {
-    // A reply that only goes to its client may be this many times larger.
+    // A result that is not cached may be larger by this factor.
     private const int UnloggedDiscount = 16;
 
     private readonly List<PutOp> _puts = [];
     private RangeOp? _unpriced;
 
-    /// <summary>Notes a put of the transaction, which its reads may see.</summary>
+    /// <summary>Records a put, which the transaction's reads may return.</summary>
     public void Add(PutOp put) => _puts.Add(put);
 
     /// <summary>Returns false if the reads before this one have exhausted the budget.</summary>
@@ -61,7 +61,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
 
     private long StoredBytes(RangeOp read)
     {
-        // A sort by value compares the values of all keys, also of those that it does not return.
+        // Sorting by value reads the values of all keys, including keys beyond the limit.
         var touched =
             read.Target == SortTarget.Value ? read with { Target = SortTarget.Key, Limit = 0, KeysOnly = false } : read;
         return before.Range(touched).Kvs.Sum(kv => (long)kv.Key.Length + kv.Value.Length);

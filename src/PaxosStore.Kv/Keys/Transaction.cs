@@ -5,8 +5,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Keys;
 
 /// <summary>
-/// One request while it is checked and run. Comparisons and refusals look at the state before it. Its operations see
-/// what the operations before them have changed.
+/// The execution context of one request. Comparisons and validation use the state before the request. Each operation
+/// sees the changes of earlier operations.
 /// </summary>
 internal sealed class Transaction
 {
@@ -24,7 +24,7 @@ internal sealed class Transaction
         _budget = budget;
     }
 
-    /// <summary>Creates a transaction that only reads.</summary>
+    /// <summary>Creates a read-only transaction.</summary>
     public Transaction(KvView view)
     {
         Before = view.Reader;
@@ -44,10 +44,10 @@ internal sealed class Transaction
     public MvccStore Store =>
         _store ?? throw new InvalidOperationException("A transaction that writes goes through the log.");
 
-    /// <summary>Whether the request has comparisons; else it is a single operation.</summary>
+    /// <summary>Whether the request is a transaction with branches, as opposed to a single operation.</summary>
     public bool HasBranches => _outcomes is not null;
 
-    /// <summary>Whether a scan found the budget exhausted. The request must then be refused.</summary>
+    /// <summary>Whether a scan found the budget exhausted. The request must then be rejected.</summary>
     public bool IsTooCostly { get; private set; }
 
     /// <summary>Charges a scan before it runs; false if earlier scans have exhausted the budget.</summary>
@@ -62,8 +62,8 @@ internal sealed class Transaction
         || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value });
 
     /// <summary>
-    /// Whether the comparisons of <paramref name="txn"/> hold. Evaluated when first asked, which is before anything is
-    /// written.
+    /// Returns whether all comparisons of <paramref name="txn"/> are true. The result is computed before any write, and
+    /// cached.
     /// </summary>
     public bool Holds(TxnOp txn)
     {

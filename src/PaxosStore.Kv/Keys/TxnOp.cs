@@ -5,8 +5,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Keys;
 
 /// <summary>
-/// Runs the success operations in order if all comparisons hold against the state before the transaction, else the
-/// failure operations.
+/// A transaction. It evaluates the comparisons against the initial state, then runs the success operations if all are
+/// true, or otherwise the failure operations.
 /// </summary>
 public sealed record TxnOp(
     ImmutableArray<Comparison> Compare,
@@ -16,7 +16,7 @@ public sealed record TxnOp(
 {
     internal const byte Tag = 4;
 
-    /// <summary>The conditions; empty when not given, like the branches.</summary>
+    /// <summary>The comparisons. Like the branches, they default to an empty array.</summary>
     public ImmutableArray<Comparison> Compare { get; init; } = Compare.IsDefault ? [] : Compare;
 
     /// <summary>The operations that run when all conditions hold.</summary>
@@ -33,7 +33,7 @@ public sealed record TxnOp(
     private IEnumerable<KvOp> Both => Success.Concat(Failure);
 
     /// <summary>
-    /// The size of the larger branch, taken or not, so that the answer does not depend on the comparisons.
+    /// Returns the size of the larger branch, so that the estimate does not depend on the comparisons.
     /// </summary>
     public override long AddedBytes() => Math.Max(Sum(Success), Sum(Failure));
 
@@ -134,7 +134,7 @@ public sealed record TxnOp(
     private ImmutableArray<KvOp> Taken(Transaction transaction) => transaction.Holds(this) ? Success : Failure;
 }
 
-/// <summary>Reply to <see cref="TxnOp"/>.</summary>
+/// <summary>The result of <see cref="TxnOp"/>.</summary>
 public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Responses) : KvOpResult
 {
     internal static TxnResult Read(ref ByteReader reader)

@@ -4,10 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
-/// <summary>
-/// Runs one operation: a single put or delete range, or a transaction. If it changes anything, all of it gets one new
-/// revision.
-/// </summary>
+/// <summary>Runs a put, a delete or a transaction. All its changes share one new revision.</summary>
 public sealed record WriteCommand(KvOp Op) : KvCommand
 {
     internal const byte Tag = 1;
@@ -50,7 +47,7 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     }
 }
 
-/// <summary>Reply to <see cref="WriteCommand"/>.</summary>
+/// <summary>The result of <see cref="WriteCommand"/>.</summary>
 public sealed record WriteResult(KvOpResult Op) : KvResult
 {
     internal const byte Tag = 1;

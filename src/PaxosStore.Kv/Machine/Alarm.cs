@@ -3,25 +3,25 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
 
-/// <summary>A fault that an operator must look at. Alarms are part of the replicated state.</summary>
+/// <summary>A condition that needs an operator's attention. Alarms are part of the replicated state.</summary>
 public enum AlarmKind
 {
-    /// <summary>No alarm; in a query, all of them.</summary>
+    /// <summary>No alarm. In a query, it matches all alarms.</summary>
     None = 0,
 
     /// <summary>
-    /// The store is full and refuses new data. The alarm ends when there is room, unless an operator raised it.
+    /// The store is full and rejects new data. The alarm clears when space is freed, unless an operator raised it.
     /// </summary>
     NoSpace = 1,
 
     /// <summary>
-    /// A member's state differs from the others': changes of keys and leases and linearizable reads are refused.
+    /// The members' states have diverged. Linearizable reads and changes to keys or leases are rejected.
     /// </summary>
     Corrupt = 2,
 }
 
 /// <summary>An alarm raised for a member.</summary>
-/// <param name="MemberId">The member; 0 when the alarm concerns none in particular.</param>
+/// <param name="MemberId">The member ID, or 0 for a cluster-wide alarm.</param>
 /// <param name="Kind">The kind of alarm.</param>
 public readonly record struct AlarmInfo(ulong MemberId, AlarmKind Kind)
 {
@@ -53,7 +53,10 @@ internal static class Alarm
         return false;
     }
 
-    /// <summary>Why an alarm forbids <paramref name="command"/>; <see cref="KvErrorCode.None"/> if none does.</summary>
+    /// <summary>
+    /// Returns an error if an active alarm blocks <paramref name="command"/>; otherwise,
+    /// <see cref="KvErrorCode.None"/>.
+    /// </summary>
     public static KvErrorCode Check(this ImmutableSortedSet<AlarmInfo> alarms, KvCommand command)
     {
         if (alarms.IsEmpty)

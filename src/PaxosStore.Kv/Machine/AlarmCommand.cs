@@ -3,9 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
 
-/// <summary>
-/// Raises or disarms an alarm. Raising one that is up, or disarming one that is not, changes nothing.
-/// </summary>
+/// <summary>Raises or disarms an alarm. Both operations are idempotent.</summary>
 /// <param name="Raise">True raises, false disarms.</param>
 /// <param name="MemberId">The member; when disarming, 0 = all members.</param>
 /// <param name="Kind">The kind of alarm.</param>
@@ -23,7 +21,6 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
 
     internal override KvResult Apply(KvState state)
     {
-        // None is no kind of alarm, so there is nothing to raise or to disarm.
         if (Kind == AlarmKind.None)
         {
             return new AlarmResult([]);
@@ -50,8 +47,10 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
     }
 }
 
-/// <summary>Reply to <see cref="AlarmCommand"/>.</summary>
-/// <param name="Changed">The raised alarm, even if it was up already; or the disarmed ones, by member and kind.</param>
+/// <summary>The result of <see cref="AlarmCommand"/>.</summary>
+/// <param name="Changed">
+/// The raised alarm (even if it was already active) or the disarmed alarms, sorted by member and kind.
+/// </param>
 public sealed record AlarmResult(ImmutableArray<AlarmInfo> Changed) : KvResult
 {
     internal const byte Tag = 7;

@@ -4,15 +4,12 @@ using PaxosStore.Kv.Mvcc;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// The memory of one client: the results of its requests that it has not acknowledged yet, so that the state machine
-/// answers a repeat and does not apply it again. The edit that made a session changes it in place, any other copies it
-/// first. The same holds for the chunks of results.
+/// Caches the unacknowledged results of one client, so that a retried request is not applied twice. Sessions and their
+/// result chunks are copy-on-write: only the batch (edit) that created an instance modifies it in place.
 /// </summary>
 internal sealed class ClientSession
 {
-    /// <summary>
-    /// Maximum number of request numbers remembered. When a client runs further ahead, the session forgets the lowest.
-    /// </summary>
+    /// <summary>The maximum span of cached request numbers. Older results are evicted.</summary>
     public const int MaxResults = 65_536;
 
     private const int ChunkBits = 6;
@@ -44,7 +41,9 @@ internal sealed class ClientSession
 
     public ulong Id { get; }
 
-    /// <summary>The client will not ask again for requests below this number, so their results are forgotten.</summary>
+    /// <summary>
+    /// Gets the lowest request number that the client may still retry. Earlier results are discarded.
+    /// </summary>
     public long AcknowledgedBelow { get; private set; }
 
     /// <summary>Log time of the last command.</summary>
@@ -54,7 +53,7 @@ internal sealed class ClientSession
 
     public bool Owned(long edit) => _edit == edit;
 
-    /// <summary>The remembered result of a request, or null.</summary>
+    /// <summary>Returns the cached result of a request, or null.</summary>
     public KvResult? Find(long number)
     {
         var chunk = (number >> ChunkBits) - _firstChunk;
@@ -63,7 +62,7 @@ internal sealed class ClientSession
             : _chunks[chunk]?.Results[number & (ChunkSize - 1)];
     }
 
-    /// <summary>Remembers a result, and forgets the lowest when the window is full.</summary>
+    /// <summary>Caches a result, and evicts the oldest results if the window is full.</summary>
     public void Remember(long number, KvResult result)
     {
         Acknowledge(number - MaxResults + 1);
@@ -87,7 +86,7 @@ internal sealed class ClientSession
         place.Results[number & (ChunkSize - 1)] = result;
     }
 
-    /// <summary>Forgets the results below <paramref name="number"/>.</summary>
+    /// <summary>Discards the results before <paramref name="number"/>.</summary>
     public void Acknowledge(long number)
     {
         if (number <= AcknowledgedBelow)
@@ -106,7 +105,7 @@ internal sealed class ClientSession
         _firstChunk += gone;
     }
 
-    /// <summary>The remembered results in order of their request numbers.</summary>
+    /// <summary>Enumerates the cached results by request number.</summary>
     public IEnumerable<(long Number, KvResult Result)> Results()
     {
         for (var chunk = 0; chunk < _chunks.Length; chunk++)
@@ -146,7 +145,7 @@ internal sealed class ClientSession
 }
 
 /// <summary>
-/// All client sessions: the applier's working set. <see cref="Freeze"/> makes the table that a view keeps.
+/// The mutable table of client sessions. <see cref="Freeze"/> creates the immutable table for a view.
 /// </summary>
 internal sealed class ClientSessions
 {
@@ -162,7 +161,9 @@ internal sealed class ClientSessions
         ClientSession
     >.Empty;
 
-    /// <summary>Returns the session, marked as used and ready to be changed; null when the client has none.</summary>
+    /// <summary>
+    /// Marks a session as used and returns a mutable instance, or null if the session does not exist.
+    /// </summary>
     public ClientSession? Use(ulong id, TimeSpan now, long edit)
     {
         if (!_byId.TryGetValue(id, out var session))
@@ -199,7 +200,7 @@ internal sealed class ClientSessions
         return session;
     }
 
-    /// <summary>Adds a session as it is.</summary>
+    /// <summary>Adds a session without modifying it.</summary>
     public void Restore(ClientSession session)
     {
         _byId.Add(session.Id, session);
@@ -208,7 +209,7 @@ internal sealed class ClientSessions
     }
 
     /// <summary>
-    /// Ends sessions that were unused for <see cref="IdleTime"/>: the oldest first, a bounded number at a time.
+    /// Removes a limited number of sessions that have been idle for <see cref="IdleTime"/>, oldest first.
     /// </summary>
     public void Expire(TimeSpan now)
     {
@@ -218,7 +219,7 @@ internal sealed class ClientSessions
         }
     }
 
-    /// <summary>Returns the table at the end of this edit.</summary>
+    /// <summary>Returns an immutable table that includes the current batch's changes.</summary>
     public ImmutableSortedDictionary<ulong, ClientSession> Freeze()
     {
         foreach (var session in _changed)

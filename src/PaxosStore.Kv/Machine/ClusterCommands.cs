@@ -25,7 +25,7 @@ public sealed record PublishSettingsCommand(ulong MemberId, MemberSettings Setti
 /// <summary>
 /// Derives the cluster's settings from the published ones; see <see cref="ClusterMetadata.Combine"/>.
 /// </summary>
-/// <param name="Members">The ids of the current members, which only the consensus layer knows.</param>
+/// <param name="Members">The IDs of the current members, which only the consensus layer knows.</param>
 public sealed record ConfigureCommand(ImmutableArray<ulong> Members) : KvCommand
 {
     internal const byte Tag = 51;

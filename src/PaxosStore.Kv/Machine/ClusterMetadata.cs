@@ -5,9 +5,9 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>The settings that one member publishes.</summary>
 /// <param name="SupportedLevel">The highest feature level that the member understands.</param>
-/// <param name="StoredLevel">The level that its data directory requires. Older programs refuse the directory.</param>
-/// <param name="QuotaBytes">Its quota; 0 for none.</param>
-/// <param name="Retention">Its retention.</param>
+/// <param name="StoredLevel">The level that its data directory requires. Older programs reject the directory.</param>
+/// <param name="QuotaBytes">The quota; 0 for none.</param>
+/// <param name="Retention">The retention.</param>
 public readonly record struct MemberSettings(int SupportedLevel, int StoredLevel, long QuotaBytes, Retention Retention)
 {
     internal static MemberSettings Read(ref ByteReader reader) =>
@@ -23,7 +23,7 @@ public readonly record struct MemberSettings(int SupportedLevel, int StoredLevel
 /// <summary>The settings that are in effect on all members.</summary>
 /// <param name="FeatureLevel">The cluster uses no command or format above this level. It never decreases.</param>
 /// <param name="QuotaBytes">The smallest quota of the members; 0 for none.</param>
-/// <param name="QuotaMember">The member that has this quota. The alarm NOSPACE names it.</param>
+/// <param name="QuotaMember">The member with the smallest quota, which the NOSPACE alarm reports.</param>
 /// <param name="Retention">The longest retention of the members that compact automatically.</param>
 public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes, ulong QuotaMember, Retention Retention)
 {
@@ -47,7 +47,7 @@ public sealed record ClusterMetadata
     /// <summary>The settings in effect.</summary>
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
 
-    /// <summary>The published settings, by member id.</summary>
+    /// <summary>The published settings, by member ID.</summary>
     public ImmutableSortedDictionary<ulong, MemberSettings> Published { get; internal init; } =
         ImmutableSortedDictionary<ulong, MemberSettings>.Empty;
 
@@ -61,7 +61,9 @@ public sealed record ClusterMetadata
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
 
-    /// <summary>Returns the settings that follow from those that <paramref name="members"/> have published.</summary>
+    /// <summary>
+    /// Computes the cluster settings from the settings that <paramref name="members"/> have published.
+    /// </summary>
     public ClusterSettings Combine(ImmutableArray<ulong> members)
     {
         var combined = new ClusterSettings { FeatureLevel = CommonLevel(members, member => member.StoredLevel) };
@@ -81,7 +83,7 @@ public sealed record ClusterMetadata
         return combined;
     }
 
-    /// <summary>Returns the state of a new cluster that takes over this cluster's data, and so its level.</summary>
+    /// <summary>Returns the metadata for a restored cluster, which inherits only the feature level.</summary>
     internal ClusterMetadata ForNewCluster() => new() { Settings = new() { FeatureLevel = Settings.FeatureLevel } };
 
     internal static ClusterMetadata Read(ref ByteReader reader)

@@ -4,27 +4,25 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// A command for the replicated log. Each command is one class with all there is to know about it, and one row in
-/// <see cref="CommandTable"/>. <see cref="Check"/> and <see cref="Apply"/> depend on the state alone, for all nodes
-/// must come to the same result.
+/// A command in the replicated log. Each command class defines its encoding, authorization and effect, and has an entry
+/// in <see cref="CommandTable"/>. <see cref="Check"/> and <see cref="Apply"/> must be deterministic, so that all nodes
+/// get the same result.
 /// </summary>
 public abstract record KvCommand
 {
     /// <summary>
-    /// The caller; null for a client that showed no credentials. The state machine checks it when it applies the
-    /// command.
+    /// Gets the caller, or null for an unauthenticated client. It is authorized when the command is applied.
     /// </summary>
     public Caller? Caller { get; init; }
 
     /// <summary>
-    /// Roughly how many bytes the command may add to the store. A command that adds none is never refused for lack of
-    /// space.
+    /// Estimates the bytes that the command may add. The quota never rejects a command that returns 0.
     /// </summary>
     public virtual long AddedBytes() => 0;
 
     /// <summary>
-    /// Whether it puts or deletes bare keys of an API's own space. That API's commands rely on their records, so no
-    /// client may send it.
+    /// Returns whether the command writes directly to an API's private key space. Clients must not send such commands,
+    /// because they could corrupt that API's records.
     /// </summary>
     public virtual bool WritesRawRecords() => false;
 
@@ -34,27 +32,26 @@ public abstract record KvCommand
     public virtual int RequiredLevel() => FeatureLevel.Initial;
 
     /// <summary>
-    /// Whether the command keeps clients alive, and so may add its bytes to the reserve of a full store.
+    /// Gets whether the command may use the quota reserve, because clients need it to stay connected.
     /// </summary>
     internal virtual bool UsesReserve => false;
 
     /// <summary>
-    /// Whether the command may run while <see cref="AlarmKind.Corrupt"/> is up. Only commands that leave keys and
-    /// leases as they are may.
+    /// Gets whether the command may run while the <see cref="AlarmKind.Corrupt"/> alarm is active. Such a command must
+    /// not change keys or leases.
     /// </summary>
     internal virtual bool RunsWhenCorrupt => false;
 
-    /// <summary>Writes the tag, then the fields. The table reads the tag, the class reads the fields.</summary>
+    /// <summary>
+    /// Writes the tag and the fields. When decoding, the command table reads the tag and the class reads the fields.
+    /// </summary>
     internal abstract void Write(ByteWriter writer);
 
-    /// <summary>
-    /// Whether the caller may run the command. Unless a command overrides this, only <c>root</c> may.
-    /// </summary>
+    /// <summary>Authorizes the caller. By default, the <c>root</c> role is required.</summary>
     internal virtual KvErrorCode Check(in Authorisation caller) => caller.CheckAdmin();
 
     /// <summary>
-    /// Why the command may not run: an alarm is up, the caller lacks the permission, or the store is full.
-    /// <see cref="KvErrorCode.None"/> if it may.
+    /// Checks alarms, permissions and the quota. Returns <see cref="KvErrorCode.None"/> if the command may run.
     /// </summary>
     internal virtual KvErrorCode Refusal(KvState state)
     {
@@ -64,26 +61,28 @@ public abstract record KvCommand
             refusal = Check(state.Authorise(Caller));
         }
 
-        // The quota comes last, so that a caller without the permission raises no alarm.
+        // Check the quota last, so that an unauthorized caller cannot raise an alarm.
         return refusal == KvErrorCode.None && !state.Quota.TryAdmit(this) ? KvErrorCode.NoSpace : refusal;
     }
 
-    /// <summary>Changes the state and returns the reply. A refused command has changed nothing.</summary>
+    /// <summary>
+    /// Applies the command and returns its result. A rejected command must leave the state unchanged.
+    /// </summary>
     internal abstract KvResult Apply(KvState state);
 }
 
-/// <summary>Reply to a command.</summary>
+/// <summary>The result of a command.</summary>
 public abstract record KvResult
 {
     /// <summary>The store's revision right after the command (etcd's header).</summary>
     public long Revision { get; init; }
 
-    /// <summary>Ballot round of the log up to the command.</summary>
+    /// <summary>The highest ballot round in the log up to this command.</summary>
     public ulong Term { get; init; }
 
-    /// <summary>Returns the reply, or throws if it is a refusal.</summary>
-    /// <param name="view">The state on the asking node; it tells the compact revision.</param>
-    /// <exception cref="KvException">The state machine refused the command: it did not happen.</exception>
+    /// <summary>Returns this result, or throws if the command was rejected.</summary>
+    /// <param name="view">The local state, which supplies the compact revision for the exception.</param>
+    /// <exception cref="KvException">The command was rejected and had no effect.</exception>
     public KvResult OrThrow(KvView view) =>
         this is not RefusedResult refused
             ? this
@@ -92,7 +91,7 @@ public abstract record KvResult
                 compactRevision: refused.Code == KvErrorCode.Compacted ? view.CompactRevision : 0
             );
 
-    /// <summary>The reply of a command that returns nothing but whether it was refused.</summary>
+    /// <summary>Converts an error code to a result without data.</summary>
     internal static KvResult Of(KvErrorCode refusal) =>
         refusal == KvErrorCode.None ? new DoneResult() : new RefusedResult(refusal);
 
@@ -111,7 +110,7 @@ public sealed record DoneResult : KvResult
     internal override void Write(ByteWriter writer) => WriteHead(writer, Tag);
 }
 
-/// <summary>The state machine refused the command. It changed nothing.</summary>
+/// <summary>The state machine rejected the command. It changed nothing.</summary>
 public sealed record RefusedResult(KvErrorCode Code) : KvResult
 {
     internal const byte Tag = 6;

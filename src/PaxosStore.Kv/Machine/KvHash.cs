@@ -4,8 +4,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// A hash of the keys' history that operators compare between nodes. It reads the bytes themselves, not sums kept
-/// beside them.
+/// Hashes the key history so that operators can compare nodes. It reads the actual data, not cached checksums.
 /// </summary>
 internal static class KvHash
 {

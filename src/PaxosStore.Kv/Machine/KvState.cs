@@ -5,11 +5,11 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
 
-/// <summary>Everything that the log has decided, as the applier changes it.</summary>
+/// <summary>The mutable replicated state, which only the apply thread accesses.</summary>
 /// <param name="endLease">Ends a lease according to its <see cref="LeaseEnding"/>.</param>
 internal sealed class KvState(Action<KvState, KeyLease> endLease)
 {
-    /// <summary>Value of <see cref="CommandInBatch"/> while leases end.</summary>
+    /// <summary>The value of <see cref="CommandInBatch"/> during lease expiry.</summary>
     public const int NoCommand = -1;
 
     public MvccStore Store { get; private init; } = new();
@@ -29,7 +29,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
     public ClusterMetadata Cluster { get; set; } = ClusterMetadata.Initial;
 
-    /// <summary>The work of the command being applied. Ending a lease never checks it.</summary>
+    /// <summary>The work budget of the current command. Lease expiry ignores it.</summary>
     public WorkBudget Budget { get; } = new();
 
     public Quota Quota => new(this);
@@ -44,15 +44,15 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public TimeSpan LogTime { get; set; }
 
     /// <summary>
-    /// Index in its batch of the command being applied. Drawn ids depend on it and snapshots do not hold it, so each
-    /// batch sets it before it draws an id.
+    /// The index of the current command in its batch. Generated IDs depend on it and snapshots omit it, so each batch
+    /// must set it before generating an ID.
     /// </summary>
     public int CommandInBatch { get; set; }
 
     /// <summary>The permissions of a caller in this state.</summary>
     public Authorisation Authorise(Caller? caller) => new(Auth, Store.Leases.Table, caller);
 
-    /// <summary>Runs a command, or refuses it.</summary>
+    /// <summary>Validates a command, and applies it if it is allowed.</summary>
     public KvResult Run(KvCommand command)
     {
         Budget.Reset();
@@ -62,8 +62,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         return result with { Revision = Store.Revision, Term = Term };
     }
 
-    /// <summary>A free positive id for a lease, spread over the whole space but decided by the log alone.</summary>
-    /// <param name="attempt">Different for each that the same command asks for.</param>
+    /// <summary>Generates an unused positive lease ID that is pseudorandom but deterministic.</summary>
+    /// <param name="attempt">A value that differs for each ID that one command generates.</param>
     public long DrawLeaseId(int attempt = 0)
     {
         var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50);
@@ -77,12 +77,14 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         }
     }
 
-    /// <summary>Ends a lease. All that follows from it happens in one revision.</summary>
+    /// <summary>Expires a lease, and applies all resulting changes in one revision.</summary>
     public void EndLease(long id) => endLease(this, Store.Leases.Table[id]);
 
     public KvView TakeView() => new(this);
 
-    /// <summary>Makes this state the first one of a new cluster. Users and roles stay, tokens do not.</summary>
+    /// <summary>
+    /// Converts this state to the initial state of a new cluster. Keeps users and roles, but drops tokens.
+    /// </summary>
     public KvState Renew(RestoreOptions options)
     {
         if (options.RevisionJump > 0)

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// The whole state after a slot, immutable. Readers evaluate requests on it without locks, while writes go on.
+/// An immutable view of the state after a slot. It can be read without locks, concurrently with writes.
 /// </summary>
 public sealed class KvView
 {
@@ -44,7 +44,7 @@ public sealed class KvView
     /// <summary>Revision of the last change; 1 when nothing was ever written.</summary>
     public long Revision => _reader.Revision;
 
-    /// <summary>Lowest revision that can be read; −1 before the first compaction.</summary>
+    /// <summary>Lowest revision that can be read; -1 before the first compaction.</summary>
     public long CompactRevision => _reader.CompactRevision;
 
     /// <summary>Highest ballot round of the log so far.</summary>
@@ -53,19 +53,18 @@ public sealed class KvView
     /// <summary>Last slot applied.</summary>
     public long AppliedSlot { get; }
 
-    /// <summary>Log time: elapsed time as the leaders counted it.</summary>
+    /// <summary>The log time: the elapsed time measured by successive leaders.</summary>
     public TimeSpan LogTime { get; }
 
     /// <summary>
-    /// Earliest deadline of a key lease in log time; null when there is none, or when leases do not end because the
-    /// alarm Corrupt is up.
+    /// The earliest lease deadline in log time, or null if there is none or the Corrupt alarm suspends expiry.
     /// </summary>
     public TimeSpan? NextLeaseDeadline { get; }
 
-    /// <summary>What members have published, by member id.</summary>
+    /// <summary>The published member attributes, by member ID.</summary>
     public IReadOnlyDictionary<ulong, MemberAttributes> Members => _members;
 
-    /// <summary>Alarms that are up, by member and kind.</summary>
+    /// <summary>The active alarms, sorted by member and kind.</summary>
     public IReadOnlyList<AlarmInfo> Alarms => _alarms;
 
     /// <summary>The replicated settings: feature level, quota and retention.</summary>
@@ -74,28 +73,27 @@ public sealed class KvView
     /// <summary>The size in bytes of live keys, leases and readable history. It is equal on all nodes.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>Users and roles, and what callers may do by them.</summary>
+    /// <summary>The users, roles and tokens.</summary>
     public AuthState Auth { get; }
 
-    /// <summary>Rough size of the live keys in bytes.</summary>
+    /// <summary>Approximate size of the live keys in bytes.</summary>
     public long DataBytes { get; }
 
     /// <summary>
-    /// Rough size in bytes of all versions held, live ones included. Nodes free compacted versions at their own pace,
-    /// so it may differ between them.
+    /// The approximate size in bytes of all versions in memory. It can differ between nodes, which free compacted
+    /// versions independently.
     /// </summary>
     public long HistoryBytes { get; }
 
     /// <summary>
-    /// Whether this node still holds versions that compaction made unreadable. It frees them in slices, and not while a
-    /// snapshot or backup pins them.
+    /// Whether compacted versions are still in memory. They are freed incrementally, unless a snapshot or backup pins
+    /// them.
     /// </summary>
     public bool HoldsCompacted { get; }
 
     /// <summary>
-    /// Checksum of the live keys, leases, users, roles, tokens and counters. It is kept up to date with every change,
-    /// so reading it costs nothing. Equal on all nodes that have applied the same slot. Only
-    /// <see cref="ComputeDigest"/> covers the rest of the state.
+    /// The incrementally maintained checksum of live keys, leases, users, roles, tokens and counters. It is equal on
+    /// all nodes at the same slot. Use <see cref="ComputeDigest"/> to cover the entire state.
     /// </summary>
     public UInt128 Checksum => StateHash.Of(_sum, Revision, CompactRevision, LogTime.Ticks, DataBytes);
 
@@ -121,8 +119,8 @@ public sealed class KvView
     internal ImmutableSortedDictionary<long, KeyLease> Leases { get; }
 
     /// <summary>
-    /// Revision of the last change of a key in <paramref name="range"/>. Compaction forgets deletions, so it is never
-    /// below the compact revision; 0 when nothing is known.
+    /// Returns the revision of the last change in <paramref name="range"/>, or 0 if there is none. The result is at
+    /// least the compact revision, because compaction discards deletions.
     /// </summary>
     public long LastChange(in KeyRange range) =>
         Math.Max(KeyTree.Newest(Root, range.ToInner()), Math.Max(0, CompactRevision));
@@ -130,26 +128,26 @@ public sealed class KvView
     /// <summary>Returns whether an alarm of a kind is up for any member.</summary>
     public bool HasAlarm(AlarmKind kind) => _alarms.IsUp(kind);
 
-    /// <summary>The live version of a key with its space, or null.</summary>
+    /// <summary>Returns the live version for an internal key, or null.</summary>
     internal KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
 
     /// <inheritdoc cref="MvccReader.LiveUnder"/>
     internal List<KeyVersion> Under(byte[] prefix) => _reader.LiveUnder(prefix);
 
-    /// <summary>Whether the caller may run <paramref name="command"/>, judged by this state.</summary>
+    /// <summary>Checks that the caller may run <paramref name="command"/> in this state.</summary>
     public KvErrorCode Check(Caller? caller, KvCommand command) =>
         command.Check(new Authorisation(Auth, Leases, caller));
 
     /// <summary>
-    /// Whether the caller has <paramref name="access"/> to all keys of a lease. Any known caller has it to a lease that
-    /// does not exist.
+    /// Checks that the caller has <paramref name="access"/> to all keys of a lease. If the lease does not exist, any
+    /// valid user passes.
     /// </summary>
     public KvErrorCode CheckLease(Caller? caller, long id, Access access) =>
         new Authorisation(Auth, Leases, caller).CheckLease(id, access);
 
-    /// <summary>The key lease <paramref name="id"/>, or null when there is none.</summary>
-    /// <param name="id">Its id.</param>
-    /// <param name="logTime">The log time to count the remaining time from; null = this view's.</param>
+    /// <summary>The lease <paramref name="id"/>, or null when there is none.</summary>
+    /// <param name="id">The ID.</param>
+    /// <param name="logTime">The log time for computing the remaining TTL, or null to use this view's log time.</param>
     public LeaseInfo? Lease(long id, TimeSpan? logTime = null)
     {
         if (!Leases.TryGetValue(id, out var lease) || lease.Ending != LeaseEnding.Delete)
@@ -165,15 +163,14 @@ public sealed class KvView
     }
 
     /// <summary>
-    /// The result that the client session remembers for a request; null when the request was not applied up to here, or
-    /// its answer was acknowledged.
+    /// Returns the cached result of a request, or null if the request has not been applied or was already acknowledged.
     /// </summary>
     /// <param name="clientId">The client session.</param>
-    /// <param name="requestNumber">Number in the session.</param>
+    /// <param name="requestNumber">The request number within the session.</param>
     public KvResult? RememberedResult(ulong clientId, long requestNumber) =>
         Sessions.TryGetValue(clientId, out var session) ? session.Find(requestNumber) : null;
 
-    /// <summary>Ids of all key leases in ascending order.</summary>
+    /// <summary>IDs of all leases in ascending order.</summary>
     public IReadOnlyList<long> LeaseIds() =>
         [.. Leases.Values.Where(lease => lease.Ending == LeaseEnding.Delete).Select(lease => lease.Id)];
 
@@ -182,8 +179,8 @@ public sealed class KvView
     /// newest). Equal on all nodes for the same two revisions. Reads the whole state.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/> (also when a newer compaction overtook the walk: take a newer view) or
-    /// <see cref="KvErrorCode.FutureRevision"/>.
+    /// <see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>. After a concurrent compaction,
+    /// retry with a newer view.
     /// </exception>
     public (uint Hash, long CompactRevision, long HashRevision) HashKv(long revision)
     {
@@ -208,7 +205,7 @@ public sealed class KvView
     /// each has freed. Reads the whole state, so it is too slow for the hot path.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/>: a newer compaction overtook this view. Take a newer one.
+    /// A concurrent compaction removed part of this view's history. Retry with a newer view.
     /// </exception>
     public byte[] ComputeDigest() => StateDigest.Compute(this);
 }

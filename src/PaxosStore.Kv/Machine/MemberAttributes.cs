@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv.Machine;
 
-/// <summary>What a member publishes about itself.</summary>
-/// <param name="Name">Its human-readable name.</param>
-/// <param name="ClientUrls">The URLs for its clients.</param>
-/// <param name="Incarnation">The first incarnation other than 0 that it published; 0 when there is none.</param>
+/// <summary>The attributes that a member publishes.</summary>
+/// <param name="Name">The human-readable name.</param>
+/// <param name="ClientUrls">The client URLs.</param>
+/// <param name="Incarnation">The first nonzero incarnation that the member published, or 0.</param>
 public sealed record MemberAttributes(string Name, ImmutableArray<string> ClientUrls, ulong Incarnation = 0)
 {
     /// <summary>Compares by content.</summary>
@@ -15,6 +15,6 @@ public sealed record MemberAttributes(string Name, ImmutableArray<string> Client
         && Incarnation == other.Incarnation
         && ClientUrls.AsSpan().SequenceEqual(other.ClientUrls.AsSpan());
 
-    /// <summary>Computed from the content, the same in every process.</summary>
+    /// <summary>Returns a hash code that is stable across processes.</summary>
     public override int GetHashCode() => (Name.Length * 31) + (ClientUrls.IsDefault ? 0 : ClientUrls.Length);
 }

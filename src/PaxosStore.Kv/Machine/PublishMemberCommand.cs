@@ -5,11 +5,11 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>Publishes a member's name and client URLs to all members.</summary>
 /// <param name="MemberId">The member.</param>
-/// <param name="Name">Its human-readable name.</param>
-/// <param name="ClientUrls">The URLs for its clients.</param>
+/// <param name="Name">The human-readable name.</param>
+/// <param name="ClientUrls">The client URLs.</param>
 /// <param name="Incarnation">
-/// Drawn when the member's journal was made. The first one published stays, so that a member that lost its journal is
-/// recognised.
+/// An ID generated when the member's journal was created. The first published value is kept, to detect a member that
+/// has lost its journal.
 /// </param>
 public sealed record PublishMemberCommand(
     ulong MemberId,

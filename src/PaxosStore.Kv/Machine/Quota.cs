@@ -1,12 +1,12 @@
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// Enforces the cluster's quota. Its decisions depend only on the replicated state, so all members refuse the same
+/// Enforces the cluster's quota. Its decisions depend only on the replicated state, so all members reject the same
 /// commands and compact the same revisions.
 /// </summary>
 internal readonly struct Quota(KvState state)
 {
-    /// <summary>The size that a lease counts for, as in etcd.</summary>
+    /// <summary>The quota cost of a lease, as in etcd.</summary>
     public const int LeaseBytes = 64;
 
     private const long MinReserveBytes = 1 << 20;
@@ -24,10 +24,10 @@ internal readonly struct Quota(KvState state)
 
     private long LiveBytes => state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes);
 
-    // History does not count where the store may compact it.
+    // With automatic compaction, history does not count against the quota.
     private long FreeBytes => Limit - (CompactsAutomatically ? LiveBytes : UsedBytes);
 
-    /// <summary>Whether that many bytes fit into the quota plus the reserve, which is a sixteenth of it.</summary>
+    /// <summary>Returns whether the bytes fit into the quota plus a reserve of one sixteenth of the quota.</summary>
     public bool FitsReserve(long bytes) => bytes - FreeBytes <= Math.Max(Limit / 16, MinReserveBytes);
 
     /// <summary>Returns whether a command fits. The first one that does not fit marks the store as full.</summary>
@@ -54,7 +54,7 @@ internal readonly struct Quota(KvState state)
         return !state.Cluster.IsFull;
     }
 
-    /// <summary>Ends the full condition once there is room again.</summary>
+    /// <summary>Clears the full state if enough space is free.</summary>
     public void Reevaluate()
     {
         if (state.Cluster.IsFull && FreeBytes >= state.Cluster.RequiredFreeBytes)
@@ -64,8 +64,8 @@ internal readonly struct Quota(KvState state)
     }
 
     /// <summary>
-    /// Compacts ahead of the retention when history takes more than three quarters of the free space. History may
-    /// always take an eighth of the quota, so that watchers keep up in a full store.
+    /// Compacts early if the history uses more than three quarters of the free space. The history may always use an
+    /// eighth of the quota, so that watchers can keep up in a full store.
     /// </summary>
     public void CompactUnderPressure()
     {

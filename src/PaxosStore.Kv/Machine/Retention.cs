@@ -3,11 +3,13 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>How much history automatic compaction keeps. A revision stays while either limit covers it.</summary>
-/// <param name="Age">Keeps revisions younger than this; zero if age does not count.</param>
-/// <param name="Revisions">Keeps this many of the newest revisions; 0 if their number does not count.</param>
+/// <param name="Age">The minimum time to keep a revision, or zero to disable.</param>
+/// <param name="Revisions">The minimum number of revisions to keep, or 0 to disable.</param>
 public readonly record struct Retention(TimeSpan Age = default, long Revisions = 0)
 {
-    /// <summary>Whether the store compacts by itself. Otherwise it keeps all history until a client compacts.</summary>
+    /// <summary>
+    /// Gets whether automatic compaction is enabled. If not, history is kept until a client compacts it.
+    /// </summary>
     public bool IsAutomatic => Age > TimeSpan.Zero || Revisions > 0;
 
     /// <inheritdoc/>

@@ -6,8 +6,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// Hashes what the log decided and nothing else. Of the keys it covers only versions that can still be read, so the
-/// result does not depend on how much compacted history a node still holds.
+/// Hashes the entire replicated state. It includes only readable key versions, so the result does not depend on how
+/// much compacted history a node still has in memory.
 /// </summary>
 internal static class StateDigest
 {

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>What a key holds beside its name and its revisions.</summary>
+/// <summary>The value, lease and attributes of a key.</summary>
 internal readonly record struct KeyContent(ReadOnlyMemory<byte> Value, long Lease = 0, KeyAttributes? Attributes = null)
 {
     public static KeyContent Of(KeyVersion version) => new(version.Value, version.Lease, version.Attributes);
@@ -15,18 +15,18 @@ internal readonly record struct KeyContent(ReadOnlyMemory<byte> Value, long Leas
 }
 
 /// <summary>
-/// Changes that a command prepares before it writes them at one revision, or drops them. Later steps of the command see
-/// earlier ones. A key is written once, and only if a step has changed it. That holds even if a later step restores the
-/// old content, because the reply tells the new revision.
+/// Stages a command's changes, which are then committed at one revision or discarded. Reads see the staged changes.
+/// Each modified key is written once, even if a later step restores its old content, because the reply reports the new
+/// revision.
 /// </summary>
 internal sealed class Edit(MvccReader stored, WorkBudget budget)
 {
     private readonly SortedDictionary<byte[], KeyContent?> _changes = new(ByteOrder.Instance);
 
-    // Keys that were deleted and written again: they begin anew, even with the content they had.
+    // Keys that were deleted and then put again. They get a new create revision even if their content is the same.
     private readonly SortedSet<byte[]> _renewed = new(ByteOrder.Instance);
 
-    // How the live keys differ from the stored ones. These sets find the rank of a key in logarithmic time.
+    // The keys added and removed by this edit. These sets support rank queries in logarithmic time.
     private readonly ImmutableSortedSet<byte[]>.Builder _added = NewKeySet();
     private readonly ImmutableSortedSet<byte[]>.Builder _removed = NewKeySet();
     private readonly Dictionary<long, List<byte[]>> _attached = [];
@@ -37,7 +37,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     /// <summary>Keys that this edit has put with a lease. A later step may have detached them.</summary>
     public IEnumerable<byte[]> AttachedTo(long lease) => _attached.GetValueOrDefault(lease) ?? [];
 
-    /// <summary>What a key holds by now; null when there is none.</summary>
+    /// <summary>Returns a key's content, including staged changes, or null if the key does not exist.</summary>
     public KeyContent? Find(byte[] key)
     {
         budget.Charge(1);
@@ -49,11 +49,11 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         return Before(key) is { } live ? KeyContent.Of(live) : null;
     }
 
-    /// <summary>The key as it was before the command; null when there was none.</summary>
+    /// <summary>Returns a key's version from before the command, or null.</summary>
     public KeyVersion? Before(byte[] key) =>
         KeyTree.Find(stored.Root, key) is { IsTombstone: false } live ? live : null;
 
-    /// <summary>Revisions that the key will have after the command: of its creation and its last change.</summary>
+    /// <summary>Returns the create and mod revisions that a key will have after the commit.</summary>
     public (long Create, long Mod) Revisions(byte[] key)
     {
         var before = Before(key);
@@ -63,7 +63,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         );
     }
 
-    /// <summary>Keys that are there by now and begin with <paramref name="prefix"/>, in their order.</summary>
+    /// <summary>Returns the sorted keys that start with <paramref name="prefix"/>, including staged changes.</summary>
     public List<byte[]> KeysUnder(byte[] prefix)
     {
         if (IsEmptyUnder(prefix))
@@ -84,7 +84,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         return keys;
     }
 
-    /// <summary>Whether no key is there by now that begins with <paramref name="prefix"/>.</summary>
+    /// <summary>Returns true if no key starts with <paramref name="prefix"/>, including staged changes.</summary>
     public bool IsEmptyUnder(byte[] prefix)
     {
         budget.Charge(1);
@@ -119,14 +119,14 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         }
     }
 
-    /// <summary>Writes the changes and ends the edit; the revision moves by one if there are any.</summary>
+    /// <summary>Writes the staged changes, and increments the revision if there are any.</summary>
     public void Commit(MvccStore store)
     {
         store.Begin();
         foreach (var (key, content) in _changes)
         {
-            // A key that lasted for this command only leaves its trace: its revision has been told, and must not be
-            // another's.
+            // Write a key even if this command both created and deleted it. The reply reports its revision, which must
+            // not be reused.
             if (content is null && store.Find(key) is null)
             {
                 store.Put(key, default, 0, null);
@@ -171,7 +171,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     private static ImmutableSortedSet<byte[]>.Builder NewKeySet() =>
         ImmutableSortedSet.CreateBuilder<byte[]>(ByteOrder.Instance);
 
-    // A prefix begins with its key space, so some key always follows it.
+    // A prefix starts with a key space byte, so it always has an upper bound.
     private static (int First, int Count) RanksUnder(ImmutableSortedSet<byte[]>.Builder keys, byte[] prefix)
     {
         var first = Rank(keys.IndexOf(prefix));

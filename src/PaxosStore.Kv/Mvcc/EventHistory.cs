@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
-/// Every change in order of (revision, position within the revision). The applier appends; watchers read through a
-/// <see cref="HistoryView"/>. Slots below the trim mark become null, and whole chunks of them are dropped.
+/// The ordered list of all key changes. The apply thread appends to it, and watchers read it through a
+/// <see cref="HistoryView"/>. Trimmed entries become null, and fully trimmed chunks are released.
 /// </summary>
 internal sealed class EventHistory
 {
@@ -12,10 +12,10 @@ internal sealed class EventHistory
     private long _firstChunk;
     private long _end;
 
-    /// <summary>The next event whose older versions have not been cut.</summary>
+    /// <summary>The position of the next event whose older versions have not been unlinked.</summary>
     private long _toCut;
 
-    /// <summary>First event still held.</summary>
+    /// <summary>The position of the oldest retained event.</summary>
     private long _toDrop;
 
     public long End => _end;
@@ -43,7 +43,7 @@ internal sealed class EventHistory
     }
 
     /// <summary>
-    /// The next event at or below <paramref name="compactRevision"/> whose older versions must be cut, or null.
+    /// Returns the next event up to <paramref name="compactRevision"/> whose older versions must be unlinked, or null.
     /// </summary>
     public KeyVersion? NextToCut(long compactRevision)
     {
@@ -63,14 +63,14 @@ internal sealed class EventHistory
     }
 
     /// <summary>
-    /// Whether older versions of an event at or below <paramref name="compactRevision"/> must be cut.
+    /// Returns whether any event up to <paramref name="compactRevision"/> still needs its older versions unlinked.
     /// </summary>
     public bool HasToCut(long compactRevision) =>
         _toCut < _end && View[_toCut] is { } version && version.ModRevision <= compactRevision;
 
     /// <summary>
-    /// Drops events below <paramref name="compactRevision"/> that have been cut. Those at it stay, since a watcher may
-    /// start there.
+    /// Drops the unlinked events before <paramref name="compactRevision"/>. Events at that revision are kept, because a
+    /// watcher may start there.
     /// </summary>
     public void DropBelow(long compactRevision)
     {
@@ -95,7 +95,7 @@ internal sealed class EventHistory
         }
     }
 
-    /// <summary>Moves to a new directory without the dead chunks. Views keep the old one.</summary>
+    /// <summary>Allocates a new chunk array without the trimmed chunks. Existing views keep the old array.</summary>
     private void Rebuild(int length)
     {
         var dead = (int)((_toDrop >> HistoryView.ChunkBits) - _firstChunk);
@@ -112,7 +112,7 @@ internal sealed class EventHistory
     }
 }
 
-/// <summary>The event history up to a point. Positions count from the first event ever.</summary>
+/// <summary>A read-only prefix of the event history. Positions are absolute, so trimming does not shift them.</summary>
 internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, long end)
 {
     public const int ChunkBits = 9;
@@ -125,7 +125,7 @@ internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, lo
     public KeyVersion? this[long position] =>
         Volatile.Read(ref chunks[(position >> ChunkBits) - firstChunk][position & SlotMask]);
 
-    /// <summary>Position of the first held event at or above <paramref name="revision"/>.</summary>
+    /// <summary>Returns the position of the first retained event at or after <paramref name="revision"/>.</summary>
     public long Seek(long revision)
     {
         var low = firstChunk << ChunkBits;

@@ -3,25 +3,25 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>What becomes of the keys of a lease when its time is up.</summary>
+/// <summary>Specifies what happens when a lease expires.</summary>
 internal enum LeaseEnding : byte
 {
-    /// <summary>They are deleted: the lease belongs to a client, which may renew and revoke it.</summary>
+    /// <summary>A client lease, which the client can renew and revoke. Expiry deletes its keys.</summary>
     Delete = 0,
 
-    /// <summary>The records on it say so: it belongs to a session, a check or a withheld lock of the catalog.</summary>
+    /// <summary>The lease of a Consul session, check or lock delay. The owning record determines the effect.</summary>
     Catalog = 1,
 
-    /// <summary>Znodes are deleted: it belongs to a ZooKeeper session, a container or a TTL node.</summary>
+    /// <summary>The lease of a ZooKeeper session, container or TTL node. Expiry deletes znodes.</summary>
     Znodes = 2,
 }
 
-/// <summary>A key's time to live.</summary>
-/// <param name="Id">Its id.</param>
+/// <summary>A lease, which limits the lifetime of its attached keys.</summary>
+/// <param name="Id">The ID.</param>
 /// <param name="TtlSeconds">The granted TTL.</param>
 /// <param name="Deadline">Log time at which it expires.</param>
-/// <param name="Ending">What happens to its keys then.</param>
-/// <param name="Keys">The attached keys: all live, each attached to one lease only.</param>
+/// <param name="Ending">The effect of expiry.</param>
+/// <param name="Keys">The attached live keys. A key has at most one lease.</param>
 internal sealed record KeyLease(
     long Id,
     long TtlSeconds,
@@ -30,14 +30,12 @@ internal sealed record KeyLease(
     ImmutableSortedSet<byte[]> Keys
 );
 
-/// <summary>
-/// All key leases by id, in an immutable table that a view captures by reference, and their deadlines in order.
-/// </summary>
+/// <summary>Stores leases in an immutable table that views share, and indexes them by deadline.</summary>
 internal sealed class KeyLeases
 {
     public static readonly ImmutableSortedSet<byte[]> NoKeys = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
 
-    /// <summary>(deadline, id) of every lease in <see cref="Table"/>. Only the applier uses it.</summary>
+    /// <summary>The deadline index of <see cref="Table"/>. Only the apply thread uses it.</summary>
     private readonly SortedSet<(TimeSpan Deadline, long Id)> _deadlines = [];
 
     public ImmutableSortedDictionary<long, KeyLease> Table { get; private set; } =
@@ -46,23 +44,23 @@ internal sealed class KeyLeases
     /// <summary>Sum of the hashes of all leases.</summary>
     public UInt128 Sum { get; private set; }
 
-    /// <summary>Null when no lease will ever end by itself.</summary>
+    /// <summary>Gets the earliest deadline, or null if no lease can expire.</summary>
     public TimeSpan? NextDeadline =>
         _deadlines.Count == 0 || _deadlines.Min.Deadline == TimeSpan.MaxValue ? null : _deadlines.Min.Deadline;
 
     public bool Contains(long id) => Table.ContainsKey(id);
 
-    /// <summary>Whether it is a lease that clients know as one.</summary>
+    /// <summary>Returns whether the ID refers to a client lease, as opposed to an internal lease.</summary>
     public bool IsOfClient(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
 
     public void Grant(long id, long ttlSeconds, TimeSpan now) =>
         Restore(new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys));
 
     /// <summary>
-    /// Grants a lease that is no client's, or moves its deadline. Its TTL tells only with how much time it starts anew
-    /// in another cluster.
+    /// Creates an internal lease or changes its deadline. The stored TTL is used only to restart the lease after a
+    /// restore.
     /// </summary>
-    /// <param name="deadline">The greatest there is stands for never.</param>
+    /// <param name="deadline">The deadline. <c>TimeSpan.MaxValue</c> means no expiry.</param>
     public void Set(long id, TimeSpan deadline, TimeSpan now, LeaseEnding ending)
     {
         var ttl = deadline == TimeSpan.MaxValue ? 0 : (long)Math.Ceiling((deadline - now).TotalSeconds);
@@ -76,7 +74,7 @@ internal sealed class KeyLeases
         }
     }
 
-    /// <summary>Gives every lease its full time.</summary>
+    /// <summary>Restarts the TTL of every lease.</summary>
     public void Restart(TimeSpan now)
     {
         foreach (var lease in Table.Values)
@@ -86,7 +84,7 @@ internal sealed class KeyLeases
         }
     }
 
-    /// <summary>Adds a lease as it is.</summary>
+    /// <summary>Adds a lease without modifying it.</summary>
     public void Restore(KeyLease lease)
     {
         Table = Table.Add(lease.Id, lease);
@@ -129,8 +127,7 @@ internal sealed class KeyLeases
     }
 
     /// <summary>
-    /// The lease with the earliest deadline at or before <paramref name="now"/>, the lowest id first; null when none is
-    /// due.
+    /// Returns the lease that expired first as of <paramref name="now"/>, or null. Ties are broken by ID.
     /// </summary>
     public long? FirstDue(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
 
@@ -142,7 +139,7 @@ internal sealed class KeyLeases
 
     public void Detach(long id, byte[] key)
     {
-        // A lease that ends leaves the table before its keys change.
+        // An expired or revoked lease is removed from the table before its keys are detached.
         if (Table.TryGetValue(id, out var lease))
         {
             Table = Table.SetItem(id, lease with { Keys = lease.Keys.Remove(key) });

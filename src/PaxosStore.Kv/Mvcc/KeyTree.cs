@@ -3,8 +3,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
-/// A node of the persistent AVL tree of keys. The edit that made a node changes it in place, any other copies it first,
-/// so a published root never changes.
+/// A node of the persistent AVL tree of keys. Nodes are copy-on-write: only the batch (edit) that created a node
+/// modifies it in place, so a published tree never changes.
 /// </summary>
 internal sealed class KeyNode
 {
@@ -71,7 +71,7 @@ internal interface IKeyVisitor
 /// <summary>Operations on the tree of keys. Keys are ordered by unsigned bytes.</summary>
 internal static class KeyTree
 {
-    /// <summary>The newest version of <paramref name="key"/>, tombstone or not.</summary>
+    /// <summary>Returns the latest version of <paramref name="key"/>, which may be a tombstone.</summary>
     public static KeyVersion? Find(KeyNode? node, ReadOnlySpan<byte> key)
     {
         while (node is not null)
@@ -89,8 +89,8 @@ internal static class KeyTree
     }
 
     /// <summary>
-    /// Makes <paramref name="version"/> the newest of its key and links it to the one before, whose key bytes it
-    /// shares. Its mod revision must be the highest of the tree.
+    /// Adds <paramref name="version"/> at the head of its key's version chain, and reuses the existing key bytes. Its
+    /// mod revision must be the highest in the tree.
     /// </summary>
     public static KeyNode Put(KeyNode? root, KeyVersion version, long edit)
     {
@@ -131,7 +131,7 @@ internal static class KeyTree
             return Balance(own, edit);
         }
 
-        // Nothing moved: the sums follow from the change alone, so the siblings' memory is not touched.
+        // The tree shape is unchanged, so update the aggregates directly, without reading sibling nodes.
         own.Live += liveDelta;
         own.Newest = version.ModRevision;
         return own;
@@ -327,8 +327,8 @@ internal static class KeyTree
     }
 
     /// <summary>
-    /// Shows <paramref name="visitor"/> the versions live at <paramref name="revision"/> in key order. Returns false
-    /// when the visitor ended the walk.
+    /// Passes the versions that are live at <paramref name="revision"/> to <paramref name="visitor"/> in key order.
+    /// Returns false if the visitor stopped early.
     /// </summary>
     public static bool Walk<TVisitor>(KeyNode? root, in KeyRange range, long revision, ref TVisitor visitor)
         where TVisitor : struct, IKeyVisitor, allows ref struct

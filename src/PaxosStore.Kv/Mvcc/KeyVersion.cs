@@ -4,11 +4,11 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
-/// One version of one key. Immutable once its transaction is over, except that compaction cuts <see cref="Previous"/>.
+/// A version of a key. It is immutable after its transaction, except that compaction clears <see cref="Previous"/>.
 /// </summary>
 internal sealed class KeyVersion
 {
-    /// <summary>Bytes of bookkeeping counted for each version, beside the key with its space.</summary>
+    /// <summary>The accounting overhead per version, in addition to the internal key and the value.</summary>
     private const int Overhead = 63;
 
     private KeyVersion? _previous;
@@ -21,17 +21,17 @@ internal sealed class KeyVersion
         IsTombstone = isTombstone;
     }
 
-    /// <summary>The number of the space, then the key as clients know it.</summary>
+    /// <summary>The internal key: the key space byte followed by the client-visible key.</summary>
     public byte[] Key { get; set; }
 
     public KeySpace Space => (KeySpace)Key[0];
 
     public ReadOnlyMemory<byte> Name => Key.AsMemory(1);
 
-    /// <summary>The value. It may be a slice of the command that brought it; see <see cref="Own"/>.</summary>
+    /// <summary>The value, which may be a slice of the command's buffer; see <see cref="Own"/>.</summary>
     public ReadOnlyMemory<byte> Value { get; set; }
 
-    /// <summary>Revision that created the key, since it was last deleted; 0 for a tombstone.</summary>
+    /// <summary>The revision at which the key was most recently created, or 0 for a tombstone.</summary>
     public long CreateRevision { get; set; }
 
     public long ModRevision { get; }
@@ -39,7 +39,7 @@ internal sealed class KeyVersion
     /// <summary>Number of changes since creation, from 1; 0 for a tombstone.</summary>
     public long Version { get; set; }
 
-    /// <summary>The attached key lease, or 0.</summary>
+    /// <summary>The attached lease, or 0.</summary>
     public long Lease { get; set; }
 
     public bool IsTombstone { get; }
@@ -47,16 +47,15 @@ internal sealed class KeyVersion
     /// <summary>Wall clock of the batch that created the key.</summary>
     public long CreatedAtUnixMs { get; set; }
 
-    /// <summary>Wall clock of the batch that made this version.</summary>
+    /// <summary>Wall clock of the batch that created this version.</summary>
     public long ModifiedAtUnixMs { get; set; }
 
-    /// <summary>Null when all are zero.</summary>
+    /// <summary>The Consul attributes, or null if they are all zero.</summary>
     public KeyAttributes? Attributes { get; set; }
 
     /// <summary>
-    /// The next older version, even from before a delete; null at the first version and where compaction has cut the
-    /// chain. Read with acquire and written with release, so that a reader that meets a cut also sees the trim mark
-    /// raised before it.
+    /// The next older version (the chain continues across deletes), or null if there is none or it was trimmed. Access
+    /// is volatile, so a reader that sees a trimmed link also sees the raised trim mark.
     /// </summary>
     public KeyVersion? Previous
     {
@@ -67,16 +66,15 @@ internal sealed class KeyVersion
     /// <summary>The <see cref="StateHash"/> of the finished version; 0 for a tombstone.</summary>
     public UInt128 Hash { get; set; }
 
-    /// <summary>Its share of <see cref="KvView.DataBytes"/> while it is the newest of its key.</summary>
+    /// <summary>This version's contribution to <see cref="KvView.DataBytes"/> while it is the latest version.</summary>
     public long LiveBytes => IsTombstone ? 0 : HeldBytes;
 
-    /// <summary>Its share of <see cref="KvView.HistoryBytes"/>.</summary>
+    /// <summary>This version's contribution to <see cref="KvView.HistoryBytes"/>.</summary>
     public long HeldBytes => Key.Length + Value.Length + Overhead;
 
     /// <summary>
-    /// The value that a version keeps from a command. If the value is most of the command's array, the version keeps
-    /// the slice, since the log holds that array for a while anyway. Else it copies, so that a small value does not
-    /// hold the memory of a large transaction.
+    /// Returns memory that is safe to retain. A value that fills most of its buffer is not copied, because the log
+    /// keeps that buffer for a while anyway. A smaller value is copied, so that it does not keep a large buffer alive.
     /// </summary>
     public static ReadOnlyMemory<byte> Own(ReadOnlyMemory<byte> part) =>
         MemoryMarshal.TryGetArray(part, out var within) && within.Array!.Length - part.Length <= part.Length / 2
@@ -101,25 +99,23 @@ internal sealed class KeyVersion
         new(Name, dropValue ? default : Value, CreateRevision, ModRevision, Version, Lease);
 }
 
-/// <summary>What Consul's API keeps beside the value. The etcd API carries it over from the version before.</summary>
-/// <param name="Flags">An opaque number of the client.</param>
-/// <param name="LockIndex">How often a lock was taken on the key.</param>
+/// <summary>Consul's per-key metadata. Writes through the etcd API preserve it.</summary>
+/// <param name="Flags">The opaque client flags.</param>
+/// <param name="LockIndex">The number of times that the lock was acquired.</param>
 internal sealed record KeyAttributes(ulong Flags, long LockIndex)
 {
     public static KeyAttributes? Of(ulong flags, long lockIndex) =>
         flags == 0 && lockIndex == 0 ? null : new KeyAttributes(flags, lockIndex);
 }
 
-/// <summary>
-/// The revision below which history may be gone from memory. All views of one state machine share it.
-/// </summary>
+/// <summary>The revision before which history may have been freed. All views of a state machine share it.</summary>
 internal sealed class TrimMark
 {
     private long _through = -1;
 
     /// <summary>
-    /// The applier raises it before the first cut of a trim. A reader checks it after its last look at the history: a
-    /// read at a revision below it may have met a cut.
+    /// The apply thread raises this revision before it trims. Readers check it after they finish, because a read at an
+    /// earlier revision may be incomplete.
     /// </summary>
     public long Through
     {

@@ -4,15 +4,18 @@ namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>Reads one root of the key tree.</summary>
 /// <param name="Root">The tree.</param>
-/// <param name="Revision">Highest revision that a request may name.</param>
-/// <param name="CompactRevision">Lowest revision that a request may name.</param>
-/// <param name="Trim">Tells a reader of an old root that history has been cut under it.</param>
+/// <param name="Revision">The highest readable revision.</param>
+/// <param name="CompactRevision">The lowest readable revision.</param>
+/// <param name="Trim">Detects history that was trimmed during a read.</param>
 internal readonly record struct MvccReader(KeyNode? Root, long Revision, long CompactRevision, TrimMark Trim)
 {
-    /// <summary>Reads the newest version of each key in the tree.</summary>
+    /// <summary>The revision value that selects the latest version of each key.</summary>
     public const long Newest = long.MaxValue;
 
-    /// <summary>Why <paramref name="revision"/> can't be read; <see cref="KvErrorCode.None"/> if it can.</summary>
+    /// <summary>
+    /// Returns an error if <paramref name="revision"/> is compacted or in the future; otherwise,
+    /// <see cref="KvErrorCode.None"/>.
+    /// </summary>
     public KvErrorCode Check(long revision)
     {
         if (revision > Revision)
@@ -26,7 +29,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
     public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInner(), Newest);
 
-    /// <summary>The same at any revision, for a range of keys with their space.</summary>
+    /// <summary>Returns the versions in a range of internal keys that are live at a revision.</summary>
     public List<KeyVersion> LiveAt(in KeyRange inner, long revision)
     {
         var collector = new LiveCollector();
@@ -34,10 +37,10 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
         return collector.Versions;
     }
 
-    /// <summary>Live versions whose keys, with their space, begin with <paramref name="prefix"/>.</summary>
+    /// <summary>Returns the live versions whose internal keys start with <paramref name="prefix"/>.</summary>
     public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), Newest);
 
-    /// <summary>Counts the same versions in logarithmic time.</summary>
+    /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), Newest);
 
     private readonly struct LiveCollector() : IKeyVisitor

@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
-/// The keys as the applier changes them: tree, event history, revisions and leases. Single-threaded; views capture its
-/// root. Changes happen between <see cref="Begin"/> and <see cref="Commit"/>, all at one new revision.
+/// The mutable multi-version store: key tree, event history, revisions and leases. It is single-threaded; views capture
+/// its root. All changes between <see cref="Begin"/> and <see cref="Commit"/> share one new revision.
 /// </summary>
 internal sealed class MvccStore
 {
@@ -25,12 +25,14 @@ internal sealed class MvccStore
     /// <summary>Revision of the last change. Never decreases.</summary>
     public long Revision { get; private set; } = 1;
 
-    /// <summary>Lowest readable revision; −1 before the first compaction. Later batches trim what lies below.</summary>
+    /// <summary>
+    /// The lowest readable revision, or -1 before the first compaction. Later batches trim older history.
+    /// </summary>
     public long CompactRevision { get; private set; } = -1;
 
     public long DataBytes { get; private set; }
 
-    /// <summary>Rough size in bytes of all versions held in memory.</summary>
+    /// <summary>Approximate size in bytes of all versions held in memory.</summary>
     public long HistoryBytes { get; private set; }
 
     /// <summary>
@@ -45,13 +47,13 @@ internal sealed class MvccStore
     /// <summary>Sum of the hashes of all live versions.</summary>
     public UInt128 Sum { get; private set; }
 
-    /// <summary>Number of the batch being applied. It is the edit that owns the nodes made in it.</summary>
+    /// <summary>The number of the current batch, which identifies the tree nodes that it may modify in place.</summary>
     public long Edit { get; private set; }
 
     /// <summary>Wall clock of the batch being applied.</summary>
     public long WallClockUnixMs { get; private set; }
 
-    /// <summary>Reads the current state. A request gets it before anything of the request is written.</summary>
+    /// <summary>Gets a reader for the current state. A request must get it before its first write.</summary>
     public MvccReader Reader => new(Root, Revision, CompactRevision, Trim);
 
     /// <summary>
@@ -67,7 +69,7 @@ internal sealed class MvccStore
     /// <summary>Whether there is compacted history below <paramref name="pinned"/> to trim.</summary>
     public bool HasToTrim(long pinned) => History.HasToCut(Math.Min(CompactRevision, pinned));
 
-    /// <summary>The live version of a key with its space, or null.</summary>
+    /// <summary>Returns the live version for an internal key, or null.</summary>
     public KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
 
     public void Begin() => _writing = Revision + 1;
@@ -81,7 +83,7 @@ internal sealed class MvccStore
         }
     }
 
-    /// <summary>Writes a key with all it holds; the live version before, or null.</summary>
+    /// <summary>Writes a new version of a key. Returns the previous live version, or null.</summary>
     public KeyVersion? Put(
         byte[] key,
         ReadOnlyMemory<byte> value,
@@ -132,7 +134,8 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// Ends a lease and deletes its keys in key order at one revision; null when there is no such lease.
+    /// Revokes a lease and deletes its keys in key order at one revision. Returns the number of keys, or null if the
+    /// lease does not exist.
     /// </summary>
     public long? Revoke(long leaseId)
     {
@@ -152,7 +155,7 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// Makes everything below <paramref name="revision"/> unreadable at once. Later batches free the memory.
+    /// Makes the history before <paramref name="revision"/> unreadable. Later batches free the memory.
     /// </summary>
     public KvErrorCode Compact(long revision)
     {
@@ -173,7 +176,7 @@ internal sealed class MvccStore
         return KvErrorCode.None;
     }
 
-    /// <summary>Compacts the fewest revisions that bring <see cref="SupersededBytes"/> down to a size.</summary>
+    /// <summary>Compacts just enough revisions to reduce <see cref="SupersededBytes"/> to the given size.</summary>
     public void CompactToSize(long maxBytes)
     {
         var remaining = SupersededBytes;
@@ -213,16 +216,14 @@ internal sealed class MvccStore
         WallClockUnixMs = wallClockUnixMs;
         SupersededBytes = Superseded(through: Revision).Sum(change => change.Bytes);
 
-        // The history below never existed here, which is as good as trimmed.
+        // Older history was never loaded, so treat it as trimmed.
         if (compactRevision > 0)
         {
             Trim.Through = compactRevision;
         }
     }
 
-    /// <summary>
-    /// Attaches restored keys to the leases that they name. Returns the keys whose lease does not exist.
-    /// </summary>
+    /// <summary>Attaches restored keys to their leases. Returns the keys whose lease does not exist.</summary>
     public IReadOnlyList<KeyVersion> AttachKeys()
     {
         var byLease = new Dictionary<long, ImmutableSortedSet<byte[]>.Builder>();
@@ -264,7 +265,7 @@ internal sealed class MvccStore
         Sum += live.Hash;
     }
 
-    /// <summary>Moves the revision ahead and compacts everything there. The newest versions stay readable.</summary>
+    /// <summary>Bumps the revision and compacts all history. The latest versions stay readable.</summary>
     public void CompactAll(long revisionJump)
     {
         Revision += revisionJump;
@@ -273,8 +274,8 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// The bytes that compacting a version's revision frees: the version that it replaced, and itself if it is a
-    /// tombstone.
+    /// Returns the bytes freed by compacting at a version's revision: its predecessor, plus the version itself if it is
+    /// a tombstone.
     /// </summary>
     private static long SupersededBy(KeyVersion version) =>
         (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
@@ -294,7 +295,7 @@ internal sealed class MvccStore
         }
     }
 
-    /// <summary>Replaces the previous live version by a finished one in all sums.</summary>
+    /// <summary>Updates the size counters and the checksum for a new version.</summary>
     private void Count(KeyVersion version, KeyVersion? previous)
     {
         HistoryBytes += version.HeldBytes;
@@ -334,7 +335,7 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// Frees a bounded part of the compacted history. The bound is at least twice what the batch before added, so
+    /// Frees a limited amount of compacted history. The limit is at least twice the previous batch's event count, so
     /// trimming always catches up.
     /// </summary>
     private void TrimSlice(long through)
@@ -353,7 +354,7 @@ internal sealed class MvccStore
 
         for (var i = 0L; i < slice && History.NextToCut(through) is { } version; i++)
         {
-            // Whatever lies below the previous version was cut when that version's turn came.
+            // Versions older than the predecessor were unlinked in an earlier step.
             HistoryBytes -= version.Previous?.HeldBytes ?? 0;
             version.Previous = null;
             if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version))

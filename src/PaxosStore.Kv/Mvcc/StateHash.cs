@@ -3,10 +3,9 @@ using System.Buffers.Binary;
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
-/// 128-bit hashes of single parts of the state, made to be added up. The sum over a set does not depend on its order,
-/// and a change of one member costs one subtraction and one addition. Snapshots hold the sum, so the hashed fields and
-/// the hash can never change. It consists of two lanes of multiply-and-fold, and finds accidental differences, not
-/// deliberate ones.
+/// Computes additive 128-bit hashes of state records. Their sum is order-independent, and updating a record takes one
+/// subtraction and one addition. Snapshots store the sum, so the algorithm and the hashed fields must never change. The
+/// hash uses two multiply-and-fold lanes and is not cryptographic.
 /// </summary>
 internal struct StateHash
 {
@@ -24,7 +23,7 @@ internal struct StateHash
         _b = kind ^ K3;
     }
 
-    /// <summary>Covers everything that a live version holds.</summary>
+    /// <summary>Hashes all fields of a live version.</summary>
     public static UInt128 Of(KeyVersion version)
     {
         var hash = new StateHash(1);
@@ -42,7 +41,7 @@ internal struct StateHash
         return hash.End();
     }
 
-    /// <summary>Covers a key lease without its keys, which name the lease themselves.</summary>
+    /// <summary>Hashes a lease. Its keys are omitted, because their hashes include the lease ID.</summary>
     public static UInt128 Of(KeyLease lease)
     {
         var hash = new StateHash(2);
@@ -51,7 +50,7 @@ internal struct StateHash
         return hash.End();
     }
 
-    /// <summary>Covers a sum of the above and the counters beside it.</summary>
+    /// <summary>Combines a sum of record hashes with the state's counters.</summary>
     public static UInt128 Of(UInt128 sum, long revision, long compactRevision, long logTimeTicks, long dataBytes)
     {
         var hash = new StateHash(3);
@@ -73,7 +72,7 @@ internal struct StateHash
             return;
         }
 
-        // The lengths come first, so zeros at the end make a difference.
+        // Zero padding is unambiguous, because the lengths are hashed first.
         Span<byte> rest = stackalloc byte[16];
         rest.Clear();
         bytes.CopyTo(rest);

@@ -6,13 +6,13 @@ internal static class ByteCodec
     /// <summary>First byte of every message.</summary>
     public const byte FormatVersion = 1;
 
-    /// <summary>Deepest nesting of transactions.</summary>
+    /// <summary>The maximum nesting depth of transactions.</summary>
     public const int MaxNesting = 200;
 
     private const int MinCapacity = 64;
     private const int MaxCapacity = 8 << 20;
 
-    /// <summary>Encodes what <paramref name="write"/> writes.</summary>
+    /// <summary>Encodes a message whose body is produced by <paramref name="write"/>.</summary>
     public static byte[] Encode(Action<ByteWriter> write)
     {
         var writer = Start(0);
@@ -20,7 +20,7 @@ internal static class ByteCodec
         return writer.ToArray();
     }
 
-    /// <summary>Decodes what <see cref="Encode(Action{ByteWriter})"/> made.</summary>
+    /// <summary>Decodes the output of <see cref="Encode(Action{ByteWriter})"/>.</summary>
     /// <exception cref="FormatException">The bytes are anything else.</exception>
     public static T Decode<T>(ReadOnlyMemory<byte> bytes, ByteReader.Item<T> read)
     {

@@ -6,7 +6,7 @@ internal sealed class ByteOrder : IComparer<byte[]>
     [ThreadStatic]
     private static long _comparisons;
 
-    /// <summary>The comparisons on this thread so far. Tests measure work by it; no result may depend on it.</summary>
+    /// <summary>Gets the number of comparisons on this thread. Only tests may use it, to measure work.</summary>
     public static long Comparisons => _comparisons;
 
     public static ByteOrder Instance { get; } = new();

@@ -5,8 +5,8 @@ using System.Text;
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>
-/// Reads what <see cref="ByteWriter"/> wrote and refuses everything it would not have written. Byte strings are slices
-/// of the input.
+/// Decodes the output of <see cref="ByteWriter"/> and rejects non-canonical input. Byte strings are slices of the
+/// input.
 /// </summary>
 internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 {
@@ -50,7 +50,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
             _ => throw Malformed("flag is neither 0 nor 1"),
         };
 
-    /// <summary>Reads flags as bits, of which the lowest <paramref name="count"/> have a meaning.</summary>
+    /// <summary>Reads a flags byte in which only the lowest <paramref name="count"/> bits may be set.</summary>
     public byte Flags(int count)
     {
         var flags = Byte();
@@ -110,7 +110,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         return value;
     }
 
-    /// <summary>Reads the number of items that follow, each of at least one byte.</summary>
+    /// <summary>Reads an item count, and checks that at least one byte per item remains.</summary>
     public int Count()
     {
         var count = Unsigned();
@@ -147,7 +147,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public ImmutableArray<T> List<T>(Item<T> read)
     {
-        // A damaged count must not reserve much memory, so the list grows as items are read.
+        // Grow the list gradually, so that a corrupt count cannot cause a large allocation.
         var count = Count();
         var items = ImmutableArray.CreateBuilder<T>(Math.Min(count, 16));
         for (var i = 0; i < count; i++)
@@ -180,7 +180,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         return texts.ToImmutable();
     }
 
-    /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
+    /// <summary>Enters a nesting level. Call <see cref="Leave"/> to exit it.</summary>
     public void Enter()
     {
         if (++_nesting > ByteCodec.MaxNesting)

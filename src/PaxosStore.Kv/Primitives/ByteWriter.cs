@@ -5,7 +5,7 @@ using System.Text;
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>
-/// A growing buffer with the primitives of the format. <see cref="ByteReader"/> reads each under the same name.
+/// Encodes primitive values into a growable buffer. <see cref="ByteReader"/> has the matching read methods.
 /// </summary>
 internal sealed class ByteWriter(int capacity)
 {
@@ -22,7 +22,7 @@ internal sealed class ByteWriter(int capacity)
 
     public ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
 
-    /// <summary>Valid until more is written.</summary>
+    /// <summary>Gets the written bytes, which are valid until the next write.</summary>
     public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _length);
 
     public byte[] ToArray() => _length == _buffer.Length ? _buffer : Written.ToArray();
@@ -38,7 +38,7 @@ internal sealed class ByteWriter(int capacity)
 
     public ByteWriter Flag(bool value) => Byte(value ? (byte)1 : (byte)0);
 
-    /// <summary>Writes flags as the bits of one byte, the first one lowest.</summary>
+    /// <summary>Packs flags into one byte, starting at the least significant bit.</summary>
     public ByteWriter Flags(params ReadOnlySpan<bool> flags)
     {
         var bits = 0;
@@ -50,7 +50,7 @@ internal sealed class ByteWriter(int capacity)
         return Byte((byte)bits);
     }
 
-    /// <summary>Base-128, lowest group first, without superfluous zero groups.</summary>
+    /// <summary>Writes a minimal-length, little-endian base-128 varint.</summary>
     public ByteWriter Unsigned(ulong value)
     {
         Reserve(10);
@@ -64,7 +64,7 @@ internal sealed class ByteWriter(int capacity)
         return this;
     }
 
-    /// <summary>Zigzag encoding, so that small negative numbers stay small.</summary>
+    /// <summary>Writes a zigzag varint, so that small negative numbers stay short.</summary>
     public ByteWriter Signed(long value) => Unsigned((ulong)((value << 1) ^ (value >> 63)));
 
     public ByteWriter Fixed32(uint value)
@@ -102,7 +102,8 @@ internal sealed class ByteWriter(int capacity)
     public ByteWriter Text(string value) => Bytes(StrictUtf8.GetBytes(value));
 
     /// <summary>
-    /// Writes the start; then the space times 4, plus 0 for a single key, 1 for no end, or 2; then the end.
+    /// Writes the start key, a descriptor byte, and any end key. The descriptor is the key space times 4, plus 0
+    /// (single key), 1 (unbounded) or 2 (bounded).
     /// </summary>
     public ByteWriter Range(in KeyRange range)
     {
@@ -133,7 +134,7 @@ internal sealed class ByteWriter(int capacity)
 
     public ByteWriter Texts(ImmutableArray<string> texts) => List(texts, static (writer, text) => writer.Text(text));
 
-    /// <summary>Names and values, in the order of the names.</summary>
+    /// <summary>Writes name-value pairs, sorted by name.</summary>
     public ByteWriter Texts(ImmutableSortedDictionary<string, string> texts)
     {
         Unsigned((uint)texts.Count);
@@ -145,8 +146,8 @@ internal sealed class ByteWriter(int capacity)
         return this;
     }
 
-    /// <summary>Begins a transaction, which may be nested in another one. <see cref="Leave"/> ends it.</summary>
-    /// <exception cref="ArgumentException">There are too many round it.</exception>
+    /// <summary>Enters a nesting level. Call <see cref="Leave"/> to exit it.</summary>
+    /// <exception cref="ArgumentException">The nesting is too deep.</exception>
     public ByteWriter Enter() =>
         ++_nesting <= ByteCodec.MaxNesting ? this : throw new ArgumentException("Transactions nest too deep.");
 

@@ -1,8 +1,7 @@
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>
-/// Separates keys that have nothing to do with each other. All spaces share revisions, history, leases, watches,
-/// compaction, quota and snapshots.
+/// A namespace for keys. All key spaces share revisions, history, leases, watches, compaction, quota and snapshots.
 /// </summary>
 public enum KeySpace : byte
 {
@@ -16,26 +15,24 @@ public enum KeySpace : byte
     Catalog = 2,
 }
 
-/// <summary>
-/// A range of keys: exactly <see cref="Start"/> when <see cref="End"/> is null, every key ≥ <see cref="Start"/> when
-/// <see cref="End"/> is empty, else the half-open interval. Keys are ordered by unsigned bytes.
-/// </summary>
+/// <summary>A single key or a half-open range of keys. Keys are compared as unsigned bytes.</summary>
 /// <param name="Start">First key.</param>
 /// <param name="End">
-/// Null = the single key; empty = unbounded; else the exclusive end. An end ≤ start makes an empty range.
+/// The exclusive end, null for a single key, or empty for no upper bound. An end that is not greater than the start
+/// gives an empty range.
 /// </param>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>The space of the keys.</summary>
     public KeySpace Space { get; init; }
 
-    /// <summary>The single key <paramref name="key"/>.</summary>
+    /// <summary>Returns the range that contains only <paramref name="key"/>.</summary>
     public static KeyRange SingleKey(ReadOnlyMemory<byte> key) => new(key, null);
 
     /// <summary>Whether the range is the single key <see cref="Start"/>.</summary>
     public bool IsSingle => End is null;
 
-    /// <summary>Whether <paramref name="key"/> lies in the range.</summary>
+    /// <summary>Returns whether the range contains <paramref name="key"/>.</summary>
     public bool Contains(ReadOnlySpan<byte> key)
     {
         var fromStart = key.SequenceCompareTo(Start.Span);
@@ -47,10 +44,13 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
         return fromStart >= 0 && (end.IsEmpty || key.SequenceCompareTo(end.Span) < 0);
     }
 
-    /// <summary>Every key that begins with <paramref name="prefix"/>.</summary>
+    /// <summary>Returns the range of all keys that start with <paramref name="prefix"/>.</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix) => new(prefix, After(prefix.Span));
 
-    /// <summary>The first key behind all that begin with <paramref name="prefix"/>; empty when there is none.</summary>
+    /// <summary>
+    /// Returns the exclusive upper bound of the keys with <paramref name="prefix"/>, or an empty array if there is
+    /// none.
+    /// </summary>
     internal static byte[] After(ReadOnlySpan<byte> prefix)
     {
         var length = prefix.LastIndexOfAnyExcept((byte)0xFF) + 1;
@@ -65,13 +65,13 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     }
 
     /// <summary>
-    /// A key as the state holds it: behind the number of its space. So the same tree and the same history hold all
+    /// Returns the internal key: the key prefixed with its key space. This lets one tree and one history hold all key
     /// spaces.
     /// </summary>
     internal static byte[] Inner(KeySpace space, ReadOnlySpan<byte> key) => [(byte)space, .. key];
 
     /// <summary>
-    /// The same for the key of a record: a user's key stands there alone, any other key behind its space.
+    /// Converts a serialized key to an internal key. Only user keys are serialized without their key space.
     /// </summary>
     /// <exception cref="FormatException">The space is missing or unknown.</exception>
     internal static byte[] Inner(bool ofUser, ReadOnlySpan<byte> key)
@@ -86,7 +86,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
             : throw new FormatException("the space of a key is missing");
     }
 
-    /// <summary>The range of keys as the state holds them.</summary>
+    /// <summary>Converts this range to a range of internal keys.</summary>
     internal KeyRange ToInner()
     {
         var start = Inner(Space, Start.Span);

@@ -2,15 +2,13 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.Kv.Primitives;
 
-/// <summary>
-/// A key with its value and metadata, as APIs show it. Immutable; its byte memory is shared and never written.
-/// </summary>
+/// <summary>An immutable key with its value and metadata. Its memory is shared and must not be modified.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Value">The value; empty when the read left it out.</param>
-/// <param name="CreateRevision">Revision that created the key, since it was last deleted.</param>
+/// <param name="Value">The value, or empty for a keys-only read.</param>
+/// <param name="CreateRevision">The revision at which the key was most recently created.</param>
 /// <param name="ModRevision">Revision of the last change.</param>
 /// <param name="Version">Number of changes since creation, from 1.</param>
-/// <param name="Lease">The attached key lease, or 0.</param>
+/// <param name="Lease">The attached lease, or 0.</param>
 public sealed record KeyValue(
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> Value,
@@ -58,11 +56,11 @@ public sealed record KvEvent(bool IsDelete, KeyValue Kv, KeyValue? Previous)
     }
 }
 
-/// <summary>A key lease as readers see it.</summary>
-/// <param name="Id">Its id.</param>
+/// <summary>Information about a lease.</summary>
+/// <param name="Id">The ID.</param>
 /// <param name="GrantedTtlSeconds">The granted TTL.</param>
 /// <param name="RemainingSeconds">
-/// Whole seconds left by the view's log time; may be ≤ 0 just before the lease ends.
+/// The remaining TTL in log time. It can be zero or negative just before the lease expires.
 /// </param>
 /// <param name="Keys">Attached user keys in byte order.</param>
 public sealed record LeaseInfo(

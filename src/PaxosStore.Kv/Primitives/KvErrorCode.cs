@@ -1,13 +1,13 @@
 namespace PaxosStore.Kv.Primitives;
 
-/// <summary>Why a request failed; APIs map these to their protocol's codes and texts.</summary>
+/// <summary>The reason why a request failed. Each API maps these codes to its protocol's errors.</summary>
 public enum KvErrorCode
 {
     /// <summary>No error.</summary>
     None = 0,
 
-    // The request itself or the state refused it: it did not happen.
-    /// <summary>The key does not exist: a put was to keep its value or lease.</summary>
+    // Request and state errors. The request had no effect.
+    /// <summary>A put with IgnoreValue or IgnoreLease refers to a key that does not exist.</summary>
     KeyNotFound = 2,
 
     /// <summary>The revision has been compacted.</summary>
@@ -16,40 +16,40 @@ public enum KvErrorCode
     /// <summary>The revision is in the future.</summary>
     FutureRevision = 8,
 
-    /// <summary>The key lease does not exist.</summary>
+    /// <summary>The lease does not exist.</summary>
     LeaseNotFound = 9,
 
-    /// <summary>The key lease exists already.</summary>
+    /// <summary>The lease already exists.</summary>
     LeaseExists = 10,
 
     /// <summary>The encoded request is larger than allowed.</summary>
     RequestTooLarge = 12,
 
     /// <summary>
-    /// The client session is unknown or has expired. The node opens a new one; whether an earlier attempt happened is
-    /// unknown.
+    /// The client session is unknown or has expired. The node opens a new session. An earlier attempt may have been
+    /// applied.
     /// </summary>
     ClientSessionExpired = 13,
 
     /// <summary>
-    /// The store is full, or an operator has raised <see cref="AlarmKind.NoSpace"/>: it refuses commands that add data.
+    /// The store is full, or an operator has raised <see cref="AlarmKind.NoSpace"/>: it rejects commands that add data.
     /// </summary>
     NoSpace = 14,
 
     /// <summary>The operations of the request together exceed the work budget. Split the request.</summary>
     TooCostly = 15,
 
-    // The membership of the cluster refused it: it did not happen.
-    /// <summary>No member has that id.</summary>
+    // Membership errors. The request had no effect.
+    /// <summary>No member has that ID.</summary>
     MemberNotFound = 30,
 
     /// <summary>Another member has that peer URL.</summary>
     PeerUrlExists = 31,
 
-    /// <summary>The cluster has as many non-voting members as allowed.</summary>
+    /// <summary>The cluster has the maximum number of non-voting members.</summary>
     TooManyNonVoting = 32,
 
-    /// <summary>The member has a vote already.</summary>
+    /// <summary>The member is already a voting member.</summary>
     MemberVotesAlready = 33,
 
     /// <summary>The non-voting member has not caught up with the leader's log.</summary>
@@ -58,26 +58,26 @@ public enum KvErrorCode
     /// <summary>The change would leave too few started voters.</summary>
     UnhealthyCluster = 35,
 
-    /// <summary>This node does not lead.</summary>
+    /// <summary>This node is not the leader.</summary>
     NotLeader = 36,
 
-    /// <summary>The chosen successor is no voter of the cluster.</summary>
+    /// <summary>The target of the leadership transfer is not a voting member.</summary>
     BadLeaderTarget = 37,
 
-    /// <summary>Another change of the members has not come into force yet. Try again shortly.</summary>
+    /// <summary>Another membership change is in progress. Retry shortly.</summary>
     ReconfigurationInProgress = 38,
 
     /// <summary>The peer URL is not valid.</summary>
     InvalidPeerUrl = 39,
 
     /// <summary>
-    /// The member is known under another incarnation: the node that publishes has lost that journal and must join under
-    /// a new id.
+    /// The member was registered with a different incarnation. The node has lost its journal and must join with a new
+    /// ID.
     /// </summary>
     WrongIncarnation = 40,
 
-    // Users and roles refused it: it did not happen.
-    /// <summary>Callers are checked and this one showed no credentials; or the name of a user is empty.</summary>
+    // Authentication and authorization errors. The request had no effect.
+    /// <summary>Credentials are required but missing, or a user name is empty.</summary>
     UserEmpty = 60,
 
     /// <summary>The caller lacks the permission.</summary>
@@ -89,16 +89,16 @@ public enum KvErrorCode
     /// <summary>There is no such user, it has no password, or the password is wrong.</summary>
     AuthFailed = 63,
 
-    /// <summary>Callers are not checked.</summary>
+    /// <summary>Authentication is disabled.</summary>
     AuthNotEnabled = 64,
 
-    /// <summary>The checking of callers needs a user <c>root</c>.</summary>
+    /// <summary>Enabling authentication requires a <c>root</c> user.</summary>
     RootUserNotExist = 65,
 
-    /// <summary>The checking of callers needs a user <c>root</c> with the role <c>root</c>.</summary>
+    /// <summary>Enabling authentication requires that the <c>root</c> user has the <c>root</c> role.</summary>
     RootRoleNotExist = 66,
 
-    /// <summary>The user exists already.</summary>
+    /// <summary>The user already exists.</summary>
     UserExists = 67,
 
     /// <summary>There is no such user.</summary>
@@ -107,7 +107,7 @@ public enum KvErrorCode
     /// <summary>The name of a role is empty.</summary>
     RoleEmpty = 69,
 
-    /// <summary>The role exists already.</summary>
+    /// <summary>The role already exists.</summary>
     RoleExists = 70,
 
     /// <summary>There is no such role.</summary>
@@ -119,10 +119,10 @@ public enum KvErrorCode
     /// <summary>The role does not have the permission.</summary>
     PermissionNotGranted = 73,
 
-    /// <summary>While callers are checked, the user <c>root</c> and its role can't be removed.</summary>
+    /// <summary>The auth change is not allowed, such as removing <c>root</c> while authentication is enabled.</summary>
     InvalidAuthManagement = 74,
 
-    // Refused by the catalog: did not happen.
+    // Catalog errors. The request had no effect.
     /// <summary>There is no such node.</summary>
     NodeNotFound = 80,
 
@@ -138,14 +138,14 @@ public enum KvErrorCode
     /// <summary>There is no such session.</summary>
     SessionNotFound = 84,
 
-    // The store could not serve it.
-    /// <summary>Bounded queues are full. It did not happen; try later.</summary>
+    // Availability errors.
+    /// <summary>A request queue is full. The request had no effect and can be retried later.</summary>
     Overloaded = 50,
 
-    /// <summary>No leader is known. It did not happen.</summary>
+    /// <summary>No leader is known. The request had no effect.</summary>
     NoLeader = 51,
 
-    /// <summary>The store did not decide within the request time-out. A write may still happen.</summary>
+    /// <summary>The request timed out. A write may still be applied.</summary>
     Timeout = 52,
 
     /// <summary>The leader changed, and the outcome was not known in time.</summary>
@@ -155,14 +155,13 @@ public enum KvErrorCode
     Stopped = 54,
 
     /// <summary>
-    /// An alarm of <see cref="AlarmKind.Corrupt"/> is up: commands that change keys or leases are refused until it is
-    /// disarmed.
+    /// The <see cref="AlarmKind.Corrupt"/> alarm is active, so changes to keys and leases are rejected.
     /// </summary>
     Corrupt = 55,
 
-    /// <summary>The node has not caught up with its cluster since it started. It did not happen.</summary>
+    /// <summary>The node has not caught up with its cluster since it started. The request had no effect.</summary>
     NotReady = 56,
 
-    /// <summary>The command needs a higher feature level than the cluster has. It did not happen.</summary>
+    /// <summary>The command needs a higher feature level than the cluster has. The request had no effect.</summary>
     FeatureLevelTooLow = 57,
 }

@@ -1,12 +1,12 @@
 namespace PaxosStore.Kv.Primitives;
 
-/// <summary>Whether a failed write happened.</summary>
+/// <summary>Indicates whether a failed write was applied.</summary>
 public enum KvOutcome
 {
-    /// <summary>It did not happen and never will.</summary>
+    /// <summary>The write was not applied and never will be.</summary>
     DidNotHappen,
 
-    /// <summary>It may have happened or may happen yet.</summary>
+    /// <summary>The write may have been applied, or may be applied later.</summary>
     Unknown,
 }
 
@@ -25,10 +25,10 @@ public sealed class KvException : Exception
     /// <summary>The reason.</summary>
     public KvErrorCode Code { get; }
 
-    /// <summary>Whether a write happened.</summary>
+    /// <summary>Gets whether the write may have been applied.</summary>
     public KvOutcome Outcome { get; }
 
-    /// <summary>With <see cref="KvErrorCode.Compacted"/>: the lowest revision that can be read.</summary>
+    /// <summary>Gets the oldest readable revision if the code is <see cref="KvErrorCode.Compacted"/>.</summary>
     public long CompactRevision { get; }
 
     private static string Describe(KvErrorCode code) =>

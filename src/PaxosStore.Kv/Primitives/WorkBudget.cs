@@ -4,7 +4,9 @@ namespace PaxosStore.Kv.Primitives;
 /// Counts the work of one command. A unit is one live record visited, so all members count the same. A command checks
 /// the budget between its operations and before it writes, so a single operation always completes.
 /// </summary>
-/// <remarks>The numbers decide results. Changing one needs a new <see cref="FeatureLevel"/>.</remarks>
+/// <remarks>
+/// These constants affect command results, so changing them requires a new <see cref="FeatureLevel"/>.
+/// </remarks>
 internal sealed class WorkBudget
 {
     public const long MaxUnits = 1 << 20;

@@ -6,9 +6,9 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
-/// Writes a state as one stream of bytes: a header of 64 bytes, records, and an end record with the SHA-256 of all
-/// before it. The same state gives the same bytes on every node. Each record is its length (32 bits, little-endian), a
-/// tag and the fields of that tag; see <see cref="SnapshotTag"/>.
+/// Serializes a state deterministically as a 64-byte header, a sequence of records, and an end record with the SHA-256
+/// of all preceding bytes. Each record consists of a 32-bit little-endian length, a <see cref="SnapshotTag"/> and its
+/// fields.
 /// </summary>
 public static class KvSnapshot
 {
@@ -18,12 +18,12 @@ public static class KvSnapshot
     internal const int LengthBytes = 4;
 
     /// <summary>
-    /// Returns the snapshot of <paramref name="view"/> in chunks of <paramref name="chunkBytes"/> bytes, the last one
-    /// shorter. It makes them while they are read; each is valid until the next is asked for. Safe on any thread beside
-    /// the applier. Pin the view (<see cref="KvStateMachine.PinView"/>), or a compaction may overtake it.
+    /// Streams a snapshot of <paramref name="view"/> in chunks of up to <paramref name="chunkBytes"/> bytes. Each chunk
+    /// is valid only until the enumerator advances. It can run concurrently with writes. Use
+    /// <see cref="KvStateMachine.PinView"/> to protect the view from compaction.
     /// </summary>
     /// <exception cref="KvException">
-    /// While reading: <see cref="KvErrorCode.Compacted"/>, a compaction has overtaken a view that was not pinned.
+    /// Thrown during enumeration if the history of an unpinned view is compacted.
     /// </exception>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(KvView view, int chunkBytes = DefaultChunkBytes)
     {
@@ -42,8 +42,8 @@ public static class KvSnapshot
     }
 
     /// <summary>
-    /// The same. Once all chunks are read, <paramref name="hash"/> (a new one from <see cref="NewHash"/>) covers all
-    /// their bytes.
+    /// Streams a snapshot and appends all its bytes to <paramref name="hash"/>, which must be a new instance from
+    /// <see cref="NewHash"/>.
     /// </summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(KvView view, int chunkBytes, IncrementalHash hash)
     {
@@ -53,7 +53,7 @@ public static class KvSnapshot
         return Cut(view, chunkBytes, hash);
     }
 
-    /// <summary>The hash that a snapshot ends with: SHA-256.</summary>
+    /// <summary>Creates the SHA-256 hash that snapshots use.</summary>
     public static IncrementalHash NewHash() => IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
     private static IEnumerable<ReadOnlyMemory<byte>> Cut(KvView view, int chunkBytes, IncrementalHash hash)
@@ -103,8 +103,8 @@ public static class KvSnapshot
     }
 
     /// <summary>
-    /// All bytes in order. Each piece is valid until the next is asked for. Calls <paramref name="hashSoFar"/> once
-    /// everything before the end record is out.
+    /// Enumerates the bytes of the snapshot in segments, each valid only until the enumerator advances. Calls
+    /// <paramref name="hashSoFar"/> just before the end record.
     /// </summary>
     private static IEnumerable<ReadOnlyMemory<byte>> Pieces(KvView view, Func<byte[]> hashSoFar)
     {
@@ -128,8 +128,7 @@ public static class KvSnapshot
             }
         }
 
-        // The applier raises the trim mark before its first cut. If the mark is still not above the view, nothing was
-        // missing.
+        // The trim mark is raised before any history is removed, so this check proves that nothing was missed.
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         var digest = hashSoFar();
         Begin(writer, SnapshotTag.End);
@@ -137,7 +136,9 @@ public static class KvSnapshot
         yield return digest;
     }
 
-    /// <summary>Writes the head of each record to <paramref name="writer"/> and returns the rest of it.</summary>
+    /// <summary>
+    /// Writes the fields of each record to <paramref name="writer"/> and yields the record's trailing value, if any.
+    /// </summary>
     private static IEnumerable<ReadOnlyMemory<byte>> Records(KvView view, ByteWriter writer)
     {
         Begin(writer, SnapshotTag.Counters);

@@ -5,10 +5,10 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>The first 64 bytes of a snapshot. They identify its state.</summary>
 /// <param name="Slot">Last slot applied.</param>
 /// <param name="Revision">Revision of the last change.</param>
-/// <param name="CompactRevision">Lowest readable revision; −1 before the first compaction.</param>
+/// <param name="CompactRevision">Lowest readable revision; -1 before the first compaction.</param>
 /// <param name="LiveKeys">Number of live keys.</param>
-/// <param name="Versions">Number of versions that follow, deletes among them.</param>
-/// <param name="LogTime">Elapsed time as the leaders counted it.</param>
+/// <param name="Versions">The number of key versions in the snapshot, including tombstones.</param>
+/// <param name="LogTime">The elapsed time measured by successive leaders.</param>
 /// <param name="Term">Highest ballot round of the log so far.</param>
 public sealed record KvSnapshotHeader(
     long Slot,
@@ -27,8 +27,8 @@ public sealed record KvSnapshotHeader(
     public static ReadOnlySpan<byte> Magic => "PXSTORE\u0001"u8;
 
     /// <summary>Reads the header of a snapshot.</summary>
-    /// <param name="bytes">Its first <see cref="Length"/> bytes or more.</param>
-    /// <exception cref="FormatException">The bytes are too few or no header.</exception>
+    /// <param name="bytes">At least the first <see cref="Length"/> bytes of the snapshot.</param>
+    /// <exception cref="FormatException">The header is truncated or invalid.</exception>
     public static KvSnapshotHeader Parse(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < Length)

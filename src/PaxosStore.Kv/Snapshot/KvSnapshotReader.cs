@@ -5,9 +5,9 @@ using PaxosStore.Kv.Machine;
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
-/// Builds a state from the bytes of a snapshot, given in order in pieces of any size. Beside the state it holds one
-/// piece and one record. Any damage causes a <see cref="FormatException"/> that names it and its byte. The reader
-/// returns the state only if everything was right.
+/// Builds a state from a snapshot that is supplied in chunks of any size. It buffers only one chunk and one record.
+/// Corruption causes a <see cref="FormatException"/> with the byte offset. The state is available only after all checks
+/// have passed.
 /// </summary>
 public sealed class KvSnapshotReader : IDisposable
 {
@@ -26,10 +26,10 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>The header of the snapshot; null until it has been read.</summary>
     public KvSnapshotHeader? Header { get; private set; }
 
-    /// <summary>True once the end has been read and everything was right.</summary>
+    /// <summary>Gets whether the entire snapshot has been read and verified.</summary>
     public bool IsComplete { get; private set; }
 
-    /// <summary>Reads a snapshot with all checks of a load, but keeps none of its keys in memory.</summary>
+    /// <summary>Verifies that a snapshot can be loaded, without keeping its keys in memory.</summary>
     /// <param name="source">The pinned view that the snapshot was written from.</param>
     /// <param name="pieces">The bytes of the snapshot.</param>
     /// <exception cref="FormatException">The snapshot would not load, or its keys differ from the view's.</exception>
@@ -44,8 +44,8 @@ public sealed class KvSnapshotReader : IDisposable
         reader.TakeState();
     }
 
-    /// <summary>Takes the next bytes.</summary>
-    /// <exception cref="FormatException">The snapshot is damaged. The reader can't be used any more.</exception>
+    /// <summary>Processes the next chunk.</summary>
+    /// <exception cref="FormatException">The snapshot is damaged. The reader cannot be used any more.</exception>
     public void Add(ReadOnlySpan<byte> bytes)
     {
         if (_failed)
@@ -76,13 +76,13 @@ public sealed class KvSnapshotReader : IDisposable
     }
 
     /// <summary>Returns the state as it was when the snapshot was made. Can be called once.</summary>
-    /// <exception cref="FormatException">The end is missing.</exception>
+    /// <exception cref="FormatException">The snapshot is incomplete.</exception>
     public KvStateMachine Complete() => new(TakeState());
 
-    /// <summary>Returns the state as the first one of a new cluster. Can be called once.</summary>
-    /// <exception cref="FormatException">The end is missing.</exception>
+    /// <summary>Returns the state as the initial state of a new cluster. Call this method only once.</summary>
+    /// <exception cref="FormatException">The snapshot is incomplete.</exception>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// The revision would jump back or out of range, or the slot is negative.
+    /// The revision bump is negative or too large, or the slot is negative.
     /// </exception>
     public KvStateMachine Complete(RestoreOptions options)
     {
@@ -116,7 +116,7 @@ public sealed class KvSnapshotReader : IDisposable
         return state;
     }
 
-    /// <summary>Takes all whole records. Returns the bytes after the end of the snapshot.</summary>
+    /// <summary>Processes all complete records, and returns any bytes after the end of the snapshot.</summary>
     private ReadOnlySpan<byte> TakeIn(ReadOnlySpan<byte> bytes)
     {
         var needed = checked(_filled + bytes.Length);
@@ -160,7 +160,9 @@ public sealed class KvSnapshotReader : IDisposable
         return default;
     }
 
-    /// <summary>Length of the record at <paramref name="position"/>; null until all of it is there.</summary>
+    /// <summary>
+    /// Returns the length of the record at <paramref name="position"/>, or null if the record is incomplete.
+    /// </summary>
     private int? NextRecord(int position)
     {
         if (_filled - position < KvSnapshot.LengthBytes)

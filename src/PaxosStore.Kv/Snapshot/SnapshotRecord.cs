@@ -6,65 +6,66 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
-/// Kinds of records. <see cref="End"/> stands last, the others in the order of their numbers. Never change one.
+/// The snapshot record types. Records appear in tag order, except that <see cref="End"/> is last. Never change a value.
 /// </summary>
 internal enum SnapshotTag : byte
 {
-    /// <summary>Counters of the state and of the records that follow. Stands first and once.</summary>
+    /// <summary>State counters and record counts. This record appears once, at the start.</summary>
     Counters = 1,
 
-    /// <summary>A key lease without its keys.</summary>
+    /// <summary>A lease without its keys.</summary>
     Lease = 2,
 
-    /// <summary>A version that is live at the compact revision and was made below it. In key order.</summary>
+    /// <summary>
+    /// A version from before the compact revision that is still live at that revision. Sorted by key.
+    /// </summary>
     Base = 3,
 
-    /// <summary>A put at or above the compact revision. Puts and deletes stand in the order of history.</summary>
+    /// <summary>A put at or after the compact revision. Puts and deletes are interleaved in revision order.</summary>
     Put = 4,
 
     /// <summary>A delete at or above the compact revision.</summary>
     Delete = 5,
 
-    /// <summary>A client session. The results that it remembers follow it.</summary>
+    /// <summary>A client session, followed by its cached results.</summary>
     Session = 6,
 
-    /// <summary>A remembered result of the session before it.</summary>
+    /// <summary>A cached result of the preceding session.</summary>
     Result = 7,
 
-    /// <summary>What a member has published.</summary>
+    /// <summary>The attributes of a member.</summary>
     Member = 8,
 
-    /// <summary>An alarm that is up.</summary>
+    /// <summary>An active alarm.</summary>
     Alarm = 9,
 
-    /// <summary>SHA-256 of everything before this record. Stands last and once.</summary>
+    /// <summary>The final record, with the SHA-256 of all preceding bytes.</summary>
     End = 10,
 
     /// <summary>
-    /// Whether callers are checked, and how many users, roles and tokens follow. Absent when none of them was ever
-    /// used.
+    /// The auth settings and the counts of users, roles and tokens. Omitted if the auth state was never used.
     /// </summary>
     Auth = 11,
 
-    /// <summary>A user, in the order of names.</summary>
+    /// <summary>A user. Sorted by name.</summary>
     User = 12,
 
-    /// <summary>A role, in the order of names.</summary>
+    /// <summary>A role. Sorted by name.</summary>
     Role = 13,
 
-    /// <summary>A token, in the order of ids.</summary>
+    /// <summary>A token. Sorted by ID.</summary>
     Token = 14,
 
     /// <summary>The replicated settings. Absent until a member has published any.</summary>
     Cluster = 15,
 
     /// <summary>
-    /// Flag for Base, Put and Delete: the key lies in another space than the users', and its space stands before it.
+    /// A flag for Base, Put and Delete: the key is not a user key, and is prefixed with its key space.
     /// </summary>
     WithSpace = 128,
 }
 
-/// <summary>Counters at the start of a snapshot, by which its reader checks that nothing is missing.</summary>
+/// <summary>The counters that a reader uses to verify that a snapshot is complete.</summary>
 internal readonly record struct SnapshotCounters(
     long WallClockUnixMs,
     long DataBytes,
@@ -75,7 +76,7 @@ internal readonly record struct SnapshotCounters(
     ulong Alarms
 );
 
-/// <summary>The bytes of single records, without frame and tag.</summary>
+/// <summary>Serializes the body of snapshot records, without the length and tag.</summary>
 internal static class SnapshotRecord
 {
     public static void WriteCounters(ByteWriter writer, KvView view)
@@ -126,10 +127,12 @@ internal static class SnapshotRecord
         : reader.Skip((byte)LeaseEnding.Znodes) ? LeaseEnding.Znodes
         : LeaseEnding.Delete;
 
-    /// <summary>The flag in the tag of a version that tells its space.</summary>
+    /// <summary>Returns the key space flag for a version's tag.</summary>
     public static SnapshotTag SpaceOf(KeyVersion version) => version.Space == KeySpace.User ? 0 : SnapshotTag.WithSpace;
 
-    /// <summary>Writes all but the value and returns the value, which follows: it may be larger than a chunk.</summary>
+    /// <summary>
+    /// Writes a version's key and metadata. The value is returned separately, because it may be larger than a chunk.
+    /// </summary>
     public static ReadOnlyMemory<byte> WriteVersion(ByteWriter writer, KeyVersion version)
     {
         writer.Bytes(version.Space == KeySpace.User ? version.Name.Span : version.Key);
@@ -253,7 +256,7 @@ internal static class SnapshotVersions
                 ?? throw new KvException(KvErrorCode.Compacted, compactRevision: view.Trim.Through);
         }
 
-        // Seek skips trimmed events, so only the mark shows that some are missing.
+        // Seek skips trimmed events silently, so check the trim mark.
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
     }
 }

@@ -5,11 +5,9 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
 
-/// <summary>
-/// Restores a state from the records of a snapshot, and refuses records that no state can have written.
-/// </summary>
+/// <summary>Builds a state from snapshot records, and rejects inconsistent records.</summary>
 /// <param name="header">The header of the snapshot.</param>
-/// <param name="verifier">Takes the versions, so that the state gets no keys; null to build the whole state.</param>
+/// <param name="verifier">If not null, receives the key versions, which are then not added to the state.</param>
 internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier)
 {
     private readonly KvState _state = new(LeaseEndings.End)
@@ -29,7 +27,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private long? _lease;
     private AuthBuilder? _auth;
 
-    /// <summary>Takes the next record.</summary>
+    /// <summary>Processes the next record.</summary>
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
     public void Take(ReadOnlyMemory<byte> record)
     {
@@ -92,7 +90,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         reader.End();
     }
 
-    /// <summary>Returns the state once all records have been taken.</summary>
+    /// <summary>Validates and returns the state after the last record.</summary>
     /// <exception cref="FormatException">
     /// A record is missing, or the state differs from the snapshot's counters.
     /// </exception>
@@ -215,7 +213,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Demand(number - _session.AcknowledgedBelow < ClientSession.MaxResults, "a client session remembers too much");
         _number = number;
 
-        // Byte strings of the result are slices of its bytes, so the result gets memory of its own.
+        // Copy the bytes, because the decoded result keeps slices of them.
         var own = new ByteReader(reader.Rest().ToArray());
         _session.Remember(number, CommandTable.ReadResult(ref own));
         own.End();

@@ -7,8 +7,8 @@ namespace PaxosStore.Kv.Snapshot;
 internal readonly record struct LiveTotals(long Keys, long Bytes, UInt128 Sum);
 
 /// <summary>
-/// Takes the place of the key tree while a snapshot is verified. It compares each decoded version with the one that was
-/// written, and keeps only totals.
+/// Replaces the key tree during snapshot verification. It compares each decoded version with the original, and keeps
+/// only totals.
 /// </summary>
 internal sealed class VersionVerifier(KvView source)
 {

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>A command about users, roles and tokens.</summary>
+/// <summary>A command that changes users, roles or tokens.</summary>
 public abstract record AuthCommand : KvCommand
 {
     internal sealed override bool RunsWhenCorrupt => true;
@@ -17,6 +17,6 @@ public abstract record AuthCommand : KvCommand
         return KvResult.Of(refusal);
     }
 
-    /// <summary>Replaces <paramref name="auth"/> by its successor, or returns why it refuses.</summary>
+    /// <summary>Replaces <paramref name="auth"/> with the updated state, or returns an error.</summary>
     internal abstract KvErrorCode Change(ref AuthState auth, TimeSpan now);
 }

@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Users;
 
 /// <summary>
-/// Switches the checking of callers on or off. On needs a user <c>root</c> with the role <c>root</c>; off ends all
-/// tokens.
+/// Enables or disables authentication. Enabling requires a <c>root</c> user with the <c>root</c> role. Disabling
+/// revokes all tokens.
 /// </summary>
 public sealed record AuthSwitchCommand(bool Enable) : AuthCommand
 {

@@ -7,11 +7,10 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Creates a token for a user whose password an API has checked.</summary>
 /// <param name="User">The user.</param>
 /// <param name="SeenRevision">
-/// Revision of users and roles at which the API checked the password. The command is refused if they have changed
-/// since.
+/// The auth revision at which the password was verified. The command is rejected if the revision has changed.
 /// </param>
-/// <param name="TokenId">Digest of the token. Only its owner knows the token itself.</param>
-/// <param name="TtlSeconds">How long the token lasts unused, in seconds of log time.</param>
+/// <param name="TokenId">The hash of the token. The token itself is not stored.</param>
+/// <param name="TtlSeconds">The idle timeout, in seconds of log time.</param>
 public sealed record AuthenticateCommand(string User, long SeenRevision, string TokenId, long TtlSeconds) : AuthCommand
 {
     internal const byte Tag = 19;
@@ -22,7 +21,7 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
     internal override void Write(ByteWriter writer) =>
         writer.Byte(Tag).Text(User).Signed(SeenRevision).Text(TokenId).Signed(TtlSeconds);
 
-    /// <summary>Anybody may sign in: the API has checked the password.</summary>
+    /// <summary>Requires no permission, because the API has verified the password.</summary>
     internal override KvErrorCode Check(in Authorisation caller) => KvErrorCode.None;
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
@@ -32,7 +31,7 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
             return KvErrorCode.AuthNotEnabled;
         }
 
-        // The users that the API looked at may have changed, so it must look again.
+        // The user may have changed, so the API must verify the password again.
         if (SeenRevision != auth.Revision)
         {
             return KvErrorCode.AuthOldRevision;

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>Deletes a role and takes it from all users.</summary>
+/// <summary>Deletes a role and revokes it from all users.</summary>
 public sealed record RoleDeleteCommand(string Name) : AuthCommand
 {
     internal const byte Tag = 16;

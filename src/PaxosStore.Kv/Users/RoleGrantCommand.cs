@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>Gives a permission to a role. It replaces the role's permission for the same range.</summary>
+/// <summary>Grants a permission to a role, replacing any permission for the same range.</summary>
 public sealed record RoleGrantCommand(string Role, Permission Permission) : AuthCommand
 {
     internal const byte Tag = 17;
@@ -14,7 +14,7 @@ public sealed record RoleGrantCommand(string Role, Permission Permission) : Auth
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        // In a backup, an end of one zero byte means no end, and every permission allows something.
+        // Backups cannot represent an end of one zero byte (it means unbounded) or a permission without access.
         if (Permission.Range.End is { Span: [0] })
         {
             return KvErrorCode.InvalidAuthManagement;

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>Takes the permission for exactly this range from a role.</summary>
+/// <summary>Revokes a role's permission for exactly this range.</summary>
 public sealed record RoleRevokeCommand(string Role, KeyRange Range) : AuthCommand
 {
     internal const byte Tag = 18;

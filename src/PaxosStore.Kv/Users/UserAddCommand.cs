@@ -5,9 +5,7 @@ namespace PaxosStore.Kv.Users;
 
 /// <summary>Adds a user.</summary>
 /// <param name="Name">The name; not empty.</param>
-/// <param name="PasswordHash">
-/// Hash of the password, made by the API; null for a user without a password, which signs in by certificate.
-/// </param>
+/// <param name="PasswordHash">The password hash, or null for a user who authenticates only with a certificate.</param>
 public sealed record UserAddCommand(string Name, string? PasswordHash) : AuthCommand
 {
     internal const byte Tag = 11;

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>Changes a user's password and ends its tokens.</summary>
+/// <summary>Changes a user's password and revokes the user's tokens.</summary>
 public sealed record UserPasswordCommand(string Name, string PasswordHash) : AuthCommand
 {
     internal const byte Tag = 13;

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Users;
 
-/// <summary>Gives a role to a user or takes it away.</summary>
+/// <summary>Grants a role to a user, or revokes it.</summary>
 public sealed record UserRoleCommand(string User, string Role, bool Grant) : AuthCommand
 {
     internal const byte Tag = 14;

@@ -3,11 +3,11 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Watch;
 
-/// <summary>What a watcher delivers.</summary>
+/// <summary>Specifies which events a watcher delivers.</summary>
 /// <param name="Range">Keys watched.</param>
-/// <param name="StartRevision">First revision to deliver; 0 = the one after the node's current revision.</param>
-/// <param name="IncludePuts">False drops put events.</param>
-/// <param name="IncludeDeletes">False drops delete events.</param>
+/// <param name="StartRevision">The first revision to deliver, or 0 for the next revision.</param>
+/// <param name="IncludePuts">Whether to deliver put events.</param>
+/// <param name="IncludeDeletes">Whether to deliver delete events.</param>
 public sealed record WatchSpec(KeyRange Range, long StartRevision, bool IncludePuts = true, bool IncludeDeletes = true)
 {
     /// <summary>Whether the watcher sets <see cref="WatchBatch.TellProgress"/>.</summary>
@@ -15,8 +15,8 @@ public sealed record WatchSpec(KeyRange Range, long StartRevision, bool IncludeP
 }
 
 /// <summary>
-/// A cursor into the event history. It holds no queue: a slow consumer costs nothing but its cursor. For one consumer
-/// at a time; <see cref="IDisposable.Dispose"/> may come from any thread.
+/// A cursor into the event history. It buffers no events, so a slow consumer uses no extra memory. It supports one
+/// reader at a time, but any thread may call <see cref="IDisposable.Dispose"/>.
 /// </summary>
 public interface IKvWatcher : IDisposable
 {
@@ -24,54 +24,47 @@ public interface IKvWatcher : IDisposable
     long CreatedRevision { get; }
 
     /// <summary>
-    /// <see cref="TryRead"/> has returned every event for this watcher at or below this revision. Starts at
-    /// <c>StartRevision − 1</c>.
+    /// Gets the revision up to which <see cref="TryRead"/> has returned all events. Initially <c>StartRevision - 1</c>.
     /// </summary>
     long DeliveredThrough { get; }
 
     /// <summary>
-    /// Returns the next events in order: whole revisions, at most about <paramref name="maxBytes"/> bytes unless a
-    /// single revision is larger. Returns none when the watcher has caught up. Never blocks.
+    /// Returns the next events without blocking, or an empty batch if there are none. A revision is never split, so
+    /// <paramref name="maxBytes"/> is a soft limit.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.Compacted"/>: the cursor's revision is gone; <see cref="KvException.CompactRevision"/> is
-    /// the lowest that is left.
+    /// The cursor's revision was compacted. <see cref="KvException.CompactRevision"/> is the oldest available revision.
     /// </exception>
     WatchBatch TryRead(int maxBytes);
 
     /// <summary>
-    /// As <see cref="TryRead"/>, but waits for events or progress. Replaces the callback of <see cref="OnReady"/>.
+    /// Like <see cref="TryRead"/>, but waits for events or progress. Replaces the <see cref="OnReady"/> callback.
     /// </summary>
-    /// <exception cref="KvException">As from <see cref="TryRead"/>.</exception>
-    /// <exception cref="OperationCanceledException">
-    /// <paramref name="cancellationToken"/> fired. Nothing is lost: the next read continues from here.
-    /// </exception>
+    /// <exception cref="KvException">See <see cref="TryRead"/>.</exception>
+    /// <exception cref="OperationCanceledException">The call was cancelled. No events are lost.</exception>
     ValueTask<WatchBatch> ReadAsync(int maxBytes, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Sets the callback for when <see cref="TryRead"/> may have something new or will fail. It comes from any thread,
-    /// possibly without need, and must be cheap and neither block nor throw. Set it before the first
-    /// <see cref="TryRead"/>.
+    /// Sets a callback that runs when new events or an error may be available. It can run on any thread, sometimes
+    /// spuriously. It must be fast and must not block or throw. Set it before the first <see cref="TryRead"/>.
     /// </summary>
     void OnReady(Action callback);
 }
 
 /// <summary>Events returned by one read of a watcher.</summary>
-/// <param name="Revision">
-/// The store's revision that the read saw. The cursor stands there when <paramref name="CaughtUp"/>.
-/// </param>
-/// <param name="Events">Whole revisions in order.</param>
-/// <param name="CaughtUp">Whether nothing is left up to <paramref name="Revision"/>.</param>
+/// <param name="Revision">The store revision at the time of the read.</param>
+/// <param name="Events">The events of complete revisions, in order.</param>
+/// <param name="CaughtUp">Whether all events up to <paramref name="Revision"/> have been delivered.</param>
 public readonly record struct WatchBatch(long Revision, IReadOnlyList<KvEvent> Events, bool CaughtUp)
 {
     /// <summary>
-    /// Users and roles at <see cref="Revision"/>, to check who may see the events; null when there are no events.
+    /// Gets the auth state at <see cref="Revision"/> for authorizing the events, or null if there are no events.
     /// </summary>
     public AuthState? Auth { get; init; }
 
     /// <summary>
-    /// Whether the client must hear <see cref="Revision"/> after the events. A compaction may soon take the last
-    /// revision that it has heard of, and it could not resume from there.
+    /// Gets whether to send <see cref="Revision"/> to the client as a progress notification after the events. Otherwise
+    /// the client's last known revision could be compacted, and the client could not resume.
     /// </summary>
     public bool TellProgress { get; init; }
 }

@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
-/// Range watchers by interval: a treap ordered by (start, end). Each node knows the highest end below it, so that a
-/// search for the intervals around a key skips the others. Priorities come from a mixed counter.
+/// An interval tree of range watchers, implemented as a treap ordered by (start, end). Each node stores the maximum end
+/// in its subtree, so that searches can skip subtrees. Priorities are hashes of a counter.
 /// </summary>
 internal sealed class IntervalIndex
 {
@@ -76,7 +76,7 @@ internal sealed class IntervalIndex
 
     private static bool EndsAfter(byte[] end, byte[] key) => end.Length == 0 || key.AsSpan().SequenceCompareTo(end) < 0;
 
-    /// <summary>An empty end means no end.</summary>
+    /// <summary>Returns a watcher's interval. An empty end means unbounded.</summary>
     private static (byte[] Start, byte[] End) Interval(KvWatcher watcher) =>
         (watcher.Range.Start.ToArray(), watcher.Range.End!.Value.ToArray());
 

@@ -3,8 +3,7 @@ using PaxosStore.Kv.Machine;
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
-/// Keeps the history of a view until it is disposed. Dispose it soon: until then compaction frees no memory above the
-/// view.
+/// Keeps a view's history in memory. Dispose it promptly, because it prevents later compactions from freeing memory.
 /// </summary>
 public sealed class KvPin : IDisposable
 {
@@ -30,8 +29,8 @@ internal sealed class ViewPins
     private readonly List<KvPin> _pins = [];
 
     /// <summary>
-    /// Reads the view and adds the pin in one step for <see cref="Floor"/>. So a trim either sees the pin, or goes by a
-    /// view that was published before the pin read its own.
+    /// Reads the view and adds the pin atomically with respect to <see cref="Floor"/>. A concurrent trim therefore
+    /// either sees the pin or uses a view that is no newer than the pinned view.
     /// </summary>
     public KvPin Pin(WatchHub hub)
     {
@@ -63,7 +62,7 @@ internal sealed class ViewPins
         }
     }
 
-    /// <summary>The history at and above this revision must stay.</summary>
+    /// <summary>Returns the oldest revision that a pin requires.</summary>
     public long Floor()
     {
         lock (_gate)

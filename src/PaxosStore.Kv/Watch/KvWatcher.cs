@@ -6,8 +6,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
-/// A cursor into the event history. A watcher that has caught up does nothing until an event that concerns it wakes it.
-/// Then it scans from the revision of that event, since nothing before it concerns the watcher.
+/// A cursor into the event history. A watcher that has caught up is idle until a matching event wakes it. It then scans
+/// from that event's revision, because no earlier event matches.
 /// </summary>
 internal sealed class KvWatcher : IKvWatcher
 {
@@ -19,25 +19,28 @@ internal sealed class KvWatcher : IKvWatcher
     private readonly long _caughtUpFrom;
 
     /// <summary>
-    /// Lowest revision that has woken the watcher since its last read, or 0. The applier sets it, the reader takes it.
+    /// The lowest revision that woke the watcher since its last read, or 0. The apply thread sets it, and the reader
+    /// clears it.
     /// </summary>
     private long _pending;
 
     private long _delivered;
 
     /// <summary>
-    /// The revision after which the client could resume: of its last event or its last progress. Only the reader uses
-    /// it.
+    /// The revision of the last event or progress notification, after which the client would resume. Only the reader
+    /// uses it.
     /// </summary>
     private long _heard;
 
-    /// <summary>True while the reader must scan the history above <see cref="_delivered"/>, woken or not.</summary>
+    /// <summary>
+    /// Whether the reader must scan the history after <see cref="_delivered"/> even without a wake-up.
+    /// </summary>
     private bool _behind;
 
     private int _closed;
     private Action? _ready;
 
-    /// <summary>Holds at most one wake-up. Made for the first reader that waits.</summary>
+    /// <summary>Holds at most one wake-up signal. Created on the first asynchronous read.</summary>
     private Channel<bool>? _wake;
 
     public KvWatcher(WatchHub hub, WatchSpec spec, long revision)
@@ -49,8 +52,8 @@ internal sealed class KvWatcher : IKvWatcher
         _delivered = _heard = _start - 1;
         _behind = _start <= revision;
 
-        // A watcher that starts at the next revision follows the store at once. One that starts later waits until the
-        // store gets there.
+        // A watcher that starts at the next revision is already caught up. With a later start, it is not caught up
+        // until the store reaches that revision.
         _caughtUpFrom = _start <= revision + 1 ? _start - 1 : _start;
     }
 
@@ -62,7 +65,7 @@ internal sealed class KvWatcher : IKvWatcher
 
     internal bool WantsProgress => _spec.Progress;
 
-    /// <summary>Position in its <see cref="WatcherSet"/>; guarded by the hub's gate.</summary>
+    /// <summary>The index in the <see cref="WatcherSet"/>. Guarded by the hub's lock.</summary>
     internal int PlaceInSet { get; set; }
 
     public void OnReady(Action callback)
@@ -85,7 +88,9 @@ internal sealed class KvWatcher : IKvWatcher
         _hub.Close(this);
     }
 
-    /// <summary>The applier calls it for an event on a watched key. Returns true when the watcher was asleep.</summary>
+    /// <summary>
+    /// Called on the apply thread for an event on a watched key. Returns true if it woke an idle watcher.
+    /// </summary>
     internal bool Wake(KeyVersion version)
     {
         if (version.ModRevision < _start || !Passes(version))
@@ -97,8 +102,8 @@ internal sealed class KvWatcher : IKvWatcher
     }
 
     /// <summary>
-    /// The applier calls it when an installed state brings unknown history from a revision on: the watcher must scan
-    /// it, as far as it lies above its start.
+    /// Called on the apply thread after a snapshot is installed. Makes the watcher scan the new history, from no
+    /// earlier than its start revision.
     /// </summary>
     internal void WakeFrom(long since, long revision)
     {
@@ -121,8 +126,8 @@ internal sealed class KvWatcher : IKvWatcher
 
         if (!_behind && woken == 0)
         {
-            // Everything up to the published revision that concerns this watcher is delivered. If it was woken late by
-            // an event that it had delivered already, more events may follow that one, so it scans.
+            // All matching events up to the published revision have been delivered. Any wake-up requires a scan
+            // instead, even a late one for a delivered event, because more events may follow it.
             var seen = _delivered < _start ? published : Math.Max(published, _delivered);
             if (seen > _delivered)
             {
@@ -172,7 +177,7 @@ internal sealed class KvWatcher : IKvWatcher
                 return batch;
             }
 
-            // A long stretch of history that does not concern the watcher may take several reads.
+            // Skipping many non-matching events may take several reads.
             if (batch.CaughtUp || DeliveredThrough == before)
             {
                 await _wake.Reader.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -198,8 +203,8 @@ internal sealed class KvWatcher : IKvWatcher
     }
 
     /// <summary>
-    /// Collects events from a revision on, and stops between two revisions once there are enough. Returns the last
-    /// revision scanned.
+    /// Collects events, and stops at a revision boundary when the size limit is reached. Returns the last revision
+    /// scanned.
     /// </summary>
     private long Scan(KvView view, long from, int maxBytes, List<KvEvent> events)
     {
@@ -208,7 +213,7 @@ internal sealed class KvWatcher : IKvWatcher
         var revision = from - 1;
         for (var position = history.Seek(from); position < history.End; position++)
         {
-            // A hole means that a newer compaction has overtaken the scan. The caller finds out from the trim mark.
+            // A null entry was trimmed concurrently. The caller detects this with the trim mark.
             if (history[position] is not { } version)
             {
                 continue;

@@ -4,15 +4,14 @@ using PaxosStore.Kv.Mvcc;
 namespace PaxosStore.Kv.Watch;
 
 /// <summary>
-/// Finds the watchers of each event. The cost of publishing a batch depends on its events and the watchers that they
-/// concern, not on the number of all watchers. The hub only wakes watchers, which then read the event history on their
-/// own threads.
+/// Wakes the watchers that match each event. The watchers then read the history on their own threads. The cost of
+/// publishing depends on the number of events and matching watchers, not on the total number of watchers.
 /// </summary>
 public sealed class WatchHub
 {
     /// <summary>
-    /// Interval at which clients hear progress while history is compacted. Any sensible rule keeps history for longer
-    /// than this.
+    /// The interval between progress notifications once compaction is in use. It is shorter than any practical
+    /// retention.
     /// </summary>
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(30);
 
@@ -36,10 +35,10 @@ public sealed class WatchHub
 
     internal KvView View => Volatile.Read(ref _view);
 
-    /// <summary>All events up to this revision have woken their watchers.</summary>
+    /// <summary>Gets the revision up to which all watchers have been woken for their events.</summary>
     internal long Published => Volatile.Read(ref _published);
 
-    /// <summary>The revision that every client which asks for progress must have heard of.</summary>
+    /// <summary>Gets the minimum revision to report to watchers that request progress notifications.</summary>
     internal long ProgressDue => Volatile.Read(ref _progressDue);
 
     /// <summary>True when there are no watchers.</summary>
@@ -59,7 +58,7 @@ public sealed class WatchHub
     {
         lock (_gate)
         {
-            // The hub swaps the view and publishes its events under the gate, so here both stand at the same revision.
+            // The view and the published revision change under this lock, so they are equal here.
             var watcher = new KvWatcher(this, spec, _view.Revision);
             if (spec.Progress)
             {
@@ -176,8 +175,8 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Makes <paramref name="view"/> current, whose history does not continue the last one. The events between the two
-    /// are unknown, so every watcher must scan.
+    /// Publishes <paramref name="view"/> after a snapshot is installed. The events since the previous view were not
+    /// dispatched, so every watcher must scan.
     /// </summary>
     internal void Install(KvView view)
     {
@@ -216,9 +215,9 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// A client can resume only from a revision that it has heard of. So while history is compacted, clients that ask
-    /// for progress regularly hear the current revision: most compactions, by Kubernetes or by time, go up to a
-    /// revision that was current minutes ago. They hear it at once when a compaction comes close to what they know.
+    /// Schedules progress notifications, so that idle clients can resume after a compaction. Periodic notifications
+    /// usually suffice, because Kubernetes and time-based retention compact revisions that are minutes old. A
+    /// notification is sent immediately if the compact revision approaches the last reported revision.
     /// </summary>
     private void RaiseProgress(KvView view)
     {

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
 
-/// <summary>Why a request of ZooKeeper's protocol failed. The numbers are the protocol's.</summary>
+/// <summary>ZooKeeper's error codes.</summary>
 public enum ZnodeError
 {
     /// <summary>No error.</summary>
@@ -13,10 +13,10 @@ public enum ZnodeError
     /// <summary>An earlier operation of the same multi failed.</summary>
     RuntimeInconsistency = -2,
 
-    /// <summary>The server could not take the request. Clients try again.</summary>
+    /// <summary>The server could not accept the request. Clients retry it.</summary>
     ConnectionLoss = -4,
 
-    /// <summary>The request can't be parsed.</summary>
+    /// <summary>The request cannot be parsed.</summary>
     Marshalling = -5,
 
     /// <summary>The server does not serve this kind of request.</summary>
@@ -31,13 +31,13 @@ public enum ZnodeError
     /// <summary>The caller lacks the permission.</summary>
     NoAuth = -102,
 
-    /// <summary>The znode has another version.</summary>
+    /// <summary>The znode's version does not match.</summary>
     BadVersion = -103,
 
     /// <summary>The parent is ephemeral.</summary>
     NoChildrenForEphemerals = -108,
 
-    /// <summary>The znode exists already.</summary>
+    /// <summary>The znode already exists.</summary>
     NodeExists = -110,
 
     /// <summary>The znode has children.</summary>
@@ -56,19 +56,19 @@ public enum ZnodeError
     QuotaExceeded = -125,
 }
 
-/// <summary>What has happened to a znode. The numbers are the protocol's event types.</summary>
+/// <summary>The type of a znode change. The values match ZooKeeper's event types.</summary>
 public enum ZnodeChange
 {
-    /// <summary>Nothing that fires a watch.</summary>
+    /// <summary>A change that fires no watch.</summary>
     None = 0,
 
-    /// <summary>It was created.</summary>
+    /// <summary>The znode was created.</summary>
     Created = 1,
 
-    /// <summary>It was deleted.</summary>
+    /// <summary>The znode was deleted.</summary>
     Deleted = 2,
 
-    /// <summary>Its data was set.</summary>
+    /// <summary>The data was set.</summary>
     Data = 3,
 
     /// <summary>A child was created or deleted.</summary>
@@ -123,11 +123,11 @@ public readonly record struct ZnodeStat(
 }
 
 /// <summary>A node of ZooKeeper's tree.</summary>
-/// <param name="Data">Its data. Null differs from empty.</param>
-/// <param name="Acl">Its access control list.</param>
+/// <param name="Data">The data. Null differs from empty.</param>
+/// <param name="Acl">The access control list.</param>
 public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> Acl)
 {
-    /// <summary>Its metadata as clients see it.</summary>
+    /// <summary>The metadata reported to clients.</summary>
     public ZnodeStat Stat =>
         new(
             Czxid,
@@ -158,18 +158,20 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
     /// <summary>The session of an ephemeral znode, else 0.</summary>
     internal long Owner { get; init; }
 
-    /// <summary>How long a TTL node lasts after its data was set, else 0.</summary>
+    /// <summary>The time to live after the last data change, or 0 if this is not a TTL node.</summary>
     internal long TtlMs { get; init; }
 
     internal bool IsContainer { get; init; }
 
-    /// <summary>Stored under a key of its own, so that a new child does not copy its parent's data.</summary>
+    /// <summary>
+    /// The child counters. They have a separate key, so that adding a child does not copy the parent's data.
+    /// </summary>
     internal ChildCounters Children { get; init; }
 
     internal int Length => Data?.Length ?? 0;
 
     /// <summary>
-    /// The change that wrote a record. With it the history of keys is the history of ZooKeeper's events.
+    /// Returns the change type stored in a record. It lets ZooKeeper events be derived from the key history.
     /// </summary>
     internal static ZnodeChange ChangeOf(ReadOnlyMemory<byte> record) => (ZnodeChange)record.Span[0];
 
@@ -210,10 +212,10 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
         );
 }
 
-/// <summary>What a znode knows of its children.</summary>
-/// <param name="Created">Children ever created: the next sequence number.</param>
-/// <param name="Count">Children now.</param>
-/// <param name="Zxid">Revision at which the last one came or went; 0 when none ever did.</param>
+/// <summary>The child statistics of a znode.</summary>
+/// <param name="Created">The total number of children created, which is the next sequence number.</param>
+/// <param name="Count">The current number of children.</param>
+/// <param name="Zxid">The revision at which a child was last created or deleted, or 0.</param>
 internal readonly record struct ChildCounters(int Created, int Count, long Zxid)
 {
     public static ChildCounters Decode(KeyVersion version)

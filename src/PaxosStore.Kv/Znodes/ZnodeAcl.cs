@@ -4,9 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
 
-/// <summary>
-/// What an entry of an ACL allows. The numbers are the protocol's; other bits are stored as they are sent.
-/// </summary>
+/// <summary>ZooKeeper's ACL permission bits. Unknown bits are stored unchanged.</summary>
 [Flags]
 public enum ZnodeRights
 {
@@ -29,21 +27,21 @@ public enum ZnodeRights
     All = 31,
 }
 
-/// <summary>An identity that a connection has proved, or that an ACL names.</summary>
+/// <summary>An identity of a connection or in an ACL entry.</summary>
 /// <param name="Scheme">
-/// <c>world</c>, <c>ip</c>, <c>digest</c>, <c>x509</c>; in a request also <c>auth</c>, of a connection also
+/// <c>world</c>, <c>ip</c>, <c>digest</c> or <c>x509</c>. Requests may also use <c>auth</c>, and connections may have
 /// <c>super</c>.
 /// </param>
 /// <param name="Id">The identity within the scheme.</param>
 public readonly record struct AclId(string Scheme, string Id)
 {
-    /// <summary>Every connection.</summary>
+    /// <summary>The identity that matches every connection.</summary>
     public static AclId Anyone { get; } = new("world", "anyone");
 
     /// <summary>A connection with this identity passes every check.</summary>
     public static AclId Super { get; } = new("super", "");
 
-    /// <summary>Rough size in bytes.</summary>
+    /// <summary>Approximate size in bytes.</summary>
     public int Size => Scheme.Length + Id.Length + 8;
 
     internal static AclId Read(ref ByteReader reader) => new(reader.Text(), reader.Text());
@@ -58,11 +56,12 @@ public readonly record struct AclEntry(ZnodeRights Rights, AclId Id);
 public static class ZnodeAcl
 {
     /// <summary>
-    /// Bounds a stored list, because each write of a znode copies it and one multi holds thousands of writes.
+    /// The maximum size of a stored ACL. Every write to a znode copies its ACL, and a multi can contain thousands of
+    /// writes.
     /// </summary>
     private const int MaxBytes = 8 << 10;
 
-    /// <summary>The list that allows everybody everything.</summary>
+    /// <summary>The ACL that grants all permissions to anyone.</summary>
     public static ImmutableArray<AclEntry> Open { get; } = [new(ZnodeRights.All, AclId.Anyone)];
 
     /// <summary>Whether the list grants one of <paramref name="rights"/> to one of <paramref name="ids"/>.</summary>
@@ -93,8 +92,8 @@ public static class ZnodeAcl
     }
 
     /// <summary>
-    /// The list to store: without repeats, and with the caller's identities in place of <c>auth</c>. Null when the list
-    /// is invalid.
+    /// Removes duplicates and replaces <c>auth</c> entries with the caller's identities. Returns null if the ACL is
+    /// invalid.
     /// </summary>
     internal static ImmutableArray<AclEntry>? Resolve(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids)
     {
@@ -136,7 +135,7 @@ public static class ZnodeAcl
         return resolved.Count == 0 ? null : [.. resolved];
     }
 
-    /// <summary>Rough size in bytes of the resolved list.</summary>
+    /// <summary>Approximate size in bytes of the resolved list.</summary>
     internal static long Size(ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids) =>
         IsOpen(acl)
             ? 0
@@ -148,7 +147,7 @@ public static class ZnodeAcl
     internal static ImmutableArray<AclEntry> Read(ref ByteReader reader) =>
         reader.Flag() ? Open : reader.List(static (ref r) => new AclEntry((ZnodeRights)r.Int(), AclId.Read(ref r)));
 
-    /// <summary>Most znodes have the open list, so it takes one byte.</summary>
+    /// <summary>Writes an ACL. The open ACL, which most znodes use, is encoded in one byte.</summary>
     internal static ByteWriter Acl(this ByteWriter writer, ImmutableArray<AclEntry> acl) =>
         IsOpen(acl)
             ? writer.Flag(true)

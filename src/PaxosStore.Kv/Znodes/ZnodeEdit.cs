@@ -5,17 +5,17 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// The changes of znodes that one request prepares, and then writes at one revision or drops. Later steps see earlier
-/// ones. Unlike <see cref="Edit"/> it writes every step in its order, because watchers get an event for each.
+/// Stages a request's znode changes, which are then committed at one revision or discarded. Reads see the staged
+/// changes. Unlike <see cref="Edit"/>, it writes every step in order, because each step produces a watch event.
 /// </summary>
 internal sealed class ZnodeEdit(KvState state)
 {
-    // Counting a quota's subtree has a flat price: the ninth count exhausts the budget.
+    // Counting a quota's subtree has a fixed cost. Nine counts exhaust the budget.
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
 
     /// <summary>
-    /// How long a container, or a TTL node whose time is up, stays after its last child. Recipes reuse their parents in
-    /// that time.
+    /// How long a container or an expired TTL node is kept after its last child is deleted. The delay lets client
+    /// recipes reuse the znode.
     /// </summary>
     private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
 
@@ -26,20 +26,20 @@ internal sealed class ZnodeEdit(KvState state)
     private int _leasesDrawn;
 
     /// <summary>
-    /// Whether a multi must stop, or it would stall every member. An operation of a few bytes may check and copy a long
-    /// ACL, or count a subtree.
+    /// Gets whether a multi has exhausted its work budget and must stop, to avoid stalling all members. Even a small
+    /// operation can copy a long ACL or count a subtree.
     /// </summary>
     public bool IsTooCostly => state.Budget.IsExhausted;
 
     /// <summary>The revision at which the changes will be written.</summary>
     public long Zxid => _store.Revision + 1;
 
-    /// <summary>The tree without the steps that are not written yet.</summary>
+    /// <summary>Gets the tree without the staged changes.</summary>
     private ZnodeTree Stored => new(_store.Reader, Zxid);
 
     /// <summary>
-    /// Ends a lease in one revision: a session goes with its ephemeral znodes, a timer with its znode if that has no
-    /// children.
+    /// Expires a lease in one revision. A session lease deletes its ephemeral znodes. A timer lease deletes its znode
+    /// if the znode has no children.
     /// </summary>
     public static void EndLease(KvState state, long id)
     {
@@ -63,7 +63,7 @@ internal sealed class ZnodeEdit(KvState state)
         edit.Commit();
     }
 
-    /// <summary>The znode after the steps so far; null when there is none.</summary>
+    /// <summary>Returns a znode, including staged changes, or null if it does not exist.</summary>
     public Znode? Find(string path)
     {
         if (!_seen.TryGetValue(path, out var node))
@@ -112,9 +112,7 @@ internal sealed class ZnodeEdit(KvState state)
         return node;
     }
 
-    /// <summary>
-    /// Sets the usage that a quota's znode shows. That fires no watch, so only the last usage is written.
-    /// </summary>
+    /// <summary>Updates a quota's statistics znode. This fires no watch, so only the final value is written.</summary>
     public void SetUsage(string path, byte[] usage)
     {
         _seen[path] = Find(path)! with { Data = usage };
@@ -173,7 +171,7 @@ internal sealed class ZnodeEdit(KvState state)
         _store.Commit();
     }
 
-    /// <summary>Adds to the children that a znode has ever had, and to those that it has now.</summary>
+    /// <summary>Adjusts a znode's counters of created and current children.</summary>
     public void CountChildren(string path, int created, int added)
     {
         var parent = Find(path)!;

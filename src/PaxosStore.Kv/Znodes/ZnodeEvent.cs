@@ -12,16 +12,15 @@ namespace PaxosStore.Kv.Znodes;
 /// <param name="Acl">The znode's ACL at that time. Only watchers that may read the znode get the event.</param>
 public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, string Path, ImmutableArray<AclEntry> Acl)
 {
-    /// <summary>The events of a view above a revision, in the order in which they happened.</summary>
-    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: that history is gone.</exception>
+    /// <summary>Returns the events after a revision, in order.</summary>
+    /// <exception cref="KvException">The history has been compacted.</exception>
     public static List<ZnodeEvent> After(long revision, KvView view)
     {
         var events = new List<ZnodeEvent>();
         var history = view.History;
         var before = new ZnodeTree(view, revision);
 
-        // One multi may delete a znode and create it with another ACL, so only the place in the history tells which ACL
-        // an event has.
+        // Track ACLs per event, because a multi may delete a znode and recreate it with another ACL in one revision.
         var acls = new Dictionary<string, ImmutableArray<AclEntry>>();
         for (var position = history.Seek(revision + 1); position < history.End; position++)
         {
@@ -50,7 +49,7 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
         return events;
     }
 
-    /// <summary>Null for a version that changes neither a znode nor its children.</summary>
+    /// <summary>Returns the change type, or null if the version affects neither a znode nor its children.</summary>
     private static ZnodeChange? ChangeOf(KeyVersion version) =>
         version.Key[1] switch
         {

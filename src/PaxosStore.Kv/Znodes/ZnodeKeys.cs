@@ -4,26 +4,29 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
 
-/// <summary>The keys of <see cref="KeySpace.Znodes"/>: a letter for the table, then a path or an id.</summary>
+/// <summary>
+/// Defines the key layout of <see cref="KeySpace.Znodes"/>: a one-letter table prefix, then a path or an ID.
+/// </summary>
 internal static class ZnodeKeys
 {
     /// <summary>
-    /// By path, with a zero byte in place of the last slash, so that the children of a znode lie side by side.
+    /// Znodes, keyed by path. The last slash is replaced with a zero byte, so that siblings are contiguous.
     /// </summary>
     public const byte Nodes = (byte)'n';
 
-    /// <summary>The built-in znodes. They exist without a record, and get one when a client changes them.</summary>
+    /// <summary>The built-in znodes, which are stored only after a client modifies them.</summary>
     public const byte BuiltIn = (byte)'b';
 
-    /// <summary>By path: the <see cref="ChildCounters"/> of a znode that has had a child.</summary>
+    /// <summary>The <see cref="ChildCounters"/> of znodes that have had children, keyed by path.</summary>
     public const byte Counters = (byte)'c';
 
     /// <summary>
-    /// By path, without content: holds the lease at whose end a container or a TTL node is deleted if it is empty.
+    /// The timers of container and TTL nodes, keyed by path. When a timer's lease expires, the znode is deleted if it
+    /// has no children.
     /// </summary>
     public const byte Timers = (byte)'t';
 
-    /// <summary>By id, which is the id of the session's lease.</summary>
+    /// <summary>Sessions, keyed by session ID, which is also the lease ID.</summary>
     public const byte Sessions = (byte)'s';
 
     public static byte[] Of(byte table, string path)
@@ -49,7 +52,7 @@ internal static class ZnodeKeys
 
     public static KeyRange Children(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.Stem(path) + '\0'));
 
-    /// <summary>The grandchildren of a znode and all below them.</summary>
+    /// <summary>Returns the key range of a znode's descendants, excluding its direct children.</summary>
     public static KeyRange BelowChildren(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.Stem(path) + '/'));
 
     public static byte[] Session(long id)

@@ -5,13 +5,13 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// One operation of a <see cref="ZnodeWriteCommand"/>. Each makes its checks in ZooKeeper's order, for clients depend
-/// on which error comes first.
+/// An operation of a <see cref="ZnodeWriteCommand"/>. Validation follows ZooKeeper's order, because clients depend on
+/// which error is reported.
 /// </summary>
-/// <param name="Path">The znode, as the client sent it.</param>
+/// <param name="Path">The unvalidated path from the client.</param>
 public abstract record ZnodeOp(string Path)
 {
-    /// <summary>In place of a version: any version matches.</summary>
+    /// <summary>The expected version that matches any version.</summary>
     public const int AnyVersion = -1;
 
     private protected const int RecordBytes = 128;
@@ -43,13 +43,13 @@ public abstract record ZnodeOp(string Path)
     private protected static bool Matches(int expected, int version) => expected == AnyVersion || expected == version;
 }
 
-/// <summary>The kind of a new znode. The numbers are the protocol's flags.</summary>
+/// <summary>The type of a new znode. The values match ZooKeeper's create flags.</summary>
 public enum CreateMode
 {
-    /// <summary>It stays until it is deleted.</summary>
+    /// <summary>The znode exists until it is deleted.</summary>
     Persistent = 0,
 
-    /// <summary>It ends with its session.</summary>
+    /// <summary>The znode is deleted when its session ends.</summary>
     Ephemeral = 1,
 
     /// <summary>Persistent, with the parent's next sequence number appended to its name.</summary>
@@ -58,10 +58,10 @@ public enum CreateMode
     /// <summary>Ephemeral and sequential.</summary>
     EphemeralSequential = 3,
 
-    /// <summary>It ends within a minute after its last child.</summary>
+    /// <summary>The znode is deleted within a minute after its last child is deleted.</summary>
     Container = 4,
 
-    /// <summary>It ends once it has no children and its data is older than its TTL.</summary>
+    /// <summary>The znode is deleted when it has no children and has not been modified within its TTL.</summary>
     Ttl = 5,
 
     /// <summary>With a TTL, and sequential.</summary>
@@ -81,7 +81,7 @@ public sealed record ZnodeCreate(
 
     private const long LongestTtlMs = (1L << 40) - 1;
 
-    /// <summary>Whether the znode shows the usage of a quota, so that creating it reads a whole subtree.</summary>
+    /// <summary>Returns whether this is a quota statistics znode, whose creation scans a whole subtree.</summary>
     public bool CountsSubtree() => ZnodeQuota.CountedBy(Path) is not null;
 
     private bool IsValidMode =>
@@ -206,7 +206,7 @@ public sealed record ZnodeDelete(string Path, int Version = ZnodeOp.AnyVersion) 
     }
 }
 
-/// <summary>Sets the data of a znode. Equal data counts as a change too.</summary>
+/// <summary>Sets the data of a znode. The version increases even if the data is unchanged.</summary>
 public sealed record ZnodeSetData(string Path, ReadOnlyMemory<byte>? Data, int Version = ZnodeOp.AnyVersion)
     : ZnodeOp(Path)
 {
@@ -244,7 +244,7 @@ public sealed record ZnodeSetData(string Path, ReadOnlyMemory<byte>? Data, int V
     }
 }
 
-/// <summary>Sets the ACL of a znode. <paramref name="Version"/> is that of the ACL.</summary>
+/// <summary>Sets the ACL of a znode. <paramref name="Version"/> is the expected ACL version.</summary>
 public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int Version = ZnodeOp.AnyVersion)
     : ZnodeOp(Path)
 {
@@ -287,7 +287,7 @@ public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int 
     }
 }
 
-/// <summary>Fails unless a znode has a version.</summary>
+/// <summary>Fails unless a znode has the expected version.</summary>
 public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
 {
     internal const byte Tag = 5;
@@ -316,8 +316,8 @@ public sealed record ZnodeCheck(string Path, int Version) : ZnodeOp(Path)
 }
 
 /// <summary>
-/// Gives the copy of a znode the times, the version and the next sequence number of its original. Without the last, new
-/// sequential children would sort before the copied ones, or collide with them. No counter falls.
+/// Restores the timestamps, version and sequence counter of a copied znode. The sequence counter ensures that new
+/// sequential children sort after the copied ones. Counters never decrease.
 /// </summary>
 public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Path)
 {

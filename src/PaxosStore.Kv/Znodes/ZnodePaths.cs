@@ -21,7 +21,7 @@ internal static class ZnodePaths
 
     public static string Parent(string path) => path.LastIndexOf('/') is > 0 and var slash ? path[..slash] : Root;
 
-    /// <summary>The path to which a slash and the name of a child are appended.</summary>
+    /// <summary>Returns the base for child paths: the path itself, or an empty string for the root.</summary>
     public static string Stem(string path) => path == Root ? "" : path;
 
     public static bool IsValid(string path)

@@ -4,8 +4,9 @@ using System.Text;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// ZooKeeper's quotas. A client sets one on <c>/q</c> by creating <c>/zookeeper/quota/q/zookeeper_limits</c> and
-/// <c>zookeeper_stats</c> beside it. The state machine keeps the usage in the latter.
+/// Implements ZooKeeper's quotas. To set a quota on <c>/q</c>, a client creates <c>zookeeper_limits</c> and
+/// <c>zookeeper_stats</c> under <c>/zookeeper/quota/q</c>. The state machine tracks the usage in
+/// <c>zookeeper_stats</c>.
 /// </summary>
 internal static class ZnodeQuota
 {
@@ -13,7 +14,7 @@ internal static class ZnodeQuota
     private const string Stats = "/zookeeper_stats";
     private const int LongestText = 256;
 
-    /// <summary>Whether so many more znodes and bytes at a path would exceed a hard limit.</summary>
+    /// <summary>Returns whether adding znodes and bytes at a path would exceed a hard limit.</summary>
     public static bool Exceeds(ZnodeEdit edit, string path, int count, int bytes)
     {
         if (
@@ -47,7 +48,9 @@ internal static class ZnodeQuota
         edit.SetUsage(quota + Stats, Text(Field(stats, "count") + count, Field(stats, "bytes") + bytes));
     }
 
-    /// <summary>The path whose usage the znode at <paramref name="path"/> shows; null for an ordinary znode.</summary>
+    /// <summary>
+    /// Returns the subtree that the statistics znode at <paramref name="path"/> tracks, or null for other znodes.
+    /// </summary>
     public static string? CountedBy(string path) =>
         path.StartsWith(ZnodePaths.Quotas + '/', StringComparison.Ordinal)
         && path.EndsWith(Stats, StringComparison.Ordinal)
@@ -55,8 +58,8 @@ internal static class ZnodeQuota
             : null;
 
     /// <summary>
-    /// Counts the usage of a subtree, in which the znodes of <paramref name="newer"/> replace those of
-    /// <paramref name="tree"/>.
+    /// Computes the usage of a subtree in <paramref name="tree"/>, including the staged changes in
+    /// <paramref name="newer"/>.
     /// </summary>
     public static byte[] Usage(ZnodeTree tree, Dictionary<string, Znode?> newer, string path)
     {
@@ -86,7 +89,7 @@ internal static class ZnodeQuota
         return Text(count, bytes);
     }
 
-    /// <summary>The znode that holds the innermost quota over a path; null when there is none.</summary>
+    /// <summary>Returns the path of the innermost quota that applies to a path, or null.</summary>
     private static string? Nearest(ZnodeEdit edit, string path)
     {
         if (edit.Find(ZnodePaths.Quotas)!.Children.Count == 0)
@@ -113,7 +116,9 @@ internal static class ZnodeQuota
         return nearest;
     }
 
-    /// <summary>A number from data such as <c>count=-1,bytes=-1=;byteHardLimit=5</c>; −1 when it is missing.</summary>
+    /// <summary>
+    /// Parses a field from data such as <c>count=-1,bytes=-1=;byteHardLimit=5</c>. Returns -1 if it is missing.
+    /// </summary>
     private static long Field(Znode node, string name)
     {
         var words = Encoding

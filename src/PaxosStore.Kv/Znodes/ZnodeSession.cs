@@ -5,14 +5,14 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// A connection's hold on a session. Each resume raises the epoch, and the state machine refuses the commands of
-/// earlier epochs.
+/// Identifies a session and the connection that owns it. Resuming a session increases its epoch, and commands from
+/// earlier epochs are rejected.
 /// </summary>
-/// <param name="Id">The id of the session and of its lease.</param>
-/// <param name="Epoch">The revision at which the connection took the session.</param>
+/// <param name="Id">The ID of the session and of its lease.</param>
+/// <param name="Epoch">The revision at which the connection opened or resumed the session.</param>
 public readonly record struct ZnodeSession(long Id, long Epoch)
 {
-    /// <summary>The ids of all sessions of a view.</summary>
+    /// <summary>The IDs of all sessions of a view.</summary>
     public static IEnumerable<long> All(KvView view) =>
         view.Under(ZnodeKeys.Of(ZnodeKeys.Sessions, "")).Select(session => session.Lease);
 
@@ -26,6 +26,6 @@ public readonly record struct ZnodeSession(long Id, long Epoch)
 
     internal ByteWriter Write(ByteWriter writer) => writer.Signed(Id).Signed(Epoch);
 
-    /// <summary>Whether the session lives and no other connection has taken it.</summary>
+    /// <summary>Returns whether the session exists and this connection still owns it.</summary>
     internal bool IsHeld(KvState state) => state.Store.Find(ZnodeKeys.Session(Id))?.ModRevision == Epoch;
 }

@@ -5,9 +5,9 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// Opens a session of ZooKeeper's protocol, or resumes one and takes it from its old connection. Refused with
-/// <see cref="KvErrorCode.SessionNotFound"/> when the session has ended or the secret is wrong. It runs in a full store
-/// too, for a client must connect before it can delete.
+/// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
+/// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
+/// reserve, because a client must connect before it can delete data.
 /// </summary>
 /// <param name="Id">The session to resume; 0 opens a new one.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -51,7 +51,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     }
 }
 
-/// <summary>Reply to <see cref="ZnodeConnectCommand"/>.</summary>
+/// <summary>The result of <see cref="ZnodeConnectCommand"/>.</summary>
 public sealed record ZnodeConnectResult(ZnodeSession Session) : KvResult
 {
     internal const byte Tag = 21;
@@ -62,8 +62,8 @@ public sealed record ZnodeConnectResult(ZnodeSession Session) : KvResult
 }
 
 /// <summary>
-/// Makes a session last <paramref name="LifetimeMs"/> from now. Refused with <see cref="KvErrorCode.SessionNotFound"/>
-/// when it has ended or moved.
+/// Extends a session to <paramref name="LifetimeMs"/> from now. Fails with <see cref="KvErrorCode.SessionNotFound"/> if
+/// it has ended or moved.
 /// </summary>
 public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : KvCommand
 {
@@ -96,7 +96,7 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 }
 
 /// <summary>
-/// Ends a session and deletes its ephemeral znodes. Refused with <see cref="KvErrorCode.SessionNotFound"/> when it has
+/// Ends a session and deletes its ephemeral znodes. Fails with <see cref="KvErrorCode.SessionNotFound"/> when it has
 /// ended or moved.
 /// </summary>
 public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand

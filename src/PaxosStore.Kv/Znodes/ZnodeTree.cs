@@ -6,8 +6,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// ZooKeeper's tree at one revision. Below the newest revision of its view, each method throws a
-/// <see cref="KvException"/> with <see cref="KvErrorCode.Compacted"/> once that history is gone.
+/// Reads the znode tree at one revision. For a past revision, methods throw a <see cref="KvException"/> with
+/// <see cref="KvErrorCode.Compacted"/> if its history has been trimmed.
 /// </summary>
 public readonly struct ZnodeTree
 {
@@ -30,7 +30,7 @@ public readonly struct ZnodeTree
         Revision = revision;
     }
 
-    /// <summary>The revision, which clients know as the zxid.</summary>
+    /// <summary>The revision, which is reported to clients as the zxid.</summary>
     public long Revision { get; }
 
     /// <summary>
@@ -83,10 +83,10 @@ public readonly struct ZnodeTree
             );
     }
 
-    /// <summary>A built-in znode that no client has changed.</summary>
+    /// <summary>Returns the default content of a built-in znode.</summary>
     internal static Znode Untouched(string path) => path == ZnodePaths.Config ? ReadOnly : Empty;
 
-    /// <summary>The bytes of data in all znodes below a znode. Reads them all.</summary>
+    /// <summary>Scans a znode's descendants and returns their total data size.</summary>
     internal long BytesOfDescendants(string path) =>
         Live(ZnodeKeys.Children(path))
             .Concat(Live(ZnodeKeys.BelowChildren(path)))

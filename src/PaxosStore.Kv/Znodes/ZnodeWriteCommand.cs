@@ -7,14 +7,14 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Znodes;
 
 /// <summary>
-/// One write or one multi of ZooKeeper's protocol: all operations happen at one revision, or none does. Refused with
-/// <see cref="KvErrorCode.SessionNotFound"/> when the session has ended or moved.
+/// Applies a ZooKeeper write or multi atomically at one revision. Fails with <see cref="KvErrorCode.SessionNotFound"/>
+/// if the session has ended or moved.
 /// </summary>
 /// <param name="Session">The session of the connection.</param>
-/// <param name="Ids">The identities that the connection has proved.</param>
-/// <param name="Ops">The operations. Each sees those before it.</param>
+/// <param name="Ids">The authenticated identities of the connection.</param>
+/// <param name="Ops">The operations. Each sees the changes of earlier ones.</param>
 /// <param name="EnforcesQuota">
-/// Whether hard limits refuse a write. The command carries this setting, so that all members decide alike.
+/// Whether hard quotas are enforced. The setting is part of the command so that all members get the same result.
 /// </param>
 public sealed record ZnodeWriteCommand(
     ZnodeSession Session,
@@ -47,7 +47,7 @@ public sealed record ZnodeWriteCommand(
             .List(Ops, static (w, op) => op.Write(w))
             .Flag(EnforcesQuota);
 
-    /// <summary>Any user of the store may ask. The ACLs of the znodes decide the rest.</summary>
+    /// <summary>Requires only a valid user. Each operation checks the znode ACLs.</summary>
     internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
@@ -74,19 +74,19 @@ public sealed record ZnodeWriteCommand(
 }
 
 /// <summary>The outcome of one <see cref="ZnodeOp"/>.</summary>
-/// <param name="Error">Why it failed.</param>
-/// <param name="Stat">The znode after it was created or set.</param>
+/// <param name="Error">The error code.</param>
+/// <param name="Stat">The znode's metadata after the operation.</param>
 /// <param name="Path">The path of a new znode, with its sequence number.</param>
 public readonly record struct ZnodeOutcome(ZnodeError Error, ZnodeStat Stat = default, string Path = "");
 
 /// <summary>
-/// Reply to <see cref="ZnodeWriteCommand"/>: one outcome for each operation, up to the first that failed.
+/// The result of <see cref="ZnodeWriteCommand"/>: one outcome for each operation, up to the first that failed.
 /// </summary>
 public sealed record ZnodeWriteResult(ImmutableArray<ZnodeOutcome> Outcomes) : KvResult
 {
     internal const byte Tag = 20;
 
-    /// <summary>Why the command changed nothing; <see cref="ZnodeError.None"/> when all operations happened.</summary>
+    /// <summary>Gets the error of the failed operation, or <see cref="ZnodeError.None"/> if all succeeded.</summary>
     public ZnodeError Error => Outcomes.IsEmpty ? ZnodeError.None : Outcomes[^1].Error;
 
     internal static ZnodeWriteResult Read(ref ByteReader reader) =>
