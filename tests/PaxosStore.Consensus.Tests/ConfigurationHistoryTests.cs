@@ -34,10 +34,8 @@ public class ConfigurationHistoryTests
                         );
                         for (var slot = 1; slot <= Slots + 4; slot++)
                         {
-                            var expected =
-                                version == 2 && slot >= second + alpha ? 2
-                                : slot >= first + alpha ? 1
-                                : 0;
+                            var afterFirstChange = slot >= first + alpha ? 1 : 0;
+                            var expected = version == 2 && slot >= second + alpha ? 2 : afterFirstChange;
                             Assert.Equal(expected, history.At(new Slot(slot)).Version);
                             Assert.Equal(expected, history.From(new Slot(slot))[0].Configuration.Version);
                         }

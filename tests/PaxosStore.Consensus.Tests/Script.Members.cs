@@ -85,9 +85,12 @@ internal sealed partial class Script
     }
 
     private static string Text(Value value) =>
-        value.IsNoOp ? $"NoOp@{value.Round}"
-        : value.Next is { } next ? $"{next}@{value.Round}"
-        : $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]@{value.Round}";
+        value switch
+        {
+            { IsNoOp: true } => $"NoOp@{value.Round}",
+            { Next: { } next } => $"{next}@{value.Round}",
+            _ => $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]@{value.Round}",
+        };
 
     private static string Text(AcceptedEntry e, Slot chosen) =>
         $"{e.Slot} {(e.Slot <= chosen ? "chosen" : e.Ballot)} {Text(e.Value)}";

@@ -81,7 +81,8 @@ public class WatchJudgeTests
         {
             Bring(2, First);
             _watch.Bookmark = 3;
-            (_watch.LastRevision, _) = (3, _watch.Brought.Add((3, "a1")));
+            _watch.LastRevision = 3;
+            _watch.Brought.Add((3, "a1"));
             Bring(4, Third, Fourth);
         });
 

@@ -20,10 +20,12 @@ public class ZnodeModelTests
             var bench = new ModelBench();
             for (var id = 0; id < 500; id++)
             {
-                var kind =
-                    r.Below(3) == 0 ? StepKind.ZnodeSequence
-                    : r.Below(10) == 0 ? StepKind.Compact
-                    : StepKind.ZnodeMulti;
+                var kind = StepKind.ZnodeSequence;
+                if (r.Below(3) != 0)
+                {
+                    kind = r.Below(10) == 0 ? StepKind.Compact : StepKind.ZnodeMulti;
+                }
+
                 var command = Requests.Command(
                     new Step(id, 0, 0, kind, 0, r.Below(1 << 16), r.Below(1 << 16)),
                     bench.View

@@ -276,12 +276,8 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients)
         {
-            if (
-                client.Home == node.Index
-                && client.HomeIncarnation == node.Incarnation
-                && client.Doing == Doing.Read
-                && client.Barrier >= 0
-            )
+            var usesThisProcess = client.Home == node.Index && client.HomeIncarnation == node.Incarnation;
+            if (usesThisProcess && client.Doing == Doing.Read && client.Barrier >= 0)
             {
                 FinishRead(client, node);
             }

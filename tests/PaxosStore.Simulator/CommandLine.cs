@@ -7,31 +7,35 @@ namespace PaxosStore.Simulator;
 internal static class CommandLine
 {
     private const string Help = """
-        Runs the protocol core (src/PaxosStore.Consensus), or with --whole the whole store below its APIs, through seeded faults in virtual time, and checks it
-        after every event.
+        Runs the protocol core (src/PaxosStore.Consensus) under seeded faults in virtual time, and checks its
+        invariants after every event.
 
-          --seeds N [--from S] [--jobs J]   run N seeds from S on (default 0) on J threads (default 1); stop at the first failure
+          --seeds N [--from S] [--jobs J]   run N seeds from S (default 0) on J threads (default 1);
+                                            stop at the first failure
                    [--survey]               continue after failures and list them by invariant
                    [--verify]               run every 100th seed again in another process and compare the trace hashes
           --seed N [--trace]                run one seed; with --trace print every event
-          --whole                           with any of these: run the whole store (state machine, leases, watches, users, client side of nodes)
+          --whole                           also run the state machine, leases, watches, users and facades
           --shrink FILE                     with --seed: shorten the plan of a failing seed and write it to FILE
           --plan FILE [--trace]             run the plan in FILE
-          --mutants [NAME]                  repeat known mistakes of other systems at their known seeds, and show which check notices each
+          --mutants [NAME]                  run injected bugs at their recorded seeds; show which check detects each
           --mutants --search [--budget B] [--record FILE] [NAME]
-                                            search for such seeds, from --from on within B seeds (default 100000), and write them to FILE
-          --seed N --mutant NAME [--trace]  run one seed with a mutant, in the world that it needs
+                                            search B seeds (default 100000), starting at --from, for seeds that
+                                            detect the mutants, and write them to FILE
+          --seed N --mutant NAME [--trace]  run one seed with a mutant (implies --whole if necessary)
           --hash S...                       print the trace hash of each seed (for --verify)
-          --explore [...]                   try everything that can happen within small bounds; see --explore --help
+          --explore [...]                   explore all states within small bounds; see --explore --help
 
-        The same seed gives the same plan and the same trace on every machine. After a failure the program prints the seed, its plan, the last lines of the trace
-        and the command that replays it. Exit status: 0 nothing found, 1 a violation (or a mutant that survived), 2 wrong usage.
+        A seed produces the same plan and trace on every machine. After a failure, the program prints the seed, its
+        plan, the end of the trace and the command that replays it.
+        Exit status: 0 no violation, 1 a violation or a surviving mutant, 2 usage error.
 
         Examples:
           dotnet run -c Release --project tests/PaxosStore.Simulator -- --seeds 1000000 --jobs 2
           dotnet run -c Release --project tests/PaxosStore.Simulator -- --seed 842 --trace
           dotnet run -c Release --project tests/PaxosStore.Simulator -- --whole --seeds 10000 --jobs 2
-          dotnet run -c Release --project tests/PaxosStore.Simulator -- --whole --seed 7 --mutant progress-ahead --shrink plan.json
+          dotnet run -c Release --project tests/PaxosStore.Simulator -- --whole --seed 7 \
+            --mutant progress-ahead --shrink plan.json
           dotnet run -c Release --project tests/PaxosStore.Simulator -- --mutants --search --budget 20000
         """;
 

@@ -119,10 +119,14 @@ internal sealed record Extras
                 .. Enumerable
                     .Range(0, nodes + spares)
                     .Select(i =>
-                        corners ? (i == 0 ? 1.1 : 0.9)
-                        : mixed ? 0.9 + (r.Below(21) / 100.0)
-                        : 1
-                    ),
+                    {
+                        if (corners)
+                        {
+                            return i == 0 ? 1.1 : 0.9;
+                        }
+
+                        return mixed ? 0.9 + (r.Below(21) / 100.0) : 1;
+                    }),
             ],
         };
     }

@@ -95,10 +95,8 @@ internal sealed partial class Judge
                     facts.Met.Add((met.Node, met.Incarnation));
                 }
 
-                (facts.Base, facts.DurableChosen) = (
-                    Slot.Max(facts.Base, r.Base.Through),
-                    Slot.Max(facts.DurableChosen, r.Chosen)
-                );
+                facts.Base = Slot.Max(facts.Base, r.Base.Through);
+                facts.DurableChosen = Slot.Max(facts.DurableChosen, r.Chosen);
                 CheckBase(node, r.Base);
                 CheckContiguous(node);
                 break;

@@ -232,9 +232,11 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         return up.Length == 0 ? null : up[_random.Below(up.Length)];
     }
 
-    private bool IsLost(NodeId node) =>
-        nodes[(int)node.Value - 1] is var n
-        && (n.Identity is null || n.Wiped || n.Gone != StopReason.None || !judge[n.Index].Admitted);
+    private bool IsLost(NodeId id)
+    {
+        var node = nodes[(int)id.Value - 1];
+        return node.Identity is null || node.Wiped || node.Gone != StopReason.None || !judge[node.Index].Admitted;
+    }
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[_random.Below(choices.Count)];
 

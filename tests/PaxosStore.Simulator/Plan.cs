@@ -254,11 +254,8 @@ internal sealed record Plan
         }
         else
         {
-            text.Append(
-                "end: core "
-                    + $"{string.Join(' ', Enumerable.Range(0, Nodes).Where(i => (Core & (1 << i)) != 0).Select(i => $"n{i + 1}"))}"
-                    + $", rest {Rest}"
-            );
+            var coreNodes = Enumerable.Range(0, Nodes).Where(i => (Core & (1 << i)) != 0).Select(i => $"n{i + 1}");
+            text.Append($"end: core {string.Join(' ', coreNodes)}, rest {Rest}");
         }
 
         return text.ToString();

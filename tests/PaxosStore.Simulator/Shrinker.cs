@@ -74,9 +74,12 @@ internal sealed class Shrinker
             p => p.Extras.SnapshotEvery == 0 ? p : p with { Extras = p.Extras with { SnapshotEvery = 0 } },
             p => p.Steps is null && p.Clients > 1 ? p with { Clients = p.Clients - 1 } : p,
             p =>
-                p.Faults.Count == 0 ? p with { FaultsEnd = p.FaultsEnd / 2 }
-                : p.Faults[^1].At * 2 < p.FaultsEnd ? p with { FaultsEnd = p.FaultsEnd * 3 / 4 }
-                : p,
+                p.Faults switch
+                {
+                    [] => p with { FaultsEnd = p.FaultsEnd / 2 },
+                    [.., var last] when last.At * 2 < p.FaultsEnd => p with { FaultsEnd = p.FaultsEnd * 3 / 4 },
+                    _ => p,
+                },
         ];
 
     private bool Try(Plan plan)

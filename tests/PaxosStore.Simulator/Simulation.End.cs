@@ -261,13 +261,11 @@ internal sealed partial class Simulation
     /// </summary>
     private void RunWhileMoving(long stretch, Func<bool> isDone)
     {
-        long before,
-            after = Applied();
         for (var i = 0; i < 5; i++)
         {
+            var before = Applied();
             RunUntil(_now + stretch, isDone);
-            (before, after) = (after, Applied());
-            if (isDone() || after == before)
+            if (isDone() || Applied() == before)
             {
                 return;
             }

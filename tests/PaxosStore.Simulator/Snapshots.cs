@@ -60,9 +60,9 @@ internal sealed class SnapshotStore(bool keepsOldest)
     /// second newest that it wrote, kept or not.
     /// </summary>
     public Snapshot? Older =>
-        keepsOldest && _written.Count >= Generations ? _written[^Generations]
-        : _all.Count >= Generations ? _all[Generations - 1]
-        : null;
+        keepsOldest && _written.Count >= Generations
+            ? _written[^Generations]
+            : _all.ElementAtOrDefault(Generations - 1);
 
     /// <summary>Adds a durable snapshot and deletes the oldest of three.</summary>
     public void Add(Snapshot snapshot)

@@ -7,20 +7,22 @@ namespace PaxosStore.Simulator.Exploring;
 internal static class ExploreCommand
 {
     private const string Help = """
-        Tries everything that can happen to the protocol core (src/PaxosStore.Consensus) within small bounds, breadth first, and checks every step: lost and repeated
-        messages, all orders of messages and disk writes, crashes at every point. It prints a violation with the shortest way to it.
+        Explores all states of the protocol core (src/PaxosStore.Consensus) within small bounds, breadth first.
+        Covers lost and duplicated messages, all orders of messages and disk writes, and crashes at every point.
+        Prints the shortest path to a violation.
 
           --explore [--nodes N] [--slots S] [--ballots B] [--candidates C] [--commands K] [--crashes X] [--fetches F]
                     (default: 3 nodes, 2 slots, 2 ballots by 2 candidates, 1 command, 1 crash, 1 fetch)
-                    [--apart]           make messages between the roles of one node steps of their own
+                    [--apart]           deliver messages between the roles of one node as separate steps
                     [--parts]           send promises in parts of one vote each
-                    [--told]            let leaders tell learners of votes
+                    [--told]            report votes to learners
                     [--plain]           explore without the reductions (World.Reductions.cs), for comparison
                     [--states M]        give up after M states
                     [--mutant NAME]     explore a mutant: the exploration must catch it
           --explore --mutants           explore each mutant that small bounds can catch
 
-        Exit status: 0 nothing found, 1 a violation (or a mutant that survived), 2 wrong usage, 3 nothing found but the bounds were not exhausted.
+        Exit status: 0 no violation, 1 a violation or a surviving mutant, 2 usage error,
+        3 no violation, but the exploration is incomplete.
         """;
 
     public static int Run(string[] args)
@@ -103,14 +105,18 @@ internal static class ExploreCommand
             $"{found.States:N0} states, {found.Transitions:N0} transitions, depth {found.Depth}, "
                 + $"{clock.Elapsed.TotalSeconds:N0} s; {explorer.Sizes}"
         );
+        if (found.Violation is { } violation)
+        {
+            Console.WriteLine($"FAILED {violation.Message}");
+            return 1;
+        }
+
         Console.WriteLine(
-            found.Violation is { } violation ? $"FAILED {violation.Message}"
-            : found.Complete ? "no violation; every state within the bounds was reached"
-            : $"no violation, but NOT exhausted: gave up at {bounds.MaxStates:N0} states"
+            found.Complete
+                ? "no violation; every state within the bounds was reached"
+                : $"no violation, but NOT exhausted: gave up at {bounds.MaxStates:N0} states"
         );
-        return found.Violation is not null ? 1
-            : found.Complete ? 0
-            : 3;
+        return found.Complete ? 0 : 3;
     }
 
     private static int Mutants()

@@ -103,9 +103,12 @@ internal static class ConsulRequests
     private static long Session(KvView view, SplitMix r)
     {
         long[] sessions = [.. new CatalogView(view).Sessions.Select(s => s.Record.Id)];
-        return sessions.Length == 0 || r.Below(12) == 0
-            ? (r.Below(2) == 0 ? 0 : Requests.Lease(r.Below(Requests.MaxLeases)))
-            : Pick(r, sessions);
+        if (sessions.Length == 0 || r.Below(12) == 0)
+        {
+            return r.Below(2) == 0 ? 0 : Requests.Lease(r.Below(Requests.MaxLeases));
+        }
+
+        return Pick(r, sessions);
     }
 
     private static CatalogSession NewSession(Step step, KvView view, SplitMix r)
@@ -118,10 +121,16 @@ internal static class ConsulRequests
                 .Where(c => c.Record.Status != CheckStatus.Critical || r.Below(6) == 0)
                 .Select(c => c.Record.Id),
         ];
-        ImmutableArray<string> bound =
-            checks.Length > 0 && r.Below(3) > 0 ? [Pick(r, checks)]
-            : r.Below(8) == 0 ? [Pick(r, CheckIds)]
-            : [];
+        ImmutableArray<string> bound = [];
+        if (checks.Length > 0 && r.Below(3) > 0)
+        {
+            bound = [Pick(r, checks)];
+        }
+        else if (r.Below(8) == 0)
+        {
+            bound = [Pick(r, CheckIds)];
+        }
+
         ImmutableArray<string> nodeChecks = r.Below(2) == 0 ? [CatalogCheck.NodeAlive] : [];
         return new CatalogSession(
             0,

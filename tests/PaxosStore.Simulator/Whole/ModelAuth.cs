@@ -58,10 +58,16 @@ internal sealed record ModelAuth
     private bool IsAdmin(Caller? caller) =>
         !Enabled || caller!.Value.User.Length == 0 || Users[caller.Value.User].Contains(Root);
 
-    private KvErrorCode Admin(Caller? caller) =>
-        Knows(caller) is var e && e != KvErrorCode.None ? e
-        : IsAdmin(caller) ? KvErrorCode.None
-        : KvErrorCode.PermissionDenied;
+    private KvErrorCode Admin(Caller? caller)
+    {
+        var error = Knows(caller);
+        if (error != KvErrorCode.None)
+        {
+            return error;
+        }
+
+        return IsAdmin(caller) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
+    }
 
     public KvErrorCode May(Caller? caller, Access access, KeyRange range)
     {
@@ -142,12 +148,15 @@ internal sealed record ModelAuth
         }
     }
 
-    public KvErrorCode MayLease(Caller? caller, long lease, Func<long, IEnumerable<string>> keysOfLease) =>
-        Knows(caller) is var known && known != KvErrorCode.None
-            ? known
+    public KvErrorCode MayLease(Caller? caller, long lease, Func<long, IEnumerable<string>> keysOfLease)
+    {
+        var error = Knows(caller);
+        return error != KvErrorCode.None
+            ? error
             : keysOfLease(lease)
                 .Select(k => May(caller, Access.Write, ModelKeys.RangeOf(k)))
                 .FirstOrDefault(e => e != KvErrorCode.None);
+    }
 
     public KvErrorCode May(KvCommand command, Func<long, IEnumerable<string>> keysOfLease) =>
         !Enabled
@@ -180,9 +189,15 @@ internal sealed record ModelAuth
                         Passwords = c.PasswordHash is null ? Passwords : Passwords.Add(c.Name),
                     }
                 ),
-            UserDeleteCommand c => Enabled && c.Name == Root ? No(KvErrorCode.InvalidAuthManagement)
-            : !Users.ContainsKey(c.Name) ? No(KvErrorCode.UserNotFound)
-            : Yes(this with { Users = Users.Remove(c.Name), Passwords = Passwords.Remove(c.Name) }),
+            UserDeleteCommand c when Enabled && c.Name == Root => No(KvErrorCode.InvalidAuthManagement),
+            UserDeleteCommand c when !Users.ContainsKey(c.Name) => No(KvErrorCode.UserNotFound),
+            UserDeleteCommand c => Yes(
+                this with
+                {
+                    Users = Users.Remove(c.Name),
+                    Passwords = Passwords.Remove(c.Name),
+                }
+            ),
             UserPasswordCommand c => Users.ContainsKey(c.Name) ? Yes(this) : No(KvErrorCode.UserNotFound),
             UserRoleCommand c => ChangeUser(c),
             RoleAddCommand c => Roles.ContainsKey(c.Name)
@@ -208,18 +223,19 @@ internal sealed record ModelAuth
                         ),
                     }
                 ),
-            RoleRevokeCommand c => !Roles.TryGetValue(c.Role, out var has) ? No(KvErrorCode.RoleNotFound)
-            : !has.Exists(p => Interval(p.Range) == Interval(c.Range)) ? No(KvErrorCode.PermissionNotGranted)
-            : Yes(
+            RoleRevokeCommand c when !Roles.ContainsKey(c.Role) => No(KvErrorCode.RoleNotFound),
+            RoleRevokeCommand c when !Roles[c.Role].Exists(p => Interval(p.Range) == Interval(c.Range)) => No(
+                KvErrorCode.PermissionNotGranted
+            ),
+            RoleRevokeCommand c => Yes(
                 this with
                 {
-                    Roles = Roles.SetItem(c.Role, has.RemoveAll(p => Interval(p.Range) == Interval(c.Range))),
+                    Roles = Roles.SetItem(c.Role, Roles[c.Role].RemoveAll(p => Interval(p.Range) == Interval(c.Range))),
                 }
             ),
-            AuthenticateCommand c => !Enabled ? No(KvErrorCode.AuthNotEnabled)
-            : c.SeenRevision != Revision ? No(KvErrorCode.AuthOldRevision)
-            : Passwords.Contains(c.User) ? (this, KvErrorCode.None)
-            : No(KvErrorCode.AuthFailed),
+            AuthenticateCommand when !Enabled => No(KvErrorCode.AuthNotEnabled),
+            AuthenticateCommand c when c.SeenRevision != Revision => No(KvErrorCode.AuthOldRevision),
+            AuthenticateCommand c => Passwords.Contains(c.User) ? (this, KvErrorCode.None) : No(KvErrorCode.AuthFailed),
             _ => throw new InvalidOperationException($"the model knows no {command.GetType().Name}"),
         };
 

@@ -518,9 +518,11 @@ internal sealed class ModelCatalog(ModelKeys keys)
     /// never nodes.
     /// </summary>
     private static TimeSpan Limit(CatalogCheck check) =>
-        check.Status != CheckStatus.Critical ? check.Ttl
-        : check.ServiceId.Length > 0 ? check.DeregisterAfter
-        : TimeSpan.Zero;
+        check.Status switch
+        {
+            CheckStatus.Critical => check.ServiceId.Length > 0 ? check.DeregisterAfter : TimeSpan.Zero,
+            _ => check.Ttl,
+        };
 
     private void Lapse(CatalogCheck check)
     {

@@ -14,10 +14,15 @@ internal sealed class ModelDraft(ModelKeys keys)
     /// <summary>Gets the revision of all changes of the command.</summary>
     public long Revision => keys.Revision + 1;
 
-    public ModelVersion? Find(string key) =>
-        !_changed.TryGetValue(key, out var changed) ? keys.Find(key, keys.Revision)
-        : changed.Deleted ? null
-        : changed;
+    public ModelVersion? Find(string key)
+    {
+        if (!_changed.TryGetValue(key, out var changed))
+        {
+            return keys.Find(key, keys.Revision);
+        }
+
+        return changed.Deleted ? null : changed;
+    }
 
     /// <summary>Returns the keys that begin with a prefix, in their order.</summary>
     public List<ModelVersion> Under(string prefix) =>
@@ -39,10 +44,12 @@ internal sealed class ModelDraft(ModelKeys keys)
             return now;
         }
 
-        var version =
-            now is null ? 1
-            : now.Mod == Revision ? now.Version
-            : now.Version + 1;
+        var version = 1L;
+        if (now is not null)
+        {
+            version = now.Mod == Revision ? now.Version : now.Version + 1;
+        }
+
         return _changed[key] = new ModelVersion(
             key,
             value,

@@ -79,10 +79,15 @@ internal sealed class ModelKeys
     public IEnumerable<string> UserKeys => _keys.Keys;
 
     /// <summary>Returns whether a read at a revision is allowed, given the newest and the compacted revision.</summary>
-    public static KvErrorCode MayRead(long asked, long revision, long compacted) =>
-        asked > revision ? KvErrorCode.FutureRevision
-        : asked > 0 && asked < compacted ? KvErrorCode.Compacted
-        : KvErrorCode.None;
+    public static KvErrorCode MayRead(long asked, long revision, long compacted)
+    {
+        if (asked > revision)
+        {
+            return KvErrorCode.FutureRevision;
+        }
+
+        return asked > 0 && asked < compacted ? KvErrorCode.Compacted : KvErrorCode.None;
+    }
 
     /// <summary>
     /// Returns the answer to a range request, at <paramref name="newest"/> unless it names a revision.
@@ -175,11 +180,17 @@ internal sealed class ModelKeys
     /// <summary>Executes a write and returns its reply or error.</summary>
     public (string? Reply, KvErrorCode Refusal) Write(KvOp op)
     {
-        var refusal = op is TxnOp txn
-            ? Refusal(txn, Refuses.Puts) is var error && error != KvErrorCode.None
-                ? error
-                : Refusal(txn, Refuses.Ranges)
-            : RefusalOfOne(op);
+        KvErrorCode refusal;
+        if (op is TxnOp txn)
+        {
+            var putError = Refusal(txn, Refuses.Puts);
+            refusal = putError != KvErrorCode.None ? putError : Refusal(txn, Refuses.Ranges);
+        }
+        else
+        {
+            refusal = RefusalOfOne(op);
+        }
+
         if (refusal != KvErrorCode.None)
         {
             return (null, refusal);

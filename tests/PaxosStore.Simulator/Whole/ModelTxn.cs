@@ -27,10 +27,16 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
         return (ReplyText.Consul(failures.Count == 0 ? _entries : [], failures), failures.Count == 0);
     }
 
-    private (ConsulError Error, long Found)? Run(ConsulOp op) =>
-        op is ConsulKvOp key ? Run(key)
-        : catalog.Run((CatalogOp)op, may(Access.Write, ModelCatalog.Everything), _entries) is { } error ? (error, 0)
-        : null;
+    private (ConsulError Error, long Found)? Run(ConsulOp op)
+    {
+        if (op is ConsulKvOp key)
+        {
+            return Run(key);
+        }
+
+        var hasRights = may(Access.Write, ModelCatalog.Everything);
+        return catalog.Run((CatalogOp)op, hasRights, _entries) is { } error ? (error, 0) : null;
+    }
 
     private (ConsulError Error, long Found)? Run(ConsulKvOp op)
     {
@@ -60,12 +66,15 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
         }
 
         var now = keys.Find(key);
-        return reads || checks ? Look(op, now)
-            : op.Verb >= ConsulVerb.Delete ? Delete(op, key, now)
-            : Write(op, key, now);
+        if (reads || checks)
+        {
+            return ReadOrCheck(op, now);
+        }
+
+        return op.Verb >= ConsulVerb.Delete ? Delete(op, key, now) : Write(op, key, now);
     }
 
-    private (ConsulError, long)? Look(ConsulKvOp op, ModelVersion? now)
+    private (ConsulError, long)? ReadOrCheck(ConsulKvOp op, ModelVersion? now)
     {
         if (op.Verb == ConsulVerb.CheckNotExists)
         {

@@ -71,9 +71,11 @@ internal static class ReplyText
     // ZooKeeper's protocol.
 
     public static string Znodes(IEnumerable<ZnodeOutcome> outcomes) =>
-        "znodes "
-        + "["
-        + $"{string.Join("; ", outcomes.Select(o => o.Stat == default ? $"{o.Error} {o.Path}" : $"{o.Error} {o.Path} {o.Stat}"))}"
+        "znodes ["
+        + string.Join(
+            "; ",
+            outcomes.Select(o => o.Stat == default ? $"{o.Error} {o.Path}" : $"{o.Error} {o.Path} {o.Stat}")
+        )
         + "]";
 
     public static string Connected(long id, long epoch) => $"connected {id} since {epoch}";

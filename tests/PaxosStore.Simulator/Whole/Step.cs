@@ -154,10 +154,16 @@ internal static class Steps
             {
                 var think = 200 + (long)(-Math.Log(1 - r.NextUnit()) * plan.ThinkMean);
                 at += think + (2 * plan.DelayMean);
-                var kind =
-                    auth && r.Below(client == 0 ? 2 : 8) == 0 ? Pick(r, Admin)
-                    : compacts && r.Below(8) == 0 ? StepKind.Compact
-                    : Pick(r, Usual);
+                StepKind kind;
+                if (auth && r.Below(client == 0 ? 2 : 8) == 0)
+                {
+                    kind = Pick(r, Admin);
+                }
+                else
+                {
+                    kind = compacts && r.Below(8) == 0 ? StepKind.Compact : Pick(r, Usual);
+                }
+
                 if (consul && Writes(kind) && other.Below(4) > 0)
                 {
                     kind = Pick(other, Consul);

@@ -168,13 +168,15 @@ internal sealed class Users : IWorkload
         {
             Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
             Question = question,
-            Command =
-                question is not null ? null
-                : client.Session != 0 && !client.Opened ? new OpenClientSessionCommand()
-                : Requests.Command(step, view)! with
+            Command = question switch
+            {
+                not null => null,
+                _ when client.Session != 0 && !client.Opened => new OpenClientSessionCommand(),
+                _ => Requests.Command(step, view)! with
                 {
                     Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
                 },
+            },
             FloorSlot = _judge.KnownSlot,
             FloorRevision = _judge.KnownRevision,
         };

@@ -187,10 +187,8 @@ internal sealed class WatchJudge(Model model)
     private static void Missing(WatchRecord watch, Frame frame, ModelEvent wanted)
     {
         var torn = frame.Events.Any(e => e.Kv.ModRevision == wanted.After.Mod);
-        var invariant =
-            torn ? "watch atomic"
-            : watch.Resumed ? "watch resumable"
-            : "watch reliable";
+        var gapInvariant = watch.Resumed ? "watch resumable" : "watch reliable";
+        var invariant = torn ? "watch atomic" : gapInvariant;
         throw new ViolationException(
             invariant,
             $"{wanted.After} is missing after {watch.Bookmark} and up to {frame.Through}"

@@ -85,16 +85,18 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
                 Ids(),
                 r.Below(6) == 0 ? Replace(Path()) : Several(r.Below(5), Op)
             ),
-            _ => new ZnodeWriteCommand(
-                Session(),
-                Ids(),
-                [
-                    r.Below(8) == 0 ? SetAcl(Path())
-                    : r.Below(16) == 0 ? Restore()
-                    : Op(),
-                ]
-            ),
+            _ => new ZnodeWriteCommand(Session(), Ids(), [SingleOp()]),
         };
+
+    private ZnodeOp SingleOp()
+    {
+        if (r.Below(8) == 0)
+        {
+            return SetAcl(Path());
+        }
+
+        return r.Below(16) == 0 ? Restore() : Op();
+    }
 
     private StepKind PartKind() =>
         r.Below(40) switch
@@ -169,10 +171,16 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
     private ZnodeCreate Create(string path)
     {
         var flags = r.Below(40) == 0 ? Pick([-1, 7]) : Pick([0, 0, 1, 1, 2, 3, 3, 4, 4, 5, 5, 6]);
-        var ttl =
-            r.Below(30) == 0 ? Pick([-1, 0, 1, 1L << 40])
-            : flags >= 5 ? Time(1_200)
-            : -1;
+        var ttl = -1L;
+        if (r.Below(30) == 0)
+        {
+            ttl = Pick([-1, 0, 1, 1L << 40]);
+        }
+        else if (flags >= 5)
+        {
+            ttl = Time(1_200);
+        }
+
         if (flags is 0 or 1 or 4 or 5)
         {
             _paths.Add(path);
@@ -202,15 +210,25 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
 
     // Helpers.
 
-    private string Path() =>
-        _paths.Count == 0 || r.Below(16) == 0 ? Pick(OddPaths)
-        : r.Below(4) == 0 ? _paths[^1]
-        : Pick(_paths);
+    private string Path()
+    {
+        if (_paths.Count == 0 || r.Below(16) == 0)
+        {
+            return Pick(OddPaths);
+        }
 
-    private int Version(int? now) =>
-        r.Below(8) == 0 ? r.Below(5) - 2
-        : r.Below(2) == 0 ? -1
-        : now ?? 0;
+        return r.Below(4) == 0 ? _paths[^1] : Pick(_paths);
+    }
+
+    private int Version(int? now)
+    {
+        if (r.Below(8) == 0)
+        {
+            return r.Below(5) - 2;
+        }
+
+        return r.Below(2) == 0 ? -1 : now ?? 0;
+    }
 
     private ReadOnlyMemory<byte>? Data() =>
         r.Below(6) == 0 ? default(ReadOnlyMemory<byte>?) : ReplyText.Bytes(Pick(["", "v", $"v{step.Id}"]));
