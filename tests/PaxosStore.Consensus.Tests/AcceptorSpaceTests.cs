@@ -22,7 +22,7 @@ public class AcceptorSpaceTests
     ];
 
     [Fact]
-    public void No_sequence_of_four_messages_makes_an_acceptor_break_its_word()
+    public void An_acceptor_keeps_its_promises_in_every_sequence_of_four_messages()
     {
         var sequences = 0;
         var path = new List<Message>();
@@ -63,7 +63,7 @@ public class AcceptorSpaceTests
             }
 
             CheckAnswer(message, promised, effects);
-            foreach (var ballot in effects.AfterDurable.Select(o => Spoken(o.Message)))
+            foreach (var ballot in effects.AfterDurable.Select(o => BallotOf(o.Message)))
             {
                 Assert.True(ballot >= said, "took back what it said");
                 said = ballot;
@@ -106,7 +106,7 @@ public class AcceptorSpaceTests
             _ => null,
         };
 
-    private static Ballot Spoken(Message message) => message is Promise p ? p.Ballot : ((Accepted)message).Ballot;
+    private static Ballot BallotOf(Message message) => message is Promise p ? p.Ballot : ((Accepted)message).Ballot;
 
     private static Ballot PromisedAfter(IEnumerable<JournalRecord> journal)
     {
@@ -131,7 +131,7 @@ public class AcceptorSpaceTests
         new(ballot.Round, TimeSpan.Zero, 0, [new byte[] { (byte)ballot.Round, (byte)ballot.Node.Value }]);
 
     [Fact]
-    public void A_promise_raised_by_a_vote_for_a_chosen_slot_is_on_disk_before_it_is_spoken_for()
+    public void A_promise_raised_by_a_vote_for_a_chosen_slot_is_durable_before_the_reply()
     {
         var acceptor = Started();
         var value = ValueOf(Ballots[0]);

@@ -35,14 +35,14 @@ public class AcceptorTests
 
     private static AcceptRecord Vote(int slot, int logTime = 0) => new(new Slot(slot), Leader, V(slot, logTime));
 
-    private static Message[] Said(Effects effects, NodeId to) =>
+    private static Message[] MessagesTo(Effects effects, NodeId to) =>
         [.. effects.Now.Concat(effects.AfterDurable).Where(o => o.To == to).Select(o => o.Message)];
 
     private static Promise[] Promises(Acceptor acceptor, long round = 9, long held = 0) =>
-        [.. Said(acceptor.Step(N3, new Prepare(new Ballot(round, N3), new Slot(held)), Now), N3).Cast<Promise>()];
+        [.. MessagesTo(acceptor.Step(N3, new Prepare(new Ballot(round, N3), new Slot(held)), Now), N3).Cast<Promise>()];
 
     [Fact]
-    public void A_journal_gives_back_promises_votes_what_is_chosen_and_who_was_met()
+    public void Recovery_restores_promises_votes_chosen_slots_and_known_incarnations()
     {
         var acceptor = Admitted(
             Vote(1),
@@ -64,23 +64,27 @@ public class AcceptorTests
         Assert.Equal(TimeSpan.FromSeconds(8), acceptor.LogTime);
         Assert.Equal(
             20UL,
-            Assert.IsType<Welcome>(Assert.Single(Said(acceptor.Step(N2, new Hello(21, false), Now), N2))).Incarnation
+            Assert
+                .IsType<Welcome>(Assert.Single(MessagesTo(acceptor.Step(N2, new Hello(21, false), Now), N2)))
+                .Incarnation
         );
         Assert.Equal(
             30UL,
-            Assert.IsType<Welcome>(Assert.Single(Said(acceptor.Step(N3, new Hello(31, false), Now), N3))).Incarnation
+            Assert
+                .IsType<Welcome>(Assert.Single(MessagesTo(acceptor.Step(N3, new Hello(31, false), Now), N3)))
+                .Incarnation
         );
     }
 
     [Fact]
-    public void A_base_that_ends_the_journal_tells_how_far_the_log_is_chosen()
+    public void A_base_at_the_end_of_the_journal_sets_the_chosen_watermark()
     {
         var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(3), []));
         Assert.Equal(new Slot(3), acceptor.Chosen);
     }
 
     [Fact]
-    public void A_learner_is_told_what_is_chosen_and_then_the_votes_that_may_be()
+    public void The_learner_receives_chosen_values_before_undecided_votes()
     {
         var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new ChosenRecord(new Slot(2)));
         Assert.Equal(
@@ -108,14 +112,14 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void A_journal_that_lacks_what_it_says_is_chosen_stops_the_node()
+    public void A_journal_that_is_missing_a_chosen_value_stops_the_node()
     {
         var acceptor = Admitted(Vote(2), new ChosenRecord(new Slot(2)));
         Assert.Throws<InvariantViolationException>(() => acceptor.RecoveredLog(Slot.Zero).ToArray());
     }
 
     [Fact]
-    public void A_promise_reports_votes_after_what_is_held_and_tells_decided_ones()
+    public void A_promise_reports_votes_beyond_the_proposers_log_and_marks_decided_ones()
     {
         var promise = Assert.Single(
             Promises(Admitted(Vote(1), Vote(2, logTime: 6), Vote(4), new ChosenRecord(new Slot(2))), held: 1)
@@ -137,7 +141,7 @@ public class AcceptorTests
     [InlineData(3 * 73, "1-2 3-3 4-End", "1,2 3 4")]
     [InlineData(4 * 73, "1-3 4-End", "1,2,3 4")]
     [InlineData(10, "1-1 2-2 3-3 4-End", "1 2 3 4")]
-    public void A_promise_comes_in_parts_that_say_what_they_cover(int bytes, string covers, string entries)
+    public void Each_part_of_a_promise_states_its_slot_range(int bytes, string covers, string entries)
     {
         var acceptor = With(
             new PaxosOptions { MessageBytes = bytes },
@@ -169,17 +173,17 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void Whoever_asks_for_a_vote_against_what_is_chosen_gets_no_answer()
+    public void An_accept_that_conflicts_with_a_chosen_value_gets_no_reply()
     {
         var acceptor = Admitted(Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
         var effects = acceptor.Step(N3, new Accept(new Ballot(9, N3), new Slot(1), [V(1), V(7)], Slot.Zero), Now);
-        Assert.Empty(Said(effects, N3));
+        Assert.Empty(MessagesTo(effects, N3));
         Assert.Empty(effects.Records);
         Assert.Equal(Leader, acceptor.Promised);
     }
 
     [Fact]
-    public void Votes_for_what_is_chosen_or_cut_need_no_record_but_the_promise()
+    public void Votes_for_chosen_or_truncated_slots_record_only_the_promise()
     {
         var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(2), []));
         var newer = new Ballot(9, N3);
@@ -201,7 +205,7 @@ public class AcceptorTests
         );
 
     [Fact]
-    public void Log_time_is_the_highest_that_was_heard_of()
+    public void Log_time_is_the_maximum_received()
     {
         var acceptor = Admitted(Vote(1, logTime: 4));
         acceptor.Step(N2, new Confirm(Leader, 1, Slot.Zero, TimeSpan.FromSeconds(3)), Now);
@@ -220,7 +224,7 @@ public class AcceptorTests
     /// back with a later leader, key leases renewed meanwhile would end early.
     /// </summary>
     [Fact]
-    public void What_a_newer_leader_tells_of_log_time_takes_the_place_of_what_an_older_one_told()
+    public void Log_time_from_a_newer_leader_replaces_log_time_from_an_older_leader()
     {
         var acceptor = Admitted(Vote(1, logTime: 4));
         var newer = new Ballot(Leader.Round + 1, N3);
@@ -232,25 +236,25 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void A_confirmation_tells_the_learner_and_the_proposer_beside()
+    public void A_confirmation_notifies_the_local_learner_and_proposer()
     {
         var acceptor = Admitted(Vote(1), new ChosenRecord(new Slot(1)));
         var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2), TimeSpan.Zero), Now);
-        Assert.Equal([new Confirmed(Leader, 5, new Slot(1))], Said(effects, N2));
-        Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], Said(effects, Self));
-        Assert.Empty(Said(acceptor.Step(N2, new Confirm(Leader, 6, new Slot(1), TimeSpan.Zero), Now), Self));
+        Assert.Equal([new Confirmed(Leader, 5, new Slot(1))], MessagesTo(effects, N2));
+        Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], MessagesTo(effects, Self));
+        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, new Slot(1), TimeSpan.Zero), Now), Self));
         Assert.Equal(
             [new ConfirmRejected(new Ballot(2, N3), Leader)],
-            Said(acceptor.Step(N3, new Confirm(new Ballot(2, N3), 1, Slot.Zero, TimeSpan.Zero), Now), N3)
+            MessagesTo(acceptor.Step(N3, new Confirm(new Ballot(2, N3), 1, Slot.Zero, TimeSpan.Zero), Now), N3)
         );
     }
 
     [Fact]
-    public void A_leader_is_told_of_twice_per_heartbeat_at_most()
+    public void The_leader_is_reported_at_most_twice_per_heartbeat()
     {
         var acceptor = Admitted();
         bool Tells(int ms, Ballot ballot) =>
-            Said(
+            MessagesTo(
                     acceptor.Step(N2, new Confirm(ballot, 1, Slot.Zero, TimeSpan.Zero), TimeSpan.FromMilliseconds(ms)),
                     Self
                 )
@@ -263,13 +267,13 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void Who_may_not_vote_yet_passes_on_what_it_hears_and_says_nothing()
+    public void An_unadmitted_acceptor_forwards_messages_locally_but_does_not_reply()
     {
         var acceptor = new Acceptor(Self, LogBase.Initial(Three), new PaxosOptions(), incarnation: 10);
         var effects = acceptor.Step(N2, new Confirm(Leader, 5, new Slot(2), TimeSpan.Zero), Now);
-        Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], Said(effects, Self));
-        Assert.Empty(Said(effects, N2));
-        Assert.Empty(Said(acceptor.Step(N2, new Confirm(Leader, 6, Slot.Zero, TimeSpan.Zero), Now), Self));
+        Assert.Equal([new ChosenUpTo(Leader, new Slot(2)), new LeaderSeen(Leader)], MessagesTo(effects, Self));
+        Assert.Empty(MessagesTo(effects, N2));
+        Assert.Empty(MessagesTo(acceptor.Step(N2, new Confirm(Leader, 6, Slot.Zero, TimeSpan.Zero), Now), Self));
         foreach (
             var message in (Message[])
                 [new Prepare(Leader, Slot.Zero), new Accept(Leader, new Slot(1), [V(1)], Slot.Zero)]
@@ -280,7 +284,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void Who_is_behind_is_told_what_is_chosen_here_or_that_it_was_cut()
+    public void A_lagging_node_receives_chosen_values_or_a_truncation_notice()
     {
         var acceptor = With(
             new PaxosOptions { MessageBytes = 3 * 73 },
@@ -293,11 +297,11 @@ public class AcceptorTests
             new BaseRecord(At(1), Leader, new Slot(5), [])
         );
         Entries Answer(long from) =>
-            Assert.IsType<Entries>(Assert.Single(Said(acceptor.Step(N2, new Fetch(new Slot(from)), Now), N2)));
+            Assert.IsType<Entries>(Assert.Single(MessagesTo(acceptor.Step(N2, new Fetch(new Slot(from)), Now), N2)));
 
         Assert.Equal(
             [new Truncated(new Slot(1), new Slot(5))],
-            Said(acceptor.Step(N2, new Fetch(new Slot(1)), Now), N2)
+            MessagesTo(acceptor.Step(N2, new Fetch(new Slot(1)), Now), N2)
         );
         Assert.Equal((new Slot(2), 3, new Slot(5)), (Answer(2).First, Answer(2).Values.Length, Answer(2).Chosen));
         Assert.Single(Answer(5).Values);
@@ -305,16 +309,16 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void A_value_larger_than_a_message_goes_alone()
+    public void A_value_above_the_message_limit_is_sent_alone()
     {
         var acceptor = With(new PaxosOptions { MessageBytes = 10 }, Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
         Assert.Single(
-            Assert.IsType<Entries>(Assert.Single(Said(acceptor.Step(N2, new Fetch(new Slot(1)), Now), N2))).Values
+            Assert.IsType<Entries>(Assert.Single(MessagesTo(acceptor.Step(N2, new Fetch(new Slot(1)), Now), N2))).Values
         );
     }
 
     [Fact]
-    public void The_learner_beside_is_told_votes_of_one_ballot_again_as_far_as_a_message_and_its_window_go()
+    public void Votes_of_one_ballot_are_resent_to_the_local_learner_within_message_and_window_limits()
     {
         LocallyAccepted? Repeats(PaxosOptions options, long from = 1) =>
             With(options, Vote(1), Vote(2), Vote(3), new AcceptRecord(new Slot(4), new Ballot(4, N3), V(4)))
@@ -336,7 +340,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void The_log_is_cut_only_as_far_as_it_is_chosen()
+    public void Only_chosen_slots_are_truncated()
     {
         var acceptor = Admitted(Vote(1), Vote(2), Vote(3), new ChosenRecord(new Slot(2)));
         Assert.Empty(acceptor.Step(Self, new Truncate(At(3)), Now).Records);
@@ -349,7 +353,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void A_snapshot_takes_the_place_of_a_log_that_is_not_here_and_of_no_other()
+    public void A_snapshot_replaces_only_log_entries_that_are_missing_locally()
     {
         var acceptor = Admitted(Vote(1), Vote(2), new ChosenRecord(new Slot(2)));
         Assert.Empty(acceptor.Step(Self, new Installed(At(2)), Now).Records);
@@ -368,7 +372,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void What_was_learned_is_written_down_once_and_may_move_who_governs()
+    public void A_learned_value_is_recorded_once_and_may_change_the_configuration()
     {
         var next = Three.With(N3, MemberKind.NonVoting);
         var acceptor = Admitted(Vote(1), new ChosenRecord(new Slot(1)));
@@ -392,7 +396,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void While_the_disk_is_behind_what_waits_for_it_is_dropped()
+    public void Messages_that_need_the_disk_are_dropped_while_it_is_backlogged()
     {
         var without = Three.With([.. Three.Members.Where(m => m.Id != N3)], change: 0);
         var acceptor = new Acceptor(Self, At(2, configuration: without), new PaxosOptions(), incarnation: 10);

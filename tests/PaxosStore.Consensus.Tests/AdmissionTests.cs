@@ -11,7 +11,7 @@ public class AdmissionTests
     /// At most a minority of the founding members, including this one, lose their disks at the same time.
     /// </summary>
     [Fact]
-    public void Whatever_groups_answer_a_founder_that_lost_its_journal_is_never_admitted_again()
+    public void No_group_of_members_readmits_a_founder_that_lost_its_journal()
     {
         for (var voters = 2; voters <= 7; voters++)
         {
@@ -69,7 +69,7 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void A_forgetful_node_needs_the_word_of_all_others_and_what_they_voted_for()
+    public void A_node_that_lost_records_needs_answers_and_votes_from_all_other_members()
     {
         for (var voters = 1; voters <= 5; voters++)
         {
@@ -86,7 +86,7 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void Who_never_met_a_voter_vouches_for_it_only_among_the_first_members()
+    public void A_member_vouches_for_an_unknown_voter_only_in_the_initial_configuration()
     {
         var first = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter));
         var later = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter));
@@ -106,7 +106,7 @@ public class AdmissionTests
     /// votes.
     /// </summary>
     [Fact]
-    public void Who_never_met_a_forgetful_voter_tells_it_what_it_knows()
+    public void A_member_answers_a_voter_that_lost_records_even_without_a_record_of_it()
     {
         var later = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter));
         var effects = new Effects();
@@ -128,7 +128,7 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void A_node_that_forgot_votes_again_once_the_others_have_answered_twice()
+    public void A_node_that_lost_records_votes_again_after_two_rounds_of_answers()
     {
         var acceptor = new Acceptor(
             Self,
@@ -153,7 +153,7 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void Who_is_no_member_is_not_written_down_whatever_it_says()
+    public void The_incarnation_of_a_non_member_is_never_recorded()
     {
         foreach (var version in (long[])[0, 1])
         {
@@ -184,7 +184,7 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void Alone_is_only_who_founds_a_cluster()
+    public void Only_a_founder_can_be_admitted_without_peers()
     {
         var alone = Governing(0, (1, MemberKind.Voter));
         Assert.True(Node().MayAdmit(alone, Slot.Zero));
@@ -197,7 +197,7 @@ public class AdmissionTests
     /// being a voter in a later configuration.
     /// </summary>
     [Fact]
-    public void Who_finds_itself_a_voter_of_a_changed_cluster_has_lost_its_votes()
+    public void An_unadmitted_voter_of_a_later_configuration_has_lost_its_votes()
     {
         var alone = Governing(2, (1, MemberKind.Voter), (2, MemberKind.NonVoting));
         var oneOfTwo = Governing(2, (1, MemberKind.Voter), (2, MemberKind.Voter));
@@ -222,9 +222,7 @@ public class AdmissionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_founder_led_by_whom_the_cluster_was_not_founded_with_votes_only_if_another_founder_remembers_it(
-        bool remembered
-    )
+    public void A_founder_with_a_non_founding_leader_votes_only_if_another_founder_remembers_it(bool remembered)
     {
         var known = new NodeId(2);
         var later = new NodeId(3);
@@ -262,7 +260,7 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void Members_that_came_later_are_news_only_to_a_founder_that_never_voted()
+    public void Later_members_indicate_missed_history_only_to_a_founder_that_never_voted()
     {
         var known = new NodeId(2);
         var later = new NodeId(3);
@@ -276,7 +274,7 @@ public class AdmissionTests
     /// The records written since the restart do not matter: no member could have joined without this node's vote.
     /// </summary>
     [Fact]
-    public void Who_founded_a_cluster_alone_and_knows_of_no_other_member_has_lost_its_journal_when_one_wants_to_lead()
+    public void A_sole_founder_detects_journal_loss_when_an_unknown_member_tries_to_lead()
     {
         var later = new NodeId(3);
         var first = new Configuration([Self]);
@@ -343,7 +341,7 @@ public class AdmissionTests
     /// member can give new ones.
     /// </summary>
     [Fact]
-    public void A_founder_may_come_late_if_it_was_met_in_time()
+    public void A_late_founder_is_admitted_if_it_was_recorded_during_bootstrap()
     {
         var first = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter));
         var later = Governing(1, (1, MemberKind.Voter), (2, MemberKind.Voter), (3, MemberKind.Voter));
@@ -422,7 +420,7 @@ public class AdmissionTests
     /// node may be the voter after a journal loss.
     /// </summary>
     [Fact]
-    public void Who_accepted_that_a_node_is_to_vote_vouches_for_no_stranger_under_its_id()
+    public void A_member_that_accepted_a_promotion_does_not_vouch_for_an_unknown_incarnation()
     {
         var leader = new NodeId(2);
         var candidate = new NodeId(3);
@@ -456,7 +454,7 @@ public class AdmissionTests
     /// unless it lost the journal before its promotion.
     /// </summary>
     [Fact]
-    public void Whoever_tells_a_voter_without_its_journal_of_the_cluster_it_is_not_admitted_again()
+    public void A_voter_without_its_journal_is_not_readmitted_through_any_member()
     {
         var (admitted, wrongly, asked) = Search(SafetyRules.Paxos);
         Assert.Null(wrongly);
@@ -464,11 +462,11 @@ public class AdmissionTests
     }
 
     [Fact]
-    public void Whoever_has_accepted_a_change_must_not_vouch() =>
+    public void A_member_that_accepted_a_change_must_not_vouch() =>
         Assert.NotNull(Search(new VouchesDuringChange()).Wrongly);
 
     [Fact]
-    public void A_word_given_in_another_configuration_must_not_count() =>
+    public void An_answer_from_another_configuration_must_not_count() =>
         Assert.NotNull(Search(new CountsEveryWord()).Wrongly);
 
     private static (int Admitted, string? Wrongly, int Asked) Search(SafetyRules rules)
@@ -519,7 +517,7 @@ public class AdmissionTests
     [Theory]
     [InlineData(1, 0)]
     [InlineData(2, 4)]
-    public void A_leader_whose_disk_is_behind_tells_what_it_proposed(ulong leader, long last)
+    public void A_leader_with_a_slow_disk_reports_its_proposed_slots(ulong leader, long last)
     {
         NodeId[] nodes = [new(1), new(2), new(3)];
         var acceptor = new Acceptor(
@@ -550,7 +548,7 @@ public class AdmissionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Only_who_lost_votes_writes_down_as_decided_a_value_that_it_holds_a_vote_for(bool forgetful)
+    public void Only_a_node_that_lost_votes_records_an_already_voted_value_as_decided(bool forgetful)
     {
         var acceptor = new Acceptor(
             Self,

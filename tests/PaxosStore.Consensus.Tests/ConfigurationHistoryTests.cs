@@ -16,7 +16,7 @@ public class ConfigurationHistoryTests
         new(version, alpha, [new Member(Self, MemberKind.Voter)]);
 
     [Fact]
-    public void A_change_governs_from_alpha_slots_further_on_and_the_second_of_two_successors_is_void()
+    public void A_change_takes_effect_after_alpha_slots_and_a_conflicting_change_is_ignored()
     {
         for (var alpha = 1; alpha <= 4; alpha++)
         {
@@ -46,7 +46,7 @@ public class ConfigurationHistoryTests
     }
 
     [Fact]
-    public void Forgetting_what_no_longer_governs_changes_nothing_for_later_slots()
+    public void Dropping_obsolete_configurations_does_not_affect_later_slots()
     {
         for (var before = 1; before <= Slots; before++)
         {
@@ -63,7 +63,7 @@ public class ConfigurationHistoryTests
     }
 
     [Fact]
-    public void Phase_1_needs_a_quorum_of_both_configurations_and_this_node_in_both_for_every_pair_of_voter_sets_of_four_nodes()
+    public void Phase_1_needs_this_node_and_a_quorum_in_both_configurations()
     {
         for (var old = 1; old < 16; old++)
         {
@@ -95,7 +95,7 @@ public class ConfigurationHistoryTests
     }
 
     [Fact]
-    public void Who_does_not_know_who_votes_in_the_next_slots_gets_no_quorum()
+    public void There_is_no_quorum_while_the_voters_of_the_next_slots_are_unknown()
     {
         Assert.False(Prepare(self: 0, [new(new Slot(2), Of(5, 0b0111))], 0b0111, reported: null));
         Assert.True(Prepare(self: 0, [new(new Slot(1), Of(5, 0b0111))], 0b0111, reported: null));

@@ -6,7 +6,7 @@ public sealed class FollowersTests
     private readonly Followers _followers = new(window: 3);
 
     [Fact]
-    public void Nobody_lives_before_it_has_answered()
+    public void A_follower_is_not_alive_before_its_first_response()
     {
         Assert.False(_followers.IsAlive(Node));
         Ask(1);
@@ -14,7 +14,7 @@ public sealed class FollowersTests
     }
 
     [Fact]
-    public void Lives_as_long_as_it_has_answered_one_of_the_last_heartbeats()
+    public void A_follower_is_alive_if_it_answered_a_recent_heartbeat()
     {
         Ask(1, 2, 3);
         _followers.Heard(Node, new Slot(7), 1);
@@ -24,7 +24,7 @@ public sealed class FollowersTests
     }
 
     [Fact]
-    public void An_answer_that_took_long_tells_nothing_of_today()
+    public void A_delayed_response_does_not_prove_that_a_follower_is_alive()
     {
         Ask(10, 20, 30, 40);
         _followers.Heard(Node, new Slot(7), 19);
@@ -36,7 +36,7 @@ public sealed class FollowersTests
     }
 
     [Fact]
-    public void What_it_holds_does_not_shrink_by_an_answer_that_comes_late()
+    public void A_late_response_does_not_lower_a_followers_position()
     {
         Assert.Equal(Slot.Zero, _followers.Chosen(Node));
         _followers.Heard(Node, new Slot(7), 2);
@@ -45,7 +45,7 @@ public sealed class FollowersTests
     }
 
     [Fact]
-    public void Is_as_far_behind_as_it_was_when_it_was_asked()
+    public void Lag_is_measured_at_the_time_of_the_request()
     {
         Ask(1, 2);
         Assert.Null(_followers.Behind(Node));

@@ -10,7 +10,7 @@ public class JournalCutTests
     private readonly JournalCut _cut = new(SafetyRules.Paxos);
 
     [Fact]
-    public void Nothing_goes_before_a_base_is_durable()
+    public void Nothing_is_deleted_before_a_base_is_durable()
     {
         Write(Vote(1));
         Write(Vote(2));
@@ -18,7 +18,7 @@ public class JournalCutTests
     }
 
     [Fact]
-    public void Votes_up_to_the_base_go_and_the_base_stays()
+    public void Votes_up_to_the_base_are_deleted_and_the_base_is_kept()
     {
         Write(Vote(1), Vote(2));
         Write(Vote(3));
@@ -29,7 +29,7 @@ public class JournalCutTests
     }
 
     [Fact]
-    public void A_write_with_a_vote_above_the_base_stops_the_cut()
+    public void Truncation_stops_at_a_write_with_a_vote_above_the_base()
     {
         _cut.Written(7, [Vote(1)]);
         Write(Vote(2), Vote(9));

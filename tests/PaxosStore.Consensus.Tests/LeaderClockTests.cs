@@ -5,7 +5,7 @@ public class LeaderClockTests
     private static TimeSpan S(double seconds) => TimeSpan.FromSeconds(seconds);
 
     [Fact]
-    public void A_clock_goes_on_from_where_it_took_over_and_counts_elapsed_time()
+    public void The_clock_adds_elapsed_time_to_the_log_time_at_takeover()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(7), limit: S(1));
 
@@ -13,7 +13,7 @@ public class LeaderClockTests
     }
 
     [Fact]
-    public void A_clock_that_nobody_hears_stands_still_and_what_it_missed_is_lost()
+    public void An_unconfirmed_clock_stops_and_does_not_make_up_the_missed_time()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
         Assert.Equal(S(100.5), clock.Tell(1, S(0.5)));
@@ -30,7 +30,7 @@ public class LeaderClockTests
     /// Responses that arrived during a pause do not confirm the time since then: another leader may have counted it.
     /// </summary>
     [Fact]
-    public void An_answer_to_what_was_told_before_a_sleep_does_not_start_the_clock_again()
+    public void A_response_to_a_message_from_before_a_pause_does_not_restart_the_clock()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
         clock.Tell(1, S(0.5));

@@ -114,7 +114,7 @@ public class LeaderTests
     /// or it learns that it was replaced.
     /// </summary>
     [Fact]
-    public void Who_was_not_heard_for_an_election_timeout_proposes_nothing_until_it_is()
+    public void A_leader_unconfirmed_for_an_election_timeout_stops_proposing_until_confirmed()
     {
         var options = new PaxosOptions { Gathering = TimeSpan.Zero };
         Lead(options);
@@ -142,7 +142,7 @@ public class LeaderTests
     /// reads nor the other followers.
     /// </summary>
     [Fact]
-    public void Learners_are_told_of_votes_as_long_as_all_disks_write()
+    public void Learners_are_notified_of_votes_while_all_disks_keep_up()
     {
         Lead(new PaxosOptions { EagerSlots = 1 });
         foreach (var voter in new[] { N1, N2, N3 })
@@ -181,7 +181,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void Commands_gather_while_slots_are_in_flight()
+    public void Commands_are_batched_while_slots_are_in_flight()
     {
         Lead(new PaxosOptions { EagerSlots = 2 });
         Propose(1);
@@ -199,7 +199,7 @@ public class LeaderTests
     /// the leader uses one slot instead of two.
     /// </summary>
     [Fact]
-    public void Who_was_just_answered_may_join_the_next_batch()
+    public void A_client_that_was_just_answered_may_join_the_next_batch()
     {
         Lead(new PaxosOptions { EagerSlots = 1 });
         Propose(1, 2);
@@ -221,7 +221,7 @@ public class LeaderTests
     [Theory]
     [InlineData(8, 4)]
     [InlineData(100, 5)]
-    public void Nobody_waits_for_others_longer_than_half_of_what_the_last_slot_took(long took, long most)
+    public void The_batching_delay_is_at_most_half_the_latency_of_the_last_slot(long took, long max)
     {
         Lead(new PaxosOptions { EagerSlots = 1 });
         Propose(1, 2);
@@ -231,14 +231,14 @@ public class LeaderTests
 
         _ms += took;
         Choose(2);
-        TickAt(_ms + most - 1);
+        TickAt(_ms + max - 1);
         AssertProposed();
         TickAt(_ms + 1);
         AssertProposed("3: 3");
     }
 
     [Fact]
-    public void A_lone_client_waits_for_nobody()
+    public void A_single_client_has_no_batching_delay()
     {
         Lead(new PaxosOptions { EagerSlots = 1 });
         Choose(1);
@@ -263,7 +263,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void A_batch_has_its_bound_but_a_larger_command_goes_alone()
+    public void Batch_size_is_limited_and_an_oversized_command_is_sent_alone()
     {
         Lead(new PaxosOptions { EagerSlots = 2, MaxBatchBytes = 100 });
         Propose(60, 40, 1);
@@ -300,7 +300,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void Of_a_message_that_the_queue_has_no_room_for_nothing_is_taken()
+    public void A_message_that_does_not_fit_the_queue_is_rejected_entirely()
     {
         Lead(new PaxosOptions { EagerSlots = 1, QueueCommands = 3 });
         Propose(1, 2);
@@ -313,7 +313,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void A_queue_has_a_bound_in_bytes_but_a_larger_command_finds_room_in_an_empty_one()
+    public void Queue_size_is_limited_but_an_empty_queue_accepts_an_oversized_command()
     {
         Lead(new PaxosOptions { EagerSlots = 1, QueueBytes = 10 });
         Propose(20);
@@ -330,7 +330,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void What_a_voter_has_not_answered_for_two_heartbeats_is_sent_to_it_again()
+    public void An_accept_is_resent_after_two_heartbeats_without_a_response()
     {
         Lead(new PaxosOptions());
         Step(N1, new Accepted(_leader.Ballot, new Slot(1), 1));
@@ -348,7 +348,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void A_leader_that_no_quorum_answers_steps_down_and_tells_who_waits_for_a_read()
+    public void A_leader_without_a_quorum_steps_down_and_rejects_pending_reads()
     {
         Lead(new PaxosOptions());
         Step(N3, new ReadBarrierRequest(5));
@@ -367,7 +367,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void A_leader_that_a_quorum_answers_stays_one_that_hears_a_minority_does_not()
+    public void A_leader_stays_with_a_quorum_and_steps_down_with_a_minority()
     {
         foreach (var answers in new[] { 1, 2 })
         {
@@ -396,7 +396,7 @@ public class LeaderTests
     [InlineData(0, true)]
     [InlineData(Configuration.UsualAlpha, true)]
     [InlineData(Configuration.UsualAlpha + 1, false)]
-    public void A_newcomer_that_keeps_up_gets_its_vote_however_fast_the_log_grows(int lacks, bool hasCaughtUp)
+    public void A_new_member_that_keeps_up_is_promoted_however_fast_the_log_grows(int lacks, bool hasCaughtUp)
     {
         var members = Three[0]
             .Configuration.With(

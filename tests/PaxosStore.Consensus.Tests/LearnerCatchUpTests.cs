@@ -31,7 +31,7 @@ public class LearnerCatchUpTests
     private static long[] Delivered(Effects effects) => [.. effects.Deliver.Select(d => d.Slot.Number)];
 
     [Fact]
-    public void Votes_are_handed_on_once_their_leader_says_that_they_are_chosen()
+    public void Votes_are_delivered_once_their_leader_announces_them_as_chosen()
     {
         Assert.Empty(Delivered(Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3)], Slot.Zero))));
         var effects = Step(N2, new ChosenUpTo(Leader, new Slot(2)));
@@ -44,7 +44,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void A_claim_is_kept_for_votes_that_come_later()
+    public void A_chosen_announcement_also_applies_to_votes_that_arrive_later()
     {
         Step(N2, new ChosenUpTo(Leader, new Slot(2)));
         Step(N3, new ChosenUpTo(new Ballot(1, N3), new Slot(3)));
@@ -56,7 +56,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void A_vote_of_an_older_ballot_does_not_take_the_place_of_a_newer_one()
+    public void A_vote_of_an_older_ballot_does_not_replace_a_newer_vote()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1)], Slot.Zero));
         Step(N1, new LocallyAccepted(new Ballot(1, N3), new Slot(1), [V(9)], Slot.Zero));
@@ -64,7 +64,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Votes_beyond_the_window_are_let_go_and_read_again()
+    public void Votes_beyond_the_window_are_dropped_and_fetched_again()
     {
         _learner = new Learner(N1, LogBase.Initial(Three), new PaxosOptions { LearnerWindow = 2 });
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3), V(4)], Slot.Zero));
@@ -82,7 +82,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Who_is_behind_asks_after_half_a_heartbeat_and_another_one_two_heartbeats_later()
+    public void A_lagging_learner_fetches_after_half_a_heartbeat_and_switches_peers_after_two_more()
     {
         Tick(1000);
         Step(N2, new ChosenUpTo(Leader, new Slot(3)), 1000);
@@ -97,7 +97,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Who_is_more_than_a_window_behind_asks_at_once()
+    public void A_learner_more_than_a_window_behind_fetches_immediately()
     {
         _learner = new Learner(N1, LogBase.Initial(Three), new PaxosOptions { LearnerWindow = 4 });
         Step(N3, new ChosenUpTo(Leader, Slot.Zero), 1000);
@@ -106,7 +106,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Whoever_helped_is_asked_for_the_rest()
+    public void A_learner_fetches_the_remaining_entries_from_the_peer_that_responded()
     {
         Step(N2, new ChosenUpTo(Leader, new Slot(9)), 0);
         Tick(Heartbeat);
@@ -128,7 +128,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Who_has_heard_nothing_new_for_four_election_timeouts_asks_around()
+    public void A_learner_polls_its_peers_after_four_election_timeouts_without_progress()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1)], new Slot(1)), 1000);
         Assert.Empty(Fetches(Tick(1000 + (4 * Timeout) - 1)));
@@ -139,7 +139,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void A_log_that_was_cut_is_made_up_for_by_a_snapshot()
+    public void A_learner_fetches_a_snapshot_if_the_log_was_truncated()
     {
         Assert.Empty(Step(N2, new Truncated(Slot.Zero, Slot.Zero)).Now);
         var effects = Step(N2, new Truncated(new Slot(5), new Slot(7)));
@@ -161,7 +161,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Who_holds_the_whole_log_is_not_told_to_fetch_a_snapshot()
+    public void A_learner_with_the_whole_log_fetches_no_snapshot()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2)], new Slot(2)));
         Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(3))).Now);
@@ -170,7 +170,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void A_snapshot_takes_the_place_of_what_is_behind_it_and_votes_go_on_from_there()
+    public void Delivery_continues_after_the_slot_of_an_installed_snapshot()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(2), [V(2), V(3), V(4)], Slot.Zero));
         Step(N2, new ChosenUpTo(Leader, new Slot(4)));
@@ -196,7 +196,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Log_time_is_the_highest_handed_on()
+    public void Log_time_is_the_maximum_delivered()
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, logTime: 5), V(2, logTime: 3)], new Slot(2)));
         Assert.Equal(TimeSpan.FromSeconds(5), _learner.LogTime);
@@ -212,7 +212,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Who_has_left_goes_once_a_quorum_of_those_that_stay_says_so()
+    public void A_removed_member_stops_once_a_quorum_of_the_remaining_members_confirms()
     {
         var without = Three.With([.. Three.Members.Where(m => m.Id != N1)], change: 0);
         var effects = Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1, without), V(2)], new Slot(2)), 1000);
@@ -231,7 +231,7 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
-    public void Who_has_not_left_does_not_go()
+    public void A_member_that_was_not_removed_does_not_stop()
     {
         Step(N2, new NotMember(5));
         Assert.Equal(StopReason.None, Step(N3, new NotMember(5)).Stop);

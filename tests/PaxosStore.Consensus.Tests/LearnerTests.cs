@@ -15,7 +15,7 @@ public class LearnerTests
     /// the chosen values only, in order and once.
     /// </summary>
     [Fact]
-    public void A_learner_hands_on_what_is_chosen_in_order_and_once()
+    public void A_learner_delivers_chosen_values_once_and_in_order()
     {
         var whole = 0;
         for (ulong seed = 0; seed < 2_000; seed++)
@@ -63,8 +63,8 @@ public class LearnerTests
         var isFirst = random.Below(2) == 0;
         var from = random.Below(Slots);
         var length = 1 + random.Below(Slots - from);
-        var (ballot, values, most) = isFirst ? (First, first, chosenUnderFirst) : (Second, second, Slots);
-        var chosen = new Slot(random.Below(most + 1));
+        var (ballot, values, max) = isFirst ? (First, first, chosenUnderFirst) : (Second, second, Slots);
+        var chosen = new Slot(random.Below(max + 1));
         return random.Below(3) switch
         {
             0 => new LocallyAccepted(ballot, new Slot(from + 1), [.. values.Skip(from).Take(length)], chosen),
@@ -78,7 +78,7 @@ public class LearnerTests
     }
 
     [Fact]
-    public void A_learner_that_stays_behind_asks_another_node_and_the_next_one_when_that_does_not_help()
+    public void A_learner_that_stays_behind_tries_its_peers_in_turn()
     {
         var learner = new Learner(N1, Start, new PaxosOptions());
         learner.Step(N2, new ChosenUpTo(Second, new Slot(3)), TimeSpan.Zero);

@@ -56,7 +56,7 @@ public class PreparationTests
     }
 
     [Fact]
-    public void Promises_of_all_others_are_no_quorum_without_that_of_this_node()
+    public void A_quorum_of_promises_must_include_this_node()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N2, Part(0, 1, null));
@@ -81,7 +81,7 @@ public class PreparationTests
     }
 
     [Fact]
-    public void What_another_acceptor_knows_to_be_chosen_is_proposed_again_unless_this_node_holds_it()
+    public void A_value_reported_as_chosen_is_proposed_again_unless_this_node_holds_it()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N1, Part(1, 2, null));
@@ -119,7 +119,7 @@ public class PreparationTests
     }
 
     [Fact]
-    public void Parts_of_two_sendings_cut_differently_do_not_hide_a_slot_between_them()
+    public void Parts_of_two_differently_split_promises_do_not_hide_a_slot()
     {
         // The first report has the parts [1..3] [4..6] [7..]. The second, sent after more slots were chosen, has [6..8]
         // [9..]. The first part of one report and the last part of the other do not make a complete report.
@@ -135,7 +135,7 @@ public class PreparationTests
     }
 
     [Fact]
-    public void A_voter_that_repeats_itself_and_a_node_without_a_vote_add_nothing()
+    public void Duplicate_promises_and_promises_from_non_voters_do_not_count()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N1, Part(0, 1, null));

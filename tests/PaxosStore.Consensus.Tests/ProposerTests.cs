@@ -80,7 +80,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_hears_of_no_leader_asks_everybody_after_one_to_two_election_timeouts()
+    public void A_proposer_without_a_leader_probes_all_voters_after_one_to_two_election_timeouts()
     {
         var times = new List<long>();
         for (ulong seed = 0; seed < 20; seed++)
@@ -97,7 +97,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void A_lone_voter_does_not_wait()
+    public void A_single_voter_does_not_wait()
     {
         _proposer = Fresh(governing: [new(new Slot(1), new Configuration([N1]))]);
         TickAt(0);
@@ -105,7 +105,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_has_no_vote_asks_nobody()
+    public void A_non_voting_member_sends_no_probes()
     {
         _proposer = Fresh(governing: [new(new Slot(1), new Configuration([N2, N3], [N1]))]);
         for (var ms = 0; ms < 10 * Timeout; ms += 50)
@@ -118,7 +118,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void A_quorum_must_answer_this_very_probe_with_yes()
+    public void A_quorum_must_approve_the_current_probe()
     {
         Probes();
         var number = Sent<Probe>()[0].Message.Number;
@@ -131,7 +131,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void A_probe_that_came_to_nothing_is_forgotten_with_its_answers()
+    public void A_failed_probe_is_discarded_with_its_answers()
     {
         Probes();
         Step(N2, new ProbeAnswer(Sent<Probe>()[0].Message.Number, true, 0));
@@ -147,7 +147,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Every_configuration_that_governs_has_to_agree_to_the_attempt()
+    public void Every_active_configuration_must_approve_the_probe()
     {
         _proposer = Fresh(
             governing: [Three[0], new(new Slot(9), new Configuration([N1, new NodeId(4), new NodeId(5)]))]
@@ -165,7 +165,7 @@ public class ProposerTests
     [InlineData(0, 0, 1)]
     [InlineData(7, 0, 8)]
     [InlineData(7, 9, 10)]
-    public void A_ballot_is_above_all_that_was_heard_of_and_promised(long heard, long promised, long round)
+    public void A_new_ballot_exceeds_all_seen_and_promised_ballots(long heard, long promised, long round)
     {
         _proposer = Fresh(promised: promised);
         Prepares(heard);
@@ -173,7 +173,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Rounds_heard_of_in_any_message_are_above_board()
+    public void A_new_round_exceeds_the_rounds_seen_in_any_message()
     {
         Step(N2, new LeaderSeen(new Ballot(3, N2)));
         Assert.Equal(3, Answer(N2).Round);
@@ -186,7 +186,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void The_own_acceptor_is_asked_first_and_tells_what_the_others_need_not_report()
+    public void The_local_acceptor_promises_first_and_determines_which_slots_the_others_report()
     {
         Prepares();
         Assert.Equal([(N1, new Prepare(_proposer.Ballot, Slot.End))], Sent<Prepare>());
@@ -198,7 +198,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_has_not_promised_is_asked_again_with_each_heartbeat()
+    public void Prepare_is_resent_each_heartbeat_to_voters_that_have_not_promised()
     {
         Prepares();
         _sent.Clear();
@@ -214,7 +214,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void An_attempt_that_came_to_nothing_ends_after_an_election_timeout_and_later_each_time()
+    public void A_failed_election_times_out_with_increasing_backoff()
     {
         var longest = 0L;
         for (var attempt = 0; attempt < 8; attempt++)
@@ -234,7 +234,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_is_refused_tries_again_soon_with_a_higher_ballot()
+    public void A_rejected_proposer_soon_retries_with_a_higher_ballot()
     {
         Prepares();
         var ballot = _proposer.Ballot;
@@ -285,7 +285,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void A_leader_is_followed_for_an_election_timeout_and_nobody_else_is_encouraged_meanwhile()
+    public void A_follower_rejects_probes_for_an_election_timeout_after_leader_contact()
     {
         TickAt(1000);
         Step(N2, new LeaderSeen(new Ballot(3, N2)));
@@ -303,7 +303,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_has_no_vote_notices_that_the_leader_is_silent_too()
+    public void A_non_voting_member_also_detects_a_silent_leader()
     {
         _proposer = Fresh(governing: [new(new Slot(1), new Configuration([N2, N3], [N1]))]);
         TickAt(1000);
@@ -316,7 +316,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void A_leader_encourages_nobody()
+    public void A_leader_rejects_probes()
     {
         Leads();
         Assert.False(Answer(N3).Granted);
@@ -334,7 +334,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_prepares_gives_way_to_a_newer_ballot_only()
+    public void A_preparing_proposer_yields_only_to_a_newer_ballot()
     {
         Prepares(round: 4);
         Step(N2, new LeaderSeen(new Ballot(5, new NodeId(0))));
@@ -348,7 +348,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_loses_its_vote_while_it_prepares_follows_whoever_leads()
+    public void A_proposer_demoted_while_preparing_follows_the_leader()
     {
         Prepares(round: 4);
         Step(N1, new Configured([new(new Slot(5), new Configuration([N2, N3], [N1]))]));
@@ -362,7 +362,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void A_leader_gives_way_to_a_newer_ballot_only()
+    public void A_leader_yields_only_to_a_newer_ballot()
     {
         Leads();
         Step(N1, new LeaderSeen(_proposer.Ballot));
@@ -374,7 +374,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Whom_the_leader_asks_to_take_over_prepares_at_once()
+    public void The_target_of_a_leadership_transfer_prepares_immediately()
     {
         Step(N2, new LeaderSeen(new Ballot(3, N2)));
         Step(N3, new TakeOver(new Ballot(2, N3)));
@@ -396,7 +396,7 @@ public class ProposerTests
     [Theory]
     [InlineData(2, 3)]
     [InlineData(3)]
-    public void Whom_an_undecided_change_leaves_without_a_vote_asks_one_that_keeps_its_own_to_lead(params int[] keep)
+    public void A_proposer_demoted_by_an_undecided_change_asks_a_remaining_voter_to_lead(params int[] keep)
     {
         Prepares();
         Promises(N1);
@@ -423,7 +423,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_prepares_and_is_asked_by_a_higher_ballot_to_take_over_goes_above_it()
+    public void A_preparing_proposer_exceeds_the_ballot_of_a_takeover_request()
     {
         Prepares();
         Step(N2, new TakeOver(new Ballot(_proposer.Ballot.Round + 3, N2)));
@@ -432,7 +432,7 @@ public class ProposerTests
     }
 
     [Fact]
-    public void Who_does_not_lead_says_so()
+    public void A_non_leader_rejects_requests()
     {
         Step(N2, new Propose(4, [new byte[1]]));
         Step(N2, new ReadBarrierRequest(5));

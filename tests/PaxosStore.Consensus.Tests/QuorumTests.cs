@@ -3,7 +3,7 @@ namespace PaxosStore.Consensus.Tests;
 public class QuorumTests
 {
     [Fact]
-    public void Any_two_quorums_of_up_to_seven_voters_meet_and_no_smaller_size_would_do()
+    public void Quorums_of_up_to_seven_voters_intersect_and_are_minimal()
     {
         for (var n = 1; n <= 7; n++)
         {

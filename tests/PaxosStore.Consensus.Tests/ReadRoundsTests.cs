@@ -21,7 +21,7 @@ public class ReadRoundsTests
             .Select(b => (b.Number, b.Slot));
 
     [Fact]
-    public void A_read_is_served_by_a_quorum_of_answers_to_its_own_round_at_the_slot_chosen_when_that_began()
+    public void A_read_needs_a_quorum_for_its_round_and_uses_the_slot_chosen_at_the_start_of_that_round()
     {
         var reads = New();
         var effects = new Effects();
@@ -41,7 +41,7 @@ public class ReadRoundsTests
     }
 
     [Fact]
-    public void A_late_answer_does_not_take_back_a_newer_one()
+    public void A_late_answer_does_not_override_a_newer_answer()
     {
         var reads = New();
         var effects = new Effects();
@@ -54,7 +54,7 @@ public class ReadRoundsTests
     }
 
     [Fact]
-    public void A_quorum_of_every_configuration_that_governs_must_answer()
+    public void A_quorum_of_every_active_configuration_must_answer()
     {
         ImmutableArray<Governing> both =
         [
@@ -78,7 +78,7 @@ public class ReadRoundsTests
     }
 
     [Fact]
-    public void Reads_that_come_during_a_round_share_a_later_one_and_no_more_rounds_fly_than_allowed()
+    public void Reads_during_a_round_share_a_later_round_and_concurrent_rounds_are_limited()
     {
         var reads = New(new PaxosOptions { ReadRounds = 2 });
         var effects = new Effects();
@@ -103,7 +103,7 @@ public class ReadRoundsTests
     }
 
     [Fact]
-    public void So_many_reads_wait_and_no_more_until_some_were_served()
+    public void The_number_of_pending_reads_is_limited()
     {
         var reads = New(new PaxosOptions { QueueReads = 2 });
         var effects = new Effects();
@@ -119,7 +119,7 @@ public class ReadRoundsTests
     }
 
     [Fact]
-    public void Who_steps_down_tells_every_reader_that_waits_in_a_round_or_for_one()
+    public void Stepping_down_rejects_all_pending_reads()
     {
         var reads = New();
         var effects = new Effects();

@@ -11,7 +11,7 @@ public class ReplicaTests
     private readonly Replica _replica = Start();
 
     [Fact]
-    public void A_vote_leaves_after_its_write_and_what_comes_meanwhile_shares_the_next()
+    public void A_vote_is_sent_after_its_write_and_concurrent_votes_share_the_next_write()
     {
         var first = Accept(1);
         Assert.Single(first.Write.OfType<AcceptRecord>());
@@ -28,7 +28,7 @@ public class ReplicaTests
     }
 
     [Fact]
-    public void A_disk_that_is_behind_takes_in_no_more_and_the_learner_does_not_catch_up()
+    public void A_backlogged_disk_blocks_new_writes_and_catch_up()
     {
         var large = new byte[1 << 20];
         for (var slot = 1; !_replica.DiskIsBehind; slot++)
@@ -59,14 +59,14 @@ public class ReplicaTests
     public void Repeated_messages_do_not_pile_up_behind_a_write()
     {
         Accept(1);
-        var most = new PaxosOptions().BacklogBytes / new PromiseRecord(Ballot).Size;
-        for (var i = 0; i < most + 1_000; i++)
+        var max = new PaxosOptions().BacklogBytes / new PromiseRecord(Ballot).Size;
+        for (var i = 0; i < max + 1_000; i++)
         {
             Accept(1);
         }
 
         Assert.True(_replica.DiskIsBehind);
-        Assert.InRange(_replica.Written().Send.Count, 1, most);
+        Assert.InRange(_replica.Written().Send.Count, 1, max);
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public class ReplicaTests
     }
 
     [Fact]
-    public void A_node_that_learns_of_its_loss_does_nothing_more()
+    public void A_node_stops_when_it_detects_journal_loss()
     {
         var fresh = new Replica(new ReplicaStart(Self, Beginning, 10), new PaxosOptions());
         fresh.Begin();
@@ -106,7 +106,7 @@ public class ReplicaTests
     /// itself and depose the real leader.
     /// </summary>
     [Fact]
-    public void A_founder_that_starts_again_asks_the_members_that_came_later()
+    public void A_restarted_founder_contacts_the_members_that_joined_later()
     {
         var alone = LogBase.Initial(new Configuration([Self]));
         var later = new NodeId(7);
@@ -145,7 +145,7 @@ public class ReplicaTests
 
     /// <summary>A peer that lags sent a snapshot from before the node joined.</summary>
     [Fact]
-    public void A_member_does_not_take_itself_for_removed_after_a_restart()
+    public void A_member_does_not_consider_itself_removed_after_a_restart()
     {
         var four = new NodeId(4);
         var before = Beginning.Configurations[0].Configuration.With(new NodeId(3), MemberKind.NonVoting);

@@ -20,7 +20,7 @@ public class ScenarioTests
     [InlineData("hand-over")]
     [InlineData("snapshot")]
     [InlineData("wiped-member")]
-    public void The_script_runs_as_reviewed(string name)
+    public void The_script_produces_the_expected_output(string name)
     {
         var path = Path.Combine(SourceFolder(), "Scenarios", name + ".txt");
         var reviewed = File.ReadAllLines(path);

@@ -293,7 +293,7 @@ internal sealed partial class Script
     private sealed class Node(NodeId id, LogBase first, long? joinedAt, bool admitted)
     {
         private ulong _incarnation = id.Value;
-        private ulong _life;
+        private ulong _nonce;
 
         public NodeId Id { get; } = id;
         public bool Up { get; private set; }
@@ -311,7 +311,7 @@ internal sealed partial class Script
                     Journal = Journal,
                     Snapshot = Snapshot,
                     JoinedAt = joinedAt,
-                    Nonce = ++_life,
+                    Nonce = ++_nonce,
                     Seed = Id.Value,
                 },
                 options

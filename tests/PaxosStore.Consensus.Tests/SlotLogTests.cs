@@ -6,7 +6,7 @@ public class SlotLogTests
     /// Compares the log with a dictionary: random votes at random distances, truncated at random places.
     /// </summary>
     [Fact]
-    public void A_log_holds_what_a_dictionary_above_its_cut_would_hold()
+    public void The_log_matches_a_dictionary_above_the_truncation_point()
     {
         for (ulong seed = 0; seed < 200; seed++)
         {

@@ -39,7 +39,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void Pieces_are_asked_for_one_at_a_time_with_a_pause_after_each()
+    public void Pieces_are_requested_one_at_a_time_with_a_pause_after_each()
     {
         var (fetch, effects) = Begun();
         for (var index = 0; index < 3; index++)
@@ -69,7 +69,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void Only_the_piece_asked_for_from_who_was_asked_is_awaited()
+    public void Only_the_requested_piece_from_the_requested_peer_is_accepted()
     {
         var (fetch, effects) = Begun();
         Assert.False(fetch.Awaits(Other, Piece(0)));
@@ -88,7 +88,7 @@ public class SnapshotFetchTests
     [InlineData(11, 1, 3)]
     [InlineData(10, 2, 3)]
     [InlineData(10, 1, 4)]
-    public void Another_snapshot_begins_anew(int through, int digest, int count)
+    public void A_different_snapshot_restarts_the_transfer(int through, int digest, int count)
     {
         var (fetch, effects) = Begun();
         fetch.Stored(Piece(0), Ms(0), effects);
@@ -103,7 +103,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void A_peer_that_falls_silent_is_left_and_the_next_goes_on_from_there()
+    public void A_transfer_resumes_from_the_next_peer_after_a_timeout()
     {
         var (fetch, effects) = Begun();
         fetch.Stored(Piece(0), Ms(0), effects);
@@ -119,7 +119,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void Each_peer_that_is_left_makes_it_wait_longer_for_the_next_until_a_snapshot_is_installed()
+    public void The_timeout_grows_with_each_abandoned_peer_until_a_snapshot_is_installed()
     {
         var (fetch, effects) = Begun();
         var now = Ms(0);
@@ -137,7 +137,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void A_peer_whose_answers_take_longer_than_an_election_timeout_is_waited_for_in_the_end()
+    public void The_timeout_eventually_allows_for_a_peer_slower_than_an_election_timeout()
     {
         var (fetch, effects) = Begun();
         var now = Ms(0);
@@ -163,7 +163,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void Storing_may_take_longer_than_a_peer_may()
+    public void The_peer_timeout_does_not_apply_to_storing()
     {
         var (fetch, effects) = Begun();
         fetch.Storing();
@@ -173,7 +173,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void A_transfer_under_way_is_not_begun_again()
+    public void A_transfer_in_progress_is_not_restarted()
     {
         var (fetch, effects) = Begun();
         fetch.Begin(Other, new Slot(4), Ms(1), effects);
@@ -183,7 +183,7 @@ public class SnapshotFetchTests
     }
 
     [Fact]
-    public void It_ends_when_the_peer_says_that_it_has_no_such_snapshot()
+    public void A_transfer_ends_when_the_peer_does_not_have_the_snapshot()
     {
         var (fetch, effects) = Begun();
         fetch.Stored(Piece(0), Ms(0), effects);

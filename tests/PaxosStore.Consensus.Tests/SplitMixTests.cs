@@ -4,7 +4,7 @@ public class SplitMixTests
 {
     /// <summary>The published outputs for seed 1234567. Recorded seeds must never change their meaning.</summary>
     [Fact]
-    public void The_numbers_are_those_of_SplitMix64()
+    public void The_output_matches_the_SplitMix64_reference()
     {
         var random = new SplitMix(1234567);
 
@@ -15,7 +15,7 @@ public class SplitMixTests
     }
 
     [Fact]
-    public void Units_and_bounded_numbers_reach_everything_in_their_range_and_nothing_else()
+    public void Random_numbers_cover_exactly_their_range()
     {
         var random = new SplitMix(1);
         var units = Enumerable.Range(0, 10_000).Select(_ => random.NextUnit()).ToArray();

@@ -19,7 +19,7 @@ public class ValueTests
     ) => new(round, TimeSpan.FromSeconds(seconds), wall, [new byte[] { first }, new byte[] { 1, last }], next);
 
     [Fact]
-    public void Values_are_equal_when_all_of_them_is()
+    public void Values_are_equal_when_all_fields_are_equal()
     {
         Assert.Equal(Example(), Example());
         Assert.Equal(Example().GetHashCode(), Example().GetHashCode());
@@ -44,7 +44,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void A_value_is_as_large_as_what_is_in_it()
+    public void The_size_of_a_value_reflects_its_contents()
     {
         Assert.Equal(64, new Value(1, TimeSpan.Zero, 0, []).Size);
         Assert.Equal(64 + 9 + 10, Example().Size);
@@ -55,7 +55,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void What_waits_for_the_disk_is_counted_with_all_that_a_promise_reports()
+    public void The_backlog_size_includes_all_votes_in_a_promise()
     {
         var entry = new AcceptedEntry(new Slot(1), Ballot.None, Example());
         var promise = new Promise(Ballot.None, Slot.Zero, TimeSpan.Zero, new Slot(1), Slot.End, [entry, entry], []);
@@ -67,7 +67,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void A_value_says_what_it_is()
+    public void ToString_describes_a_value()
     {
         Assert.Equal("NoOp@1", new Value(1, TimeSpan.Zero, 0, []).ToString());
         Assert.Equal("Commands(2)@3", Example().ToString());
@@ -75,7 +75,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void Nodes_ballots_and_slots_are_in_order()
+    public void Nodes_ballots_and_slots_are_ordered()
     {
         var low = new NodeId(1);
         var high = new NodeId(2);
@@ -105,7 +105,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void Configurations_are_equal_when_all_of_them_is()
+    public void Configurations_are_equal_when_all_fields_are_equal()
     {
         Member[] members = [.. Changed.Members];
         Assert.Equal(Changed, new Configuration(1, 8, members));
@@ -143,7 +143,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void A_set_contains_what_is_in_it()
+    public void A_set_contains_only_its_members()
     {
         var two = new VoterSet(0b110);
         Assert.True(two.Contains(new VoterSet(0b010)) && two.Contains(two) && two.Contains(default));
@@ -151,7 +151,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void Bases_are_equal_when_all_of_them_is()
+    public void Bases_are_equal_when_all_fields_are_equal()
     {
         BaseRecord Record(long through = 1, long promised = 2, long chosen = 3, ulong met = 4) =>
             new(
@@ -172,7 +172,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void A_broken_invariant_stops_whoever_notices()
+    public void A_violated_invariant_throws()
     {
         InvariantViolationException.ThrowUnless(true, "holds");
         Assert.Contains(

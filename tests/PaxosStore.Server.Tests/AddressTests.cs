@@ -17,7 +17,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void The_peer_address_listened_on_is_the_one_told_to_peers()
+    public void The_peer_listen_address_matches_the_advertised_address()
     {
         var node = Load.From("--listen-peer-urls", "http://127.0.0.1:12380").Node;
 
@@ -39,7 +39,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void Clients_are_told_the_address_listened_on()
+    public void The_client_listen_address_is_advertised()
     {
         var node = Load.From("--listen-client-urls=http://127.0.0.1:12379").Node;
 
@@ -47,7 +47,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void Clients_of_a_node_on_every_interface_are_told_the_host_its_peers_use()
+    public void A_wildcard_client_address_is_advertised_with_the_peer_host()
     {
         var options = Load.From(
             "--listen-client-urls=http://0.0.0.0:2379",
@@ -61,7 +61,7 @@ public sealed class AddressTests
     [Theory]
     [InlineData("0.0.0.0")]
     [InlineData("[::]")]
-    public void An_address_that_means_every_interface_is_told_as_one_that_others_reach_with_one_warning(string every)
+    public void A_wildcard_is_advertised_as_a_reachable_address_with_one_warning(string every)
     {
         var options = Load.From(
             $"--listen-client-urls=http://{every}:2379",
@@ -92,7 +92,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void What_the_cluster_calls_this_node_is_what_it_tells_members_and_clients()
+    public void The_address_in_the_initial_cluster_is_advertised_to_members_and_clients()
     {
         var options = Load.From(
             "--name=n1",
@@ -113,7 +113,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void What_this_node_calls_itself_stands_in_for_its_wildcard_in_the_cluster()
+    public void The_advertised_address_replaces_this_nodes_wildcard_in_the_initial_cluster()
     {
         var node = Load.From(
             "--name=n1",
@@ -126,7 +126,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void A_wildcard_for_another_member_is_refused_for_only_the_operator_knows_its_address() =>
+    public void A_wildcard_for_another_member_is_rejected() =>
         Assert.Equal(
             "--initial-cluster: 'n2=http://0.0.0.0:2380' means every interface, which nobody can connect to; "
                 + "write an address that reaches n2",
@@ -134,7 +134,7 @@ public sealed class AddressTests
         );
 
     [Fact]
-    public void A_wildcard_takes_the_address_listened_on_before_a_guess()
+    public void A_wildcard_prefers_the_listen_address_to_a_detected_address()
     {
         var options = Load.From(
             "--listen-client-urls=http://127.0.0.1:2379,http://10.0.0.1:2379",
@@ -153,7 +153,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void Of_several_peer_addresses_one_is_used_and_the_others_are_told()
+    public void One_of_several_peer_addresses_is_used_and_the_others_are_reported()
     {
         var options = Load.From(
             "--name=n1",
@@ -190,7 +190,7 @@ public sealed class AddressTests
         );
 
     [Fact]
-    public void Two_names_of_one_address_are_no_contradiction()
+    public void Two_names_for_one_address_do_not_conflict()
     {
         var node = Load.From(
             "--initial-advertise-peer-urls=http://127.0.0.1:2380",
@@ -206,7 +206,7 @@ public sealed class AddressTests
         "clients are told http://localhost:2379, where only those on this machine find it"
     )]
     [InlineData("--advertise-client-urls=http://10.0.0.1:2379", null)]
-    public void Clients_of_several_machines_that_are_sent_to_their_own_are_worth_a_warning(string flag, string? warning)
+    public void A_loopback_client_address_in_a_multi_machine_cluster_causes_a_warning(string flag, string? warning)
     {
         var notices = Load.From(
             flag,
@@ -225,7 +225,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void A_member_that_the_others_seek_on_their_own_machines_is_worth_a_warning() =>
+    public void A_loopback_peer_address_in_a_multi_machine_cluster_causes_a_warning() =>
         Assert.Contains(
             "members on other machines can't reach n2 at http://localhost:2380",
             Load.From(

@@ -16,7 +16,7 @@ public sealed class BadInputTests
     [InlineData("--experimental-nmae=x", "unknown flag --experimental-nmae")]
     [InlineData("start", "'start' is not a flag; options are written --flag value or --flag=value")]
     [InlineData("--", "'--' is not a flag; options are written --flag value or --flag=value")]
-    public void An_unknown_argument_is_answered_with_what_may_have_been_meant(string argument, string message) =>
+    public void An_unknown_argument_gets_a_suggestion(string argument, string message) =>
         Assert.Equal(message, Load.ErrorOf(argument));
 
     [Theory]
@@ -92,7 +92,7 @@ public sealed class BadInputTests
     )]
     [InlineData("--listen-client-urls", "http://127.0.0.1:2379/v3", "is not usable")]
     [InlineData("--initial-cluster", "http://127.0.0.1:2380", "expected members as name=url")]
-    public void A_bad_value_is_answered_with_the_flag_the_value_and_what_is_expected(
+    public void An_invalid_value_error_names_the_flag_the_value_and_the_expected_format(
         string flag,
         string value,
         string message
@@ -139,7 +139,7 @@ public sealed class BadInputTests
     [InlineData("paxosstore {\n  listen-client-urls = [ \"http://127.0.0.1:1\"\n}", ": 1 closing bracket(s) missing")]
     [InlineData("paxosstore { name = x }, akka { }", ": not valid HOCON: ")]
     [InlineData("paxosstore { name = ${nothing.there} }", ": not valid HOCON: ")]
-    public void A_mistake_in_the_file_names_the_file_and_the_place(string text, string message)
+    public void A_file_error_names_the_file_and_the_location(string text, string message)
     {
         using var file = new TemporaryFile(text);
 
@@ -151,7 +151,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public void A_file_that_is_not_there_is_named()
+    public void A_missing_file_is_named_in_the_error()
     {
         var error = Load.ErrorOf("--config-file", "/no/such/file.conf");
 
@@ -202,7 +202,7 @@ public sealed class BadInputTests
     [Theory]
     [InlineData("100ms", "499ms", false)]
     [InlineData("100ms", "500ms", true)]
-    public void An_election_must_outlast_five_heartbeats(string heartbeat, string election, bool fine)
+    public void The_election_timeout_must_cover_five_heartbeats(string heartbeat, string election, bool fine)
     {
         string[] flags = ["--heartbeat-interval", heartbeat, "--election-timeout", election];
 
@@ -245,7 +245,7 @@ public sealed class BadInputTests
         Assert.Contains(message, Load.ErrorOf(flag, url), StringComparison.Ordinal);
 
     [Fact]
-    public async Task Wrong_options_end_with_code_2_and_point_to_the_help()
+    public async Task Invalid_options_exit_with_code_2_and_point_to_the_help()
     {
         using var output = new StringWriter();
         using var errors = new StringWriter();

@@ -45,7 +45,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_certificate_with_an_intermediate_is_accepted_when_it_is_shown_with_it()
+    public void A_certificate_is_accepted_when_presented_with_its_intermediate()
     {
         using var between = new TestAuthority("between", _authority);
         var identity = between.Issue("alice");
@@ -58,7 +58,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void An_authority_that_another_has_signed_may_be_named_alone()
+    public void An_intermediate_CA_can_be_trusted_without_its_root()
     {
         using var between = new TestAuthority("between", _authority);
 
@@ -67,7 +67,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_certificate_taken_back_is_refused_whatever_form_the_list_has()
+    public void A_revoked_certificate_is_rejected_in_every_CRL_format()
     {
         var good = _authority.Issue("good");
         var bad = _authority.Issue("bad");
@@ -83,7 +83,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_serial_number_counts_with_its_issuer()
+    public void Revocation_matches_both_serial_number_and_issuer()
     {
         var good = _authority.Issue("good");
 
@@ -91,13 +91,13 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void An_empty_list_takes_nothing_back() =>
+    public void An_empty_CRL_revokes_nothing() =>
         Assert.Null(
             Refusal(Open(revoked: System.Text.Encoding.ASCII.GetBytes(_authority.Revoke())), _authority.Issue("good"))
         );
 
     [Fact]
-    public void Names_may_be_demanded()
+    public void Allowed_names_can_be_restricted()
     {
         var alice = _authority.Issue("alice", ["a.example"]);
 
@@ -114,7 +114,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void Replaced_files_are_taken_up_and_unusable_ones_keep_the_last_good_ones_and_are_told_once()
+    public void Replaced_files_are_reloaded_and_invalid_files_are_ignored_with_one_warning()
     {
         var files = Open();
         var first = files.Current.Certificate.SerialNumber;
@@ -149,7 +149,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_certificate_that_is_out_of_time_is_told_at_once()
+    public void A_certificate_outside_its_validity_period_is_reported_immediately()
     {
         Open(server: _authority.Issue("old", fromDay: -9, untilDay: -2));
 
@@ -205,7 +205,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void Whatever_the_files_hold_the_answer_is_a_reason_or_a_certificate()
+    public void Any_file_content_yields_an_error_message_or_a_certificate()
     {
         var good = _authority.Issue("server");
         var list = System.Text.Encoding.ASCII.GetBytes(_authority.Revoke(good));
@@ -260,7 +260,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_made_certificate_is_kept_until_it_no_longer_fits()
+    public void A_generated_certificate_is_reused_while_it_is_valid_for_the_node()
     {
         TlsSettings Provide(params string[] hosts) =>
             SelfSigned.Provide(new TlsSettings { Auto = true, SelfSignedYears = 1 }, At("fixtures"), hosts, _clock);

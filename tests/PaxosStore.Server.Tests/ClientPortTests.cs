@@ -32,7 +32,7 @@ public sealed class ClientPortTests : IDisposable
     [Theory]
     [InlineData("1.1")]
     [InlineData("2.0")]
-    public async Task The_clients_certificate_can_be_read_behind_the_port(string version)
+    public async Task The_client_certificate_is_available_to_the_API(string version)
     {
         await using var host = await StartAsync(Https(), "--client-cert-auth", $"--trusted-ca-file={At("ca.crt")}");
         using var alice = Exportable(_authority.Issue("alice", server: false));
@@ -51,7 +51,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task A_protocol_of_its_own_gets_the_same_step_as_HTTP()
+    public async Task A_non_HTTP_protocol_gets_the_same_TLS_handling_as_HTTP()
     {
         await using var host = await StartAsync(Https(), $"--trusted-ca-file={At("ca.crt")}");
         using var alice = Exportable(_authority.Issue("alice", server: false));
@@ -76,7 +76,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task A_client_without_a_certificate_or_with_a_strangers_gets_no_answer()
+    public async Task A_client_with_a_missing_or_untrusted_certificate_gets_no_response()
     {
         await using var host = await StartAsync(Https(), $"--trusted-ca-file={At("ca.crt")}");
         using var stranger = new TestAuthority("stranger");
@@ -89,7 +89,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task What_stands_between_the_certificate_and_its_authority_is_shown_too()
+    public async Task The_server_presents_intermediate_certificates()
     {
         using var between = new TestAuthority("between", _authority);
         between.Issue("server").Write(_directory, "server");
@@ -100,7 +100,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Without_an_authority_nobody_is_asked_for_a_certificate()
+    public async Task No_client_certificate_is_requested_without_a_trusted_CA()
     {
         await using var host = await StartAsync(Https());
         using var client = Client(null);
@@ -109,7 +109,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Old_versions_are_refused_where_the_operator_says_so()
+    public async Task TLS_versions_below_the_configured_minimum_are_rejected()
     {
         await using var host = await StartAsync(Https(), "--tls-min-version=TLS1.3");
         using var newer = Client(null);
@@ -120,7 +120,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Only_the_suites_chosen_are_spoken()
+    public async Task Only_the_configured_cipher_suites_are_used()
     {
         await using var host = await StartAsync(
             Https(),
@@ -145,7 +145,7 @@ public sealed class ClientPortTests : IDisposable
     /// length.
     /// </summary>
     [Fact]
-    public async Task A_greeting_that_trips_the_runtime_up_is_a_warning_and_ends_that_connection_only()
+    public async Task A_malformed_ClientHello_logs_a_warning_and_closes_only_that_connection()
     {
         byte[] greeting = [0x16, 3, 1, 0, 46, 1, 0, 0, 42, 3, 3, .. new byte[32], 0, 0, 2, 0x13, 1, 1, 0, 0];
         await using var host = await StartAsync(Https());
@@ -166,7 +166,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task A_made_certificate_can_be_trusted_by_who_has_its_file()
+    public async Task A_client_can_trust_a_generated_certificate_through_its_file()
     {
         await using var host = await StartAsync("https", "--auto-tls", $"--data-dir={_directory}");
         using var made = X509CertificateLoader.LoadCertificateFromFile(
@@ -178,7 +178,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task A_name_that_is_not_this_nodes_is_not_answered_in_the_clear()
+    public async Task A_plaintext_request_for_an_unknown_host_is_rejected()
     {
         await using var host = await StartAsync("http", "--host-whitelist=127.0.0.1,n1.example");
         using var client = new HttpClient();
@@ -191,7 +191,7 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Web_pages_of_the_origins_named_may_read_answers()
+    public async Task CORS_allows_the_configured_origins()
     {
         await using var host = await StartAsync("http", "--cors=https://a.example");
         using var client = new HttpClient();

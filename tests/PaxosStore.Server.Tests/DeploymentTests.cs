@@ -133,7 +133,7 @@ public sealed class DeploymentTests
             + "--initial-cluster-state new --data-dir=/var/lib/etcd",
         2
     )]
-    public void What_starts_an_etcd_starts_a_node(string where, int warnings, string line, int members)
+    public void An_etcd_command_line_starts_a_node(string where, int warnings, string line, int members)
     {
         var words = line.Split(' ');
         var environment = words

@@ -38,7 +38,7 @@ public sealed class EtcdConfigFileTests
     [InlineData(".yaml")]
     [InlineData(".conf")]
     [InlineData("")]
-    public void It_is_recognised_by_name_or_content_and_read(string extension)
+    public void An_etcd_file_is_recognised_by_name_or_content(string extension)
     {
         using var file = new TemporaryFile(Sample, extension);
 
@@ -75,7 +75,7 @@ public sealed class EtcdConfigFileTests
     }
 
     [Fact]
-    public void Nothing_else_counts_beside_it_and_that_is_told()
+    public void An_etcd_file_overrides_all_other_sources_with_a_warning()
     {
         using var file = new TemporaryFile("name: file\n", ".yml");
         var environment = new Dictionary<string, string>
@@ -109,7 +109,7 @@ public sealed class EtcdConfigFileTests
         ", line 2: unknown key client-transport-security.cert-fil; did you mean cert-file?"
     )]
     [InlineData("proxy: 'on'\n", ", line 1: proxy: the v2 proxy does not exist here")]
-    public void A_mistake_in_it_names_the_file_and_the_line(string text, string message)
+    public void An_error_in_an_etcd_file_names_the_file_and_the_line(string text, string message)
     {
         using var file = new TemporaryFile(text, ".yml");
 

@@ -10,7 +10,7 @@ public sealed class EtcdFlagTests
     private static readonly string[] NoFlags = ["help", "version"];
 
     [SkippableFact]
-    public async Task Every_flag_of_a_real_etcd_is_an_option_or_known_to_have_no_meaning_here()
+    public async Task Every_etcd_flag_is_supported_or_explicitly_ignored()
     {
         var help = (await Needs.RunAsync("etcd", "--help")).Output;
         var flags = Regex
@@ -29,7 +29,7 @@ public sealed class EtcdFlagTests
     [InlineData(4, 80)]
     [InlineData(5, 100)]
     [InlineData(6, 120)]
-    public void Every_flag_of_etcd_is_accepted_with_its_default_and_without_a_word(int minor, int least)
+    public void Every_etcd_flag_is_silently_accepted_with_its_default_value(int minor, int least)
     {
         var flags = EtcdFlagList.Of(minor);
         Assert.True(flags.Length >= least, $"the list has only {flags.Length} flags");
@@ -47,7 +47,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void A_flag_that_would_change_something_elsewhere_is_accepted_with_one_line_that_says_so()
+    public void An_ignored_flag_with_a_non_default_value_logs_one_line()
     {
         var options = Load.From(
             "--enable-v2",
@@ -71,7 +71,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void Discovery_does_no_harm_where_the_members_are_named()
+    public void Discovery_is_ignored_if_the_members_are_listed()
     {
         Assert.Contains(
             "name the members with --initial-cluster",
@@ -85,7 +85,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void A_larger_write_than_there_can_be_is_bounded_and_told()
+    public void An_excessive_request_size_limit_is_capped_and_reported()
     {
         var options = Load.From("--max-request-bytes=33554432");
 
@@ -98,7 +98,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void The_way_out_of_a_lost_majority_is_named_with_its_command()
+    public void The_error_names_the_command_that_recovers_from_a_lost_majority()
     {
         var error = Load.ErrorOf("--force-new-cluster", "--data-dir", "/var/lib/n1");
 
@@ -108,11 +108,11 @@ public sealed class EtcdFlagTests
     [Theory]
     [InlineData("--experimental-watch-progress-notify-interval=5s")]
     [InlineData("--watch-progress-notify-interval=5s")]
-    public void An_experimental_flag_is_the_flag_it_became(string flag) =>
+    public void An_experimental_flag_maps_to_its_stable_flag(string flag) =>
         Assert.Equal(TimeSpan.FromSeconds(5), Load.From(flag).Get(OptionTable.WatchProgressInterval));
 
     [Fact]
-    public void An_option_that_etcd_calls_otherwise_is_understood_by_either_name()
+    public void An_option_is_also_accepted_under_its_etcd_name()
     {
         var environment = new Dictionary<string, string> { ["ETCD_LISTEN_CLIENT_HTTP_URLS"] = "http://127.0.0.1:7777" };
 
@@ -169,7 +169,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void How_users_log_in_is_read()
+    public void Authentication_options_are_read()
     {
         Assert.Equal(("simple", 300, 10), Read());
         Assert.Equal(("simple", 5, 4), Read("--auth-token=simple", "--auth-token-ttl=5", "--bcrypt-cost=4"));
@@ -186,7 +186,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void Of_a_variable_and_a_flag_with_other_values_the_flag_wins_with_one_warning()
+    public void A_flag_overrides_a_conflicting_variable_with_one_warning()
     {
         var environment = new Dictionary<string, string>
         {
@@ -215,11 +215,11 @@ public sealed class EtcdFlagTests
     [InlineData("ETCD_ELECTION_TIMEOUT", "1000", "--election-timeout=1s")]
     [InlineData("ETCD_STRICT_RECONFIG_CHECK", "True", "--strict-reconfig-check")]
     [InlineData("ETCD_ENABLE_V2", "f", "--enable-v2=false")]
-    public void A_variable_and_a_flag_that_say_the_same_are_no_conflict(string variable, string text, string flag) =>
+    public void A_variable_and_a_flag_with_the_same_value_do_not_conflict(string variable, string text, string flag) =>
         Assert.Empty(Load.With(new() { [variable] = text }, flag).Notices);
 
     [Fact]
-    public void A_variable_that_is_empty_or_belongs_to_a_neighbour_of_etcds_is_none_of_its_flags()
+    public void Empty_variables_and_variables_of_other_etcd_tools_are_ignored()
     {
         var environment = new Dictionary<string, string>
         {
@@ -242,7 +242,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void A_variable_without_a_meaning_here_is_told_like_the_flag()
+    public void An_ignored_variable_is_reported_like_its_flag()
     {
         var environment = new Dictionary<string, string>
         {
@@ -257,7 +257,7 @@ public sealed class EtcdFlagTests
     }
 
     [Fact]
-    public void Under_etcds_name_the_defaults_are_etcds()
+    public void Running_as_etcd_uses_the_etcd_defaults()
     {
         var environment = new Dictionary<string, string> { ["PAXOSSTORE_LAUNCHED_AS"] = "etcd" };
 

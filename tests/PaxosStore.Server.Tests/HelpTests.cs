@@ -35,7 +35,7 @@ public sealed class HelpTests
     }
 
     [Fact]
-    public async Task Help_and_version_are_printed_whatever_else_is_asked()
+    public async Task Help_and_version_take_precedence_over_other_arguments()
     {
         using var output = new StringWriter();
 

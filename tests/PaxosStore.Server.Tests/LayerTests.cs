@@ -62,7 +62,7 @@ public sealed class LayerTests
     [InlineData("-name", "x")]
     [InlineData("-name=x")]
     [InlineData("--name=y", "--name=x")]
-    public void A_flag_may_be_written_in_every_way_operators_of_etcd_write_it(params string[] arguments) =>
+    public void All_etcd_flag_syntaxes_are_accepted(params string[] arguments) =>
         Assert.Equal("x", Load.From(arguments).Node.Name);
 
     [Theory]
@@ -81,7 +81,7 @@ public sealed class LayerTests
     [InlineData(2L << 30, "--quota-backend-bytes=0")]
     [InlineData(0, "--quota-backend-bytes", "-1")]
     [InlineData(1000, "--quota-backend-bytes", "1000")]
-    public void The_quota_is_etcds(long bytes, params string[] flags) =>
+    public void The_quota_option_behaves_as_in_etcd(long bytes, params string[] flags) =>
         Assert.Equal(bytes, Load.From(flags).Node.QuotaBytes);
 
     [Theory]
@@ -98,7 +98,7 @@ public sealed class LayerTests
         Assert.Equal(on, Load.From(flags).ClientTls.Settings.Auto);
 
     [Fact]
-    public void What_operators_of_etcd_set_for_storage_and_members_is_read()
+    public void The_etcd_storage_and_membership_options_are_read()
     {
         var node = Load.From(
             "--max-learners=3",
@@ -112,7 +112,7 @@ public sealed class LayerTests
     }
 
     [Fact]
-    public void Compaction_by_itself_is_off_unless_a_retention_is_set()
+    public void Auto_compaction_is_off_unless_a_retention_is_set()
     {
         const string retention = "--auto-compaction-retention";
 
@@ -128,7 +128,7 @@ public sealed class LayerTests
     [Theory]
     [InlineData("--consul")]
     [InlineData("--zookeeper")]
-    public void An_API_whose_clients_never_compact_switches_compaction_on_unless_the_operator_objects(string api)
+    public void An_API_whose_clients_never_compact_enables_auto_compaction_by_default(string api)
     {
         Assert.Equal(new Retention(TimeSpan.FromMinutes(5)), Load.From(api).Node.Retention);
         Assert.Equal(default, Load.From(api, "--auto-compaction-retention", "0").Node.Retention);
@@ -163,7 +163,7 @@ public sealed class LayerTests
     [InlineData("0.5h", 30)]
     [InlineData("1h0m0s", 60)]
     [InlineData("\"1\"", 60)]
-    public void A_retention_is_read_as_Go_writes_it(string text, int minutes) =>
+    public void A_retention_is_parsed_as_a_Go_duration(string text, int minutes) =>
         Assert.Equal(
             new Retention(TimeSpan.FromMinutes(minutes)),
             Load.From("--auto-compaction-retention", text).Node.Retention
@@ -187,7 +187,7 @@ public sealed class LayerTests
     }
 
     [Fact]
-    public void Settings_of_the_actor_system_may_stand_in_the_file()
+    public void The_file_may_contain_actor_system_settings()
     {
         using var file = new TemporaryFile("akka.remote.retry-gate-closed-for = 123ms");
 
@@ -205,7 +205,7 @@ public sealed class LayerTests
     }
 
     [Fact]
-    public void Variables_of_etcd_that_have_no_effect_are_told()
+    public void Ignored_etcd_variables_are_reported()
     {
         var environment = new Dictionary<string, string>
         {

@@ -14,14 +14,14 @@ public sealed class LogTests
         );
 
     [Fact]
-    public void Others_are_named_by_the_last_part_of_their_category() =>
+    public void Other_loggers_use_the_last_part_of_their_category() =>
         Assert.Equal(
             "1970-01-01T00:00:00.000Z WRN Kestrel x\n",
             Line(LogLevel.Warning, "Microsoft.AspNetCore.Server.Kestrel", "x")
         );
 
     [Fact]
-    public void An_exception_is_its_reason_and_only_a_critical_one_its_stack()
+    public void An_exception_logs_its_stack_trace_only_if_critical()
     {
         var exception = new InvalidOperationException("no \"way\"");
 
@@ -37,7 +37,7 @@ public sealed class LogTests
     }
 
     [Fact]
-    public void The_end_of_one_connection_is_no_more_than_a_warning()
+    public void A_connection_failure_is_at_most_a_warning()
     {
         const string http2 = "Microsoft.AspNetCore.Server.Kestrel.Http2";
         var exception = new InvalidOperationException("y");

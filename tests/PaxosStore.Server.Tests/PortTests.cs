@@ -7,7 +7,7 @@ namespace PaxosStore.Server.Tests;
 public sealed class PortTests
 {
     [Fact]
-    public void A_port_in_use_is_told_with_the_flag_that_chooses_another()
+    public void A_port_in_use_is_reported_with_its_flag()
     {
         using var taken = new TcpListener(IPAddress.Loopback, 0);
         taken.Start();
@@ -26,7 +26,7 @@ public sealed class PortTests
     }
 
     [Fact]
-    public void An_address_of_another_machine_is_told()
+    public void A_non_local_address_is_reported()
     {
         var error = Assert.Throws<NodeStartupException>(() =>
             Ports.RequireFree([("--listen-peer-urls", new Uri("http://192.0.2.1:2380"))])

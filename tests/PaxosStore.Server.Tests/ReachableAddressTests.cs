@@ -12,7 +12,7 @@ public sealed class ReachableAddressTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [SkippableFact]
-    public async Task The_line_of_most_compose_files_starts_a_node_that_others_find_and_that_survives_a_new_address()
+    public async Task A_typical_compose_command_starts_a_reachable_node_that_survives_an_address_change()
     {
         var ports = FreePorts.Take(3);
         string[] Flags(int peer) =>

@@ -14,7 +14,7 @@ public sealed class ServiceManagerTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Systemd_hears_when_the_node_serves_lives_and_stops(bool isAbstract)
+    public async Task Systemd_receives_ready_watchdog_and_stopping_notifications(bool isAbstract)
     {
         using var systemd = new Listener(isAbstract ? "@" + _directory : Path.Combine(_directory, "notify"));
         var ports = FreePorts.Take(2);
@@ -30,12 +30,12 @@ public sealed class ServiceManagerTests : IDisposable
 
         Assert.Contains(
             $"STATUS=serving clients at http://127.0.0.1:{ports[0]}",
-            await systemd.HearAsync("READY=1"),
+            await systemd.WaitForMessageAsync("READY=1"),
             StringComparison.Ordinal
         );
-        await systemd.HearAsync("WATCHDOG=1");
+        await systemd.WaitForMessageAsync("WATCHDOG=1");
         Assert.Equal(0, await server.StopAsync());
-        await systemd.HearAsync("STOPPING=1");
+        await systemd.WaitForMessageAsync("STOPPING=1");
     }
 
     [Fact]
@@ -57,9 +57,9 @@ public sealed class ServiceManagerTests : IDisposable
             ];
 
         await using var first = ServerProcess.Start(new() { ["NOTIFY_SOCKET"] = systemd.Name }, Flags(1));
-        var started = await systemd.HearAsync("READY=1");
+        var started = await systemd.WaitForMessageAsync("READY=1");
         await using var second = ServerProcess.Start([], Flags(2));
-        var served = await systemd.HearAsync("STATUS=serving");
+        var served = await systemd.WaitForMessageAsync("STATUS=serving");
 
         Assert.Contains(
             $"STATUS=waiting for a majority of the members n1@127.0.0.1:{ports[0]},n2@127.0.0.1:{ports[1]}",
@@ -70,7 +70,7 @@ public sealed class ServiceManagerTests : IDisposable
     }
 
     [Fact]
-    public async Task A_service_manager_that_does_not_listen_keeps_nobody_from_serving()
+    public async Task An_unreachable_service_manager_does_not_prevent_serving()
     {
         var ports = FreePorts.Take(2);
         await using var server = ServerProcess.Start(
@@ -110,7 +110,7 @@ public sealed class ServiceManagerTests : IDisposable
     /// precedence, as in systemd.
     /// </summary>
     [SkippableFact]
-    public async Task Debians_unit_of_etcd_starts_the_launcher()
+    public async Task The_Debian_etcd_unit_starts_the_launcher()
     {
         var unit = await File.ReadAllLinesAsync(Needs.File("/lib/systemd/system/etcd.service"));
         using var systemd = new Listener(Path.Combine(_directory, "notify"));
@@ -130,7 +130,7 @@ public sealed class ServiceManagerTests : IDisposable
         environment["PAXOSSTORE_SERVER_DLL"] = ServerProcess.Program;
 
         await using var server = ServerProcess.Launch(Path.Combine(Repository.Root, "scripts/etcd"), [], environment);
-        await systemd.HearAsync("READY=1");
+        await systemd.WaitForMessageAsync("READY=1");
 
         Assert.Equal(0, await server.StopAsync());
         Assert.Contains($"name={Environment.MachineName} ", server.Log, StringComparison.Ordinal);
@@ -153,7 +153,7 @@ public sealed class ServiceManagerTests : IDisposable
         public void Dispose() => _socket.Dispose();
 
         /// <summary>Waits for the next message that contains this text.</summary>
-        internal async Task<string> HearAsync(string part)
+        internal async Task<string> WaitForMessageAsync(string part)
         {
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
             var buffer = new byte[4096];

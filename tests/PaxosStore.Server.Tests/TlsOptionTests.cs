@@ -68,7 +68,7 @@ public sealed class TlsOptionTests
         "--listen-client-urls=https://127.0.0.1:2379,http://127.0.0.1:2379",
         "--auto-tls"
     )]
-    public void What_is_missing_or_contradicts_is_named_with_its_flags(string message, params string[] flags) =>
+    public void Missing_or_conflicting_options_are_reported_with_their_flags(string message, params string[] flags) =>
         Assert.Contains(message, Load.ErrorOf(flags), StringComparison.Ordinal);
 
     [Fact]
@@ -88,7 +88,7 @@ public sealed class TlsOptionTests
     }
 
     [Fact]
-    public void Certificates_without_an_https_address_are_told_to_have_no_effect()
+    public void Certificates_without_an_https_address_are_reported_as_unused()
     {
         var options = Load.From("--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k");
 
@@ -97,7 +97,7 @@ public sealed class TlsOptionTests
     }
 
     [Fact]
-    public void A_certificate_given_is_preferred_to_one_made()
+    public void A_configured_certificate_is_preferred_to_a_generated_one()
     {
         var options = Load.From(
             Clients,
@@ -123,7 +123,7 @@ public sealed class TlsOptionTests
     [Theory]
     [InlineData("--tls-min-version=TLS1.3")]
     [InlineData("--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")]
-    public void What_the_peers_port_can_not_do_is_told(string flag)
+    public void Options_that_the_peer_port_does_not_support_are_reported(string flag)
     {
         Assert.Contains(
             "hold for clients only",
@@ -134,7 +134,7 @@ public sealed class TlsOptionTests
     }
 
     [Fact]
-    public void Versions_and_suites_are_read_by_the_names_of_Go()
+    public void Versions_and_cipher_suites_use_the_Go_names()
     {
         Assert.Equal(SslProtocols.Tls12 | SslProtocols.Tls13, Load.From().ClientTls.Protocols);
         Assert.Equal(SslProtocols.Tls13, Load.From("--tls-min-version=TLS1.3").ClientTls.Protocols);

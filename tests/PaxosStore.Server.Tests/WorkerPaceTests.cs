@@ -11,33 +11,33 @@ public sealed class WorkerPaceTests
     private long _completed;
 
     [Fact]
-    public void One_worker_that_gets_on_is_enough() =>
-        Assert.All(Looks(200, cores: 0.5), workers => Assert.Equal(1, workers));
+    public void One_worker_is_enough_while_it_makes_progress() =>
+        Assert.All(SampleWorkers(200, cores: 0.5), workers => Assert.Equal(1, workers));
 
     [Fact]
-    public void A_worker_that_stands_still_while_others_wait_gets_help_at_once_and_for_a_second()
+    public void A_stalled_worker_with_queued_work_immediately_adds_a_worker_for_one_second()
     {
-        Looks(20, cores: 0.1);
+        SampleWorkers(20, cores: 0.1);
         Assert.Equal(2, Sample(cores: 0.1, completed: 0));
-        Assert.Equal(39, Looks(80, cores: 0.1).Count(workers => workers == 2));
+        Assert.Equal(39, SampleWorkers(80, cores: 0.1).Count(workers => workers == 2));
     }
 
     [Fact]
-    public void A_worker_at_a_long_piece_of_work_that_nobody_waits_behind_needs_none()
+    public void A_long_work_item_adds_no_worker_if_the_queue_is_empty()
     {
-        Looks(20, cores: 0.1);
+        SampleWorkers(20, cores: 0.1);
         Assert.Equal(1, Sample(cores: 0.1, completed: 0, pending: 0));
     }
 
     [Fact]
-    public void A_node_that_needs_a_core_for_itself_gets_a_second_worker_within_two_stretches()
+    public void A_node_that_saturates_a_core_gets_a_second_worker_within_two_intervals()
     {
-        Looks(20, cores: 0.5);
-        Assert.Equal(2, Looks(20, cores: 0.95)[^1]);
-        Assert.Equal(1, Looks(80, cores: 0.5)[^1]);
+        SampleWorkers(20, cores: 0.5);
+        Assert.Equal(2, SampleWorkers(20, cores: 0.95)[^1]);
+        Assert.Equal(1, SampleWorkers(80, cores: 0.5)[^1]);
     }
 
-    private int[] Looks(int count, double cores) => [.. Enumerable.Range(0, count).Select(_ => Sample(cores))];
+    private int[] SampleWorkers(int count, double cores) => [.. Enumerable.Range(0, count).Select(_ => Sample(cores))];
 
     private int Sample(double cores, int completed = 10, int pending = 3)
     {

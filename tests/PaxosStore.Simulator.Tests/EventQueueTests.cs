@@ -3,7 +3,7 @@ namespace PaxosStore.Simulator.Tests;
 public class EventQueueTests
 {
     [Fact]
-    public void Events_come_by_time_and_then_as_they_were_planned_wherever_they_are_kept()
+    public void Events_are_ordered_by_time_and_then_by_insertion()
     {
         var queue = new EventQueue();
         var random = new Random(7);
@@ -14,7 +14,7 @@ public class EventQueueTests
             for (var i = random.Next(4); i > 0; i--, number++)
             {
                 model.Add((round + random.Next(20), number));
-                queue.Add(model[^1].Time, new Event(EventKind.Heal, 0, 0, 0, 0, number, null));
+                queue.Add(model[^1].Time, new Event(EventKind.Heal, Arg: number));
             }
 
             foreach (var due in model.Where(m => m.Time <= round).Order().ToArray())
@@ -32,6 +32,6 @@ public class EventQueueTests
     }
 
     [Fact]
-    public void A_run_too_long_for_the_order_is_refused() =>
+    public void A_run_that_overflows_the_ordering_key_is_rejected() =>
         Assert.Throws<OverflowException>(() => new EventQueue().Add(1L << 40, default));
 }

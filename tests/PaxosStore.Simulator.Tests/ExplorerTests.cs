@@ -5,7 +5,7 @@ namespace PaxosStore.Simulator.Tests;
 public class ExplorerTests
 {
     [Fact]
-    public void Whatever_happens_two_rivals_for_one_slot_agree() =>
+    public void Two_proposers_always_agree_on_one_slot() =>
         Holds(
             new Bounds
             {
@@ -17,7 +17,7 @@ public class ExplorerTests
         );
 
     [Fact]
-    public void Whatever_happens_a_node_that_may_crash_keeps_its_word() =>
+    public void A_node_always_keeps_its_promises_across_crashes() =>
         Holds(
             new Bounds
             {
@@ -29,7 +29,7 @@ public class ExplorerTests
         );
 
     [Fact]
-    public void Whatever_happens_a_leader_fills_its_slots_in_order() =>
+    public void A_leader_always_fills_its_slots_in_order() =>
         Holds(
             new Bounds
             {
@@ -40,7 +40,7 @@ public class ExplorerTests
         );
 
     [Fact]
-    public void Whatever_happens_learners_that_count_votes_agree() =>
+    public void Learners_that_count_votes_always_agree() =>
         Holds(
             new Bounds
             {
@@ -54,7 +54,7 @@ public class ExplorerTests
 
     [Theory]
     [MemberData(nameof(Mutants))]
-    public void A_mistake_is_found_on_the_shortest_way(string name)
+    public void A_bug_is_found_by_the_shortest_path(string name)
     {
         var found = new Explorer(
             Small.Mutants.Single(m => m.Name == name).Bounds,

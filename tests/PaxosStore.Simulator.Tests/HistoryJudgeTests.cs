@@ -18,7 +18,7 @@ public class HistoryJudgeTests
     private readonly ModelBench _bench = new();
 
     [Fact]
-    public void A_true_history_passes()
+    public void A_valid_history_passes()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         var result = _bench.Apply(put);
@@ -35,7 +35,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_write_acknowledged_that_is_not_in_the_log()
+    public void Detects_an_acknowledged_write_missing_from_the_log()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
 
@@ -43,7 +43,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_write_answered_with_another_revision()
+    public void Detects_a_write_response_with_the_wrong_revision()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         _bench.Apply(put);
@@ -52,7 +52,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_request_that_happened_twice()
+    public void Detects_a_request_applied_twice()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         _bench.Apply(put);
@@ -61,7 +61,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_repeat_taken_for_new()
+    public void Detects_a_retry_treated_as_a_new_request()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         var bytes = _bench.Encode(put.Command!, put);
@@ -71,7 +71,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_request_that_happened_though_its_client_was_told_that_it_never_will()
+    public void Detects_a_request_applied_after_it_was_denied()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         HistoryJudge.Denied(put);
@@ -80,7 +80,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_request_denied_after_it_happened()
+    public void Detects_a_request_denied_after_it_was_applied()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         _bench.Apply(put);
@@ -89,7 +89,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_write_before_its_past()
+    public void Detects_a_write_that_violates_real_time_order()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"), floorSlot: 5);
         var result = _bench.Apply(put);
@@ -98,7 +98,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_revision_that_goes_back()
+    public void Detects_a_decreasing_revision()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"), floorRevision: 9);
         var result = _bench.Apply(put);
@@ -107,7 +107,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_stale_read()
+    public void Detects_a_stale_read()
     {
         _bench.Apply(ModelBench.Put("a1", "one"));
         var slot = _bench.View.AppliedSlot;
@@ -120,7 +120,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_read_of_what_never_was() => Fails("read differs from the log", () =>
+    public void Detects_a_read_of_a_state_that_never_existed() => Fails("read differs from the log", () =>
         {
             _bench.Apply(ModelBench.Put("a1", "one"));
             _bench.Judge.ReadAnswered(
@@ -133,7 +133,7 @@ public class HistoryJudgeTests
         });
 
     [Fact]
-    public void A_store_that_applies_something_else()
+    public void Detects_a_store_that_applies_a_different_command()
     {
         var put = ModelBench.Write(ModelBench.Put("a1", "one"));
         var logged = _bench.Encode(put.Command!, put);
@@ -150,7 +150,7 @@ public class HistoryJudgeTests
     // Leases.
 
     [Fact]
-    public void A_lease_that_ends_early()
+    public void Detects_a_lease_that_expires_early()
     {
         _bench.Apply(new LeaseGrantCommand(1, 10));
 
@@ -158,7 +158,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_lease_that_outlives_its_time()
+    public void Detects_a_lease_that_expires_late()
     {
         _bench.Apply(new LeaseGrantCommand(1, 10));
         _bench.Pass(TimeSpan.FromSeconds(10));
@@ -167,7 +167,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_lease_that_ends_before_what_its_keeper_was_told()
+    public void Detects_a_lease_that_expires_before_its_acknowledged_TTL()
     {
         var keep = ModelBench.Write(new LeaseKeepAliveCommand([1]));
         _bench.Apply(new LeaseGrantCommand(1, 10));
@@ -181,7 +181,7 @@ public class HistoryJudgeTests
 
     /// <summary>The new lease does not inherit the deadline of the revoked lease.</summary>
     [Fact]
-    public void A_lease_that_takes_the_id_of_one_revoked_in_the_same_slot_owes_nothing_for_it()
+    public void A_lease_ID_reused_in_the_same_slot_does_not_inherit_the_old_deadline()
     {
         var grant = ModelBench.Write(new LeaseGrantCommand(1, 10));
         var keep = ModelBench.Write(new LeaseKeepAliveCommand([1]));
@@ -200,7 +200,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_lease_granted_anew_is_held_to_its_own_time()
+    public void A_regranted_lease_is_checked_against_its_own_deadline()
     {
         var again = ModelBench.Write(new LeaseGrantCommand(1, 10));
         _bench.Apply(new LeaseGrantCommand(1, 2));
@@ -216,7 +216,7 @@ public class HistoryJudgeTests
     // Consul's API.
 
     [Fact]
-    public void A_catalog_that_holds_another_service() => Fails("catalog differs from the log", () =>
+    public void Detects_a_wrong_service_in_the_catalog() => Fails("catalog differs from the log", () =>
         {
             Registered(Service(port: 80), Service(port: 81));
             while (_bench.View.AppliedSlot < 8)
@@ -226,7 +226,7 @@ public class HistoryJudgeTests
         });
 
     [Fact]
-    public void A_check_that_lapses_at_another_time() =>
+    public void Detects_a_check_with_the_wrong_deadline() =>
         Fails("next deadline differs from the log", () => Registered(Service(ttl: 5), Service(ttl: 6)));
 
     private void Registered(CatalogRegisterCommand logged, CatalogRegisterCommand applied) =>
@@ -260,7 +260,7 @@ public class HistoryJudgeTests
     // Users and roles.
 
     [Fact]
-    public void A_write_of_one_who_may_not()
+    public void Detects_an_unauthorized_write()
     {
         var put = Forbidden();
         var allowed = CommandCodec.Encode(7, 100, 1, put.Command! with { Caller = Caller.Node });
@@ -269,7 +269,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void A_write_refused_to_one_who_may()
+    public void Detects_a_rejected_authorized_write()
     {
         Forbidden();
         var put = ModelBench.Write(
@@ -289,7 +289,7 @@ public class HistoryJudgeTests
     }
 
     [Fact]
-    public void Data_shown_to_one_who_may_not_see_it()
+    public void Detects_an_unauthorized_read()
     {
         var caller = Forbidden().Caller;
 

@@ -42,7 +42,7 @@ internal sealed class ModelBench
     public static Call Read(KvOp question, Caller? caller = null, long floorSlot = 0, long floorRevision = 0) =>
         new(default, 1)
         {
-            Question = question,
+            ReadOperation = question,
             Caller = caller,
             FloorSlot = floorSlot,
             FloorRevision = floorRevision,

@@ -9,7 +9,7 @@ public class SegmentLogTests
     private const int FileBytes = 4096;
 
     [Fact]
-    public void Power_failures_cost_at_most_the_write_that_they_interrupt()
+    public void A_power_failure_loses_at_most_the_interrupted_write()
     {
         for (var seed = 1UL; seed <= 700; seed++)
         {
@@ -31,7 +31,7 @@ public class SegmentLogTests
     }
 
     [Fact]
-    public void A_killed_process_loses_nothing_and_every_spoiled_byte_of_a_record_is_noticed()
+    public void A_killed_process_loses_nothing_and_every_corrupt_record_byte_is_detected()
     {
         var noticed = 0;
         var harmless = 0;
@@ -66,7 +66,7 @@ public class SegmentLogTests
     }
 
     [Fact]
-    public void A_missing_file_is_damage()
+    public void A_missing_file_is_reported_as_corruption()
     {
         var random = new SplitMix(1);
         var disk = new SimulatedDisk();
@@ -86,7 +86,7 @@ public class SegmentLogTests
     }
 
     [Fact]
-    public void Files_are_used_again_and_a_long_record_gets_one_of_its_own()
+    public void Files_are_reused_and_a_large_record_gets_its_own_file()
     {
         var random = new SplitMix(1);
         var disk = new SimulatedDisk();

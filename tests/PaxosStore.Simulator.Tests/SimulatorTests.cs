@@ -74,79 +74,74 @@ public class SimulatorTests
     [InlineData(44)]
     [InlineData(50)]
     [InlineData(102)]
-    public void Learners_that_let_votes_outside_their_window_go_stood_still_for_ever(ulong seed) => Passes(seed);
+    public void Learners_that_dropped_votes_outside_their_window_stalled(ulong seed) => Passes(seed);
 
     [Theory]
     [InlineData(3359)]
     [InlineData(3503)]
     [InlineData(4897)]
-    public void Nobody_could_prove_what_was_chosen_below_a_leader_that_started_at_a_dead_nodes_watermark(ulong seed) =>
+    public void Chosen_values_were_unprovable_after_a_leader_started_at_a_dead_nodes_watermark(ulong seed) =>
         Passes(seed);
 
     [Fact]
     public void Clock_of_a_replaced_leader_made_leases_of_its_successor_expire_early() => Passes(2157);
 
     [Fact]
-    public void Joiner_whose_snapshot_was_older_than_its_addition_took_itself_for_removed() => Passes(3287);
+    public void A_new_member_with_a_snapshot_from_before_it_joined_considered_itself_removed() => Passes(3287);
 
     [Fact]
-    public void Who_asked_only_members_that_were_behind_too_never_caught_up() => Passes(13054);
+    public void A_node_that_fetched_only_from_lagging_members_never_caught_up() => Passes(13054);
 
     // A simulator bug: the nodes that it left intact no longer formed a quorum.
     [Fact]
-    public void Who_lost_its_journal_is_promoted_on_the_word_of_its_earlier_life() => Passes(54617);
+    public void A_node_that_lost_its_journal_is_promoted_on_a_response_from_its_previous_incarnation() => Passes(54617);
 
     [Fact]
-    public void An_answer_that_took_half_a_second_made_a_voter_of_a_node_that_had_lost_its_journal_since() =>
-        Passes(58612);
+    public void A_delayed_response_promoted_a_node_that_had_since_lost_its_journal() => Passes(58612);
 
     [Fact]
     public void A_founder_that_lost_its_disk_voted_again_where_it_had_once_been_the_only_voter() => Passes(91230);
 
     [Fact]
-    public void Who_votes_no_more_where_a_forgetful_node_goes_on_leads_nothing_with_a_promise_that_was_forgotten() =>
-        Passes(857822);
+    public void A_former_voter_cannot_lead_with_a_promise_that_the_acceptor_has_lost() => Passes(857822);
 
     [Fact]
-    public void A_node_that_lost_records_led_again_under_a_ballot_that_it_had_forgotten_on_answers_to_its_former_self() =>
-        Passes(1000013989);
+    public void A_node_that_lost_records_reused_a_ballot_because_of_stale_responses() => Passes(1000013989);
 
     [Fact]
     public void Members_that_were_behind_vouched_for_a_voter_that_had_lost_its_journal() => Passes(1000216120);
 
     [Fact]
-    public void Who_lost_a_vote_and_learned_its_value_anew_reported_it_under_an_older_ballot() => Passes(1000449450);
+    public void A_node_that_lost_a_vote_reported_the_relearned_value_under_an_older_ballot() => Passes(1000449450);
 
     [Fact]
     public void A_leader_whose_disk_was_behind_counted_a_vote_that_had_been_forgotten() => Passes(234551);
 
     [Fact]
-    public void A_leader_that_slept_stamped_what_its_successor_adopted_with_a_time_long_past() => Passes(1000781362);
+    public void A_paused_leader_stamped_a_stale_time_on_a_value_that_its_successor_adopted() => Passes(1000781362);
 
     [Fact]
-    public void Answers_to_a_leader_from_before_its_sleep_started_its_clock_again() => Passes(1099511627863);
+    public void Responses_from_before_a_pause_restarted_the_leader_clock() => Passes(1099511627863);
 
     [Fact]
-    public void Whose_answers_took_longer_than_an_election_timeout_began_the_same_snapshot_for_ever() =>
-        Passes(1000076853);
+    public void A_snapshot_transfer_from_a_slow_peer_restarted_forever() => Passes(1000076853);
 
     [Fact]
-    public void Who_lost_its_vote_while_it_prepared_took_nobody_else_for_the_leader() => Passes(1005906139);
+    public void A_proposer_demoted_while_preparing_followed_no_leader() => Passes(1005906139);
 
     [Fact]
     public void A_new_voter_brought_back_a_log_time_that_the_others_had_forgotten_in_a_crash() => Passes(1014349777);
 
     [Fact]
-    public void Two_founders_without_their_journals_took_each_other_for_a_new_cluster() => Passes(1020552211);
+    public void Two_founders_without_their_journals_formed_a_new_cluster() => Passes(1020552211);
 
     [Theory]
     [InlineData(1023412634)]
     [InlineData(1026137873)]
-    public void A_founder_that_comes_late_is_not_taken_for_one_that_forgot(ulong seed) => Passes(seed);
+    public void A_late_founder_is_not_mistaken_for_one_that_lost_its_journal(ulong seed) => Passes(seed);
 
     [Fact]
-    public void The_only_one_that_could_lead_was_overtaken_for_ever_by_those_whose_vote_was_to_go() =>
-        Passes(1021967873);
+    public void The_only_eligible_leader_was_preempted_forever_by_members_being_demoted() => Passes(1021967873);
 
     // These seeds found bugs in the simulator itself. It did not start a member that was added late, reused a removed
     // node's ID, checked a late founding member against later members, and gave lagging nodes too little time. It also
@@ -164,7 +159,7 @@ public class SimulatorTests
     [InlineData(1015759702)]
     [InlineData(1022189018)]
     [InlineData(1022065533)]
-    public void Demands_are_for_what_can_be(ulong seed) => Passes(seed);
+    public void Liveness_checks_require_only_achievable_progress(ulong seed) => Passes(seed);
 
     private static void Passes(ulong seed)
     {

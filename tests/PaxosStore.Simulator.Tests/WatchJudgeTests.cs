@@ -34,119 +34,123 @@ public class WatchJudgeTests
     private static KvEvent Fourth => new(true, new KeyValue("a2"u8.ToArray(), default, 0, 4, 0, 0), Third.Kv);
 
     [Fact]
-    public void Whole_revisions_in_order_are_as_they_should_be()
+    public void Complete_revisions_in_order_pass()
     {
-        Bring(2, First);
-        Bring(2);
-        Bring(4, Second, Third, Fourth);
-        _bench.Judge.Watches.Brought(_watch, Frame(4));
+        DeliverEvents(2, First);
+        DeliverEvents(2);
+        DeliverEvents(4, Second, Third, Fourth);
+        _bench.Judge.Watches.CheckDelivery(_watch, Frame(4));
 
         Assert.Equal(4, _watch.Bookmark);
     }
 
     [Fact]
-    public void Events_behind_what_was_announced() => Fails("watch bookmarkable", () =>
+    public void Detects_events_below_the_bookmark() => Fails("watch bookmarkable", () =>
         {
-            Bring(1);
+            DeliverEvents(1);
             _watch.Bookmark = 2;
-            Bring(4, First, Second, Third, Fourth);
+            DeliverEvents(4, First, Second, Third, Fourth);
         });
 
     [Fact]
-    public void A_bookmark_that_goes_back() => Fails("watch bookmarkable", () =>
+    public void Detects_a_decreasing_bookmark() => Fails("watch bookmarkable", () =>
         {
-            Bring(3, First, Second, Third);
-            Bring(2);
+            DeliverEvents(3, First, Second, Third);
+            DeliverEvents(2);
         });
 
     [Fact]
-    public void Events_out_of_order() => Fails("watch ordered", () => Bring(4, Second, Third, First, Fourth));
+    public void Detects_events_out_of_order() =>
+        Fails("watch ordered", () => DeliverEvents(4, Second, Third, First, Fourth));
 
     [Fact]
-    public void An_event_twice_in_one_batch() =>
-        Fails("watch unique", () => Bring(4, First, First, Second, Third, Fourth));
+    public void Detects_a_duplicate_event_in_one_batch() =>
+        Fails("watch unique", () => DeliverEvents(4, First, First, Second, Third, Fourth));
 
     [Fact]
-    public void An_event_twice_in_two_batches() => Fails("watch unique", () =>
+    public void Detects_a_duplicate_event_across_batches() => Fails("watch unique", () =>
         {
-            Bring(2, First);
-            Bring(4, First, Second, Third, Fourth);
+            DeliverEvents(2, First);
+            DeliverEvents(4, First, Second, Third, Fourth);
         });
 
     [Fact]
-    public void Half_of_a_revision() => Fails("watch atomic", () => Bring(4, First, Second, Fourth));
+    public void Detects_a_partial_revision() => Fails("watch atomic", () => DeliverEvents(4, First, Second, Fourth));
 
     [Fact]
-    public void A_revision_in_two_batches() => Fails("watch atomic", () =>
+    public void Detects_a_revision_split_across_batches() => Fails("watch atomic", () =>
         {
-            Bring(2, First);
+            DeliverEvents(2, First);
             _watch.Bookmark = 3;
             _watch.LastRevision = 3;
-            _watch.Brought.Add((3, "a1"));
-            Bring(4, Third, Fourth);
+            _watch.DeliveredEvents.Add((3, "a1"));
+            DeliverEvents(4, Third, Fourth);
         });
 
     [Fact]
-    public void A_lost_revision() => Fails("watch reliable", () => Bring(4, Second, Third, Fourth));
+    public void Detects_a_lost_revision() => Fails("watch reliable", () => DeliverEvents(4, Second, Third, Fourth));
 
     [Fact]
-    public void A_revision_lost_on_the_way_to_another_node() => Fails("watch resumable", () =>
+    public void Detects_a_revision_lost_on_resume() => Fails("watch resumable", () =>
         {
-            Bring(2, First);
+            DeliverEvents(2, First);
             _watch.Resumed = true;
-            Bring(4, Fourth);
+            DeliverEvents(4, Fourth);
         });
 
     [Fact]
-    public void What_was_before_left_out() =>
-        Fails("watch prev_kv", () => Bring(4, First, Second with { Previous = null }, Third, Fourth));
+    public void Detects_a_missing_previous_value() =>
+        Fails("watch prev_kv", () => DeliverEvents(4, First, Second with { Previous = null }, Third, Fourth));
 
     [Fact]
-    public void What_was_before_made_up() =>
-        Fails("watch prev_kv", () => Bring(4, First with { Previous = Third.Kv }, Second, Third, Fourth));
+    public void Detects_a_fabricated_previous_value() =>
+        Fails("watch prev_kv", () => DeliverEvents(4, First with { Previous = Third.Kv }, Second, Third, Fourth));
 
     [Fact]
-    public void What_was_before_does_not_come_along_once_it_is_compacted()
+    public void A_compacted_previous_value_is_omitted()
     {
         _bench.Apply(new CompactCommand(3));
         _watch.Bookmark = 2;
 
-        Fails("watch prev_kv", () => Bring(4, Second, Third, Fourth));
+        Fails("watch prev_kv", () => DeliverEvents(4, Second, Third, Fourth));
     }
 
     [Fact]
-    public void A_key_that_is_not_watched() =>
-        Fails("watch filtered", () => Bring(3, First, Second, Third, Event("b1", "y", 3, 3, 1)));
+    public void Detects_an_event_for_an_unwatched_key() =>
+        Fails("watch filtered", () => DeliverEvents(3, First, Second, Third, Event("b1", "y", 3, 3, 1)));
 
     [Fact]
-    public void A_delete_for_one_who_wants_none()
+    public void Detects_a_delete_that_should_be_filtered()
     {
         var puts = new WatchRecord(ModelBench.Prefix("a"), puts: true, deletes: false, bookmark: 3);
 
-        Fails("watch filtered", () => _bench.Judge.Watches.Brought(puts, Frame(4, Fourth)));
+        Fails("watch filtered", () => _bench.Judge.Watches.CheckDelivery(puts, Frame(4, Fourth)));
     }
 
     [Fact]
-    public void An_event_with_another_value() => Fails("watch filtered", () => Bring(2, Event("a1", "uno", 2, 2, 1)));
+    public void Detects_an_event_with_the_wrong_value() =>
+        Fails("watch filtered", () => DeliverEvents(2, Event("a1", "uno", 2, 2, 1)));
 
     [Fact]
-    public void Progress_beyond_the_store() => Fails("watch progress", () => Bring(5, First, Second, Third, Fourth));
+    public void Detects_progress_beyond_the_store_revision() =>
+        Fails("watch progress", () => DeliverEvents(5, First, Second, Third, Fourth));
 
     [Fact]
-    public void Progress_short_of_the_events() => Fails("watch progress", () => Bring(3, First, Second, Third, Fourth));
+    public void Detects_progress_behind_the_events() =>
+        Fails("watch progress", () => DeliverEvents(3, First, Second, Third, Fourth));
 
     [Fact]
-    public void A_revision_of_the_store_that_it_does_not_have() =>
+    public void Detects_a_wrong_store_revision() =>
         Fails("watch progress", () =>
-            _bench.Judge.Watches.Brought(_watch, new Frame([First, Second, Third, Fourth], 4, 9, 3))
+            _bench.Judge.Watches.CheckDelivery(_watch, new Frame([First, Second, Third, Fourth], 4, 9, 3))
         );
 
     [Fact]
-    public void Compaction_as_an_excuse() =>
+    public void Detects_an_unjustified_compaction_error() =>
         Fails("watch reliable", () => _bench.Judge.Watches.Compacted(_watch, 3, slot: 3));
 
-    private void Bring(long through, params KvEvent[] events) =>
-        _bench.Judge.Watches.Brought(_watch, Frame(through, events));
+    private void DeliverEvents(long through, params KvEvent[] events) =>
+        _bench.Judge.Watches.CheckDelivery(_watch, Frame(through, events));
 
     private Frame Frame(long through, params KvEvent[] events) => new(events, through, 4, _bench.Judge.Model.Last.Slot);
 

@@ -50,7 +50,7 @@ public class WholeStoreTests
     }
 
     [Fact]
-    public void A_file_that_is_no_plan_is_refused_with_its_name()
+    public void An_invalid_plan_file_is_rejected_with_its_name()
     {
         var x = Assert.Throws<FormatException>(() => PlanFile.Read("/nowhere/plan.json"));
 
@@ -60,10 +60,10 @@ public class WholeStoreTests
     // Regression seeds. Each test is named after the bug that its seeds found.
 
     [Fact]
-    public void Refusal_of_a_request_of_the_process_before_was_taken_for_one_of_this() => Passes(200762);
+    public void A_rejection_for_the_previous_process_was_matched_to_a_new_request() => Passes(200762);
 
     [Fact]
-    public void A_leader_that_lagged_behind_its_own_log_lengthened_it_with_each_tick() => Passes(1000021973);
+    public void A_leader_behind_its_own_log_appended_an_entry_on_each_tick() => Passes(1000021973);
 
     [Fact]
     public void Members_that_were_behind_vouched_for_a_voter_that_had_lost_its_journal() => Passes(1000069289);
@@ -74,7 +74,7 @@ public class WholeStoreTests
     // The shrinker.
 
     [Fact]
-    public void Shrinking_leaves_what_the_failure_needs()
+    public void Shrinking_keeps_the_steps_that_cause_the_failure()
     {
         var plan = Plan.WholeFromSeed(3);
         var first = plan.Steps![17];
@@ -92,7 +92,7 @@ public class WholeStoreTests
     }
 
     [Fact]
-    public void Shrinking_keeps_to_the_failure_it_began_with()
+    public void Shrinking_preserves_the_original_failure()
     {
         var plan = Plan.WholeFromSeed(3);
 
@@ -117,7 +117,7 @@ public class WholeStoreTests
             whole: true
         );
         var plan = Plan.WholeFromSeed(caught!.Seed);
-        var shortest = new Shrinker(plan, p => Runner.Run(p, mutant.Defects).Invariant, mostRuns: 150).Shrink();
+        var shortest = new Shrinker(plan, p => Runner.Run(p, mutant.Defects).Invariant, maxRuns: 150).Shrink();
         var path = Path.GetTempFileName();
         try
         {

@@ -10,7 +10,7 @@ public class ZnodeModelTests
     /// Simulated clients run for only seconds. This test keeps sending requests while containers expire.
     /// </summary>
     [Fact]
-    public void Store_and_model_agree_over_hours_of_log_time_and_the_requests_meet_every_error()
+    public void Store_and_model_agree_over_hours_of_log_time_and_every_error_occurs()
     {
         var r = new SplitMix(1);
         var outcomes = new List<ZnodeError>();

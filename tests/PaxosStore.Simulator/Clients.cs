@@ -83,7 +83,7 @@ internal sealed class Clients : IWorkload
             return;
         }
 
-        if (client.Doing != Doing.Nothing)
+        if (client.ClientActivity != ClientActivity.Nothing)
         {
             Retry(client);
         }
@@ -124,7 +124,7 @@ internal sealed class Clients : IWorkload
 
     private void StartWrite(Client client)
     {
-        client.Doing = Doing.Write;
+        client.ClientActivity = ClientActivity.Write;
         client.Floor = _judge.Witnessed;
         client.Attempts = 0;
         _issued[client.Index] = ++client.Request;
@@ -134,7 +134,7 @@ internal sealed class Clients : IWorkload
 
     private void StartRead(Client client)
     {
-        client.Doing = Doing.Read;
+        client.ClientActivity = ClientActivity.Read;
         client.Floor = _judge.Witnessed;
         client.Attempts = 0;
         Attempt(client);
@@ -158,7 +158,7 @@ internal sealed class Clients : IWorkload
             return;
         }
 
-        if (client.Doing == Doing.Read)
+        if (client.ClientActivity == ClientActivity.Read)
         {
             _simulation.SendFromClient(node, leader, new ReadBarrierRequest(client.Number));
             return;
@@ -185,14 +185,17 @@ internal sealed class Clients : IWorkload
     private void ClaimDone(Client client) => _judge.ClaimedDone(client.Index, client.Request);
 
     private void Schedule(Client client, long delay) =>
-        _simulation.After(delay, new Event(EventKind.ClientTurn, client.Index, 0, Role.Client, 0, ++client.Turn, null));
+        _simulation.After(
+            delay,
+            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Client, Arg: ++client.Turn)
+        );
 
     public void OnMessage(SimNode node, NodeId from, Message message)
     {
         switch (message)
         {
             case ReadBarrier m:
-                if (WhoAsked(node, m.Number) is { Doing: Doing.Read } reader)
+                if (WhoAsked(node, m.Number) is { ClientActivity: ClientActivity.Read } reader)
                 {
                     reader.Barrier = m.Slot.Number;
                     FinishRead(reader, node);
@@ -212,12 +215,12 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients)
         {
-            var asked = client.Number == number || _defects.AnyBarrierWillDo;
+            var asked = client.Number == number || _defects.AcceptsAnyBarrier;
             if (
                 asked
                 && client.Home == node.Index
                 && client.HomeIncarnation == node.Incarnation
-                && client.Doing != Doing.Nothing
+                && client.ClientActivity != ClientActivity.Nothing
             )
             {
                 return client;
@@ -243,7 +246,7 @@ internal sealed class Clients : IWorkload
     {
         foreach (var client in _clients)
         {
-            if (client.Home == node.Index && client.Doing != Doing.Nothing && node.Up && !node.Paused)
+            if (client.Home == node.Index && client.ClientActivity != ClientActivity.Nothing && node.Up && !node.Paused)
             {
                 Attempt(client);
             }
@@ -260,11 +263,11 @@ internal sealed class Clients : IWorkload
                 continue;
             }
 
-            if (client.Doing == Doing.Read && client.Barrier >= 0)
+            if (client.ClientActivity == ClientActivity.Read && client.Barrier >= 0)
             {
                 FinishRead(client, node);
             }
-            else if (client.Doing == Doing.Write && !chosen.Value.IsNoOp)
+            else if (client.ClientActivity == ClientActivity.Write && !chosen.Value.IsNoOp)
             {
                 FinishWrite(client, node, chosen);
             }
@@ -277,7 +280,7 @@ internal sealed class Clients : IWorkload
         foreach (var client in _clients)
         {
             var usesThisProcess = client.Home == node.Index && client.HomeIncarnation == node.Incarnation;
-            if (usesThisProcess && client.Doing == Doing.Read && client.Barrier >= 0)
+            if (usesThisProcess && client.ClientActivity == ClientActivity.Read && client.Barrier >= 0)
             {
                 FinishRead(client, node);
             }
@@ -345,7 +348,7 @@ internal sealed class Clients : IWorkload
 
     private void Rest(Client client)
     {
-        client.Doing = Doing.Nothing;
+        client.ClientActivity = ClientActivity.Nothing;
         client.Barrier = -1;
         if (client == Probe)
         {
@@ -365,7 +368,7 @@ internal sealed class Clients : IWorkload
         Schedule(client, (long)(-Math.Log(1 - _random.NextUnit()) * _plan.ThinkMean));
     }
 
-    private enum Doing
+    private enum ClientActivity
     {
         Nothing,
         Read,
@@ -383,7 +386,7 @@ internal sealed class Clients : IWorkload
         public long Floor { get; set; }
         public long Turn { get; set; }
         public int Attempts { get; set; }
-        public Doing Doing { get; set; }
+        public ClientActivity ClientActivity { get; set; }
         public ReadOnlyMemory<byte> Bytes { get; set; }
     }
 }

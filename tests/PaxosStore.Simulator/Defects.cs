@@ -30,7 +30,7 @@ internal sealed record Defects
     public bool ReadBeforeApplied { get; init; }
 
     /// <summary>A node accepts any read barrier, even one for an earlier process or an abandoned read.</summary>
-    public bool AnyBarrierWillDo { get; init; }
+    public bool AcceptsAnyBarrier { get; init; }
 
     /// <summary>A node acknowledges a write when it sends the proposal to the leader.</summary>
     public bool AckAtVote { get; init; }

@@ -15,7 +15,7 @@ internal enum EventKind : byte
     ClientTurn,
     SnapshotDone,
     PieceStored,
-    IntakeDone,
+    IncomingSnapshotDone,
     OperatorTurn,
     Join,
 }
@@ -30,12 +30,12 @@ internal enum EventKind : byte
 /// <param name="Message">The message, if any.</param>
 internal readonly record struct Event(
     EventKind Kind,
-    int Node,
-    int From,
-    Role Role,
-    int Incarnation,
-    long Arg,
-    Message? Message
+    int Node = 0,
+    int From = 0,
+    Role Role = default,
+    int Incarnation = 0,
+    long Arg = 0,
+    Message? Message = null
 );
 
 /// <summary>Counts what happened in a run, for the summary.</summary>
@@ -47,7 +47,7 @@ internal sealed class Counters
     public long Dropped { get; set; }
     public long Duplicated { get; set; }
     public long Late { get; set; }
-    public long TooMuch { get; set; }
+    public long DroppedByBacklog { get; set; }
     public long Cut { get; set; }
     public long Crashes { get; set; }
     public long RecordsLost { get; set; }
@@ -109,7 +109,7 @@ internal sealed class Counters
         Readmitted = Readmitted + o.Readmitted;
         QuorumsLost = QuorumsLost + o.QuorumsLost;
         WatchEvents = WatchEvents + o.WatchEvents;
-        TooMuch = TooMuch + o.TooMuch;
+        DroppedByBacklog = DroppedByBacklog + o.DroppedByBacklog;
     }
 
     public override string ToString() =>
@@ -121,6 +121,6 @@ internal sealed class Counters
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
             snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}; storage: damaged {Damaged:N0} (readmitted {Readmitted:N0}), wiped {Wiped:N0} (stopped {JournalsLost:N0}), quorums lost {QuorumsLost:N0}
             members: changes {Changes:N0}, void {Void:N0}, joined {Joined:N0}, removed {Removed:N0}
-            messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {TooMuch:N0}
+            messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;
 }

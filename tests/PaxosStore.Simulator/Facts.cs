@@ -87,17 +87,17 @@ internal sealed class NodeFacts
     public Ballot Promised { get; set; }
 
     /// <summary>Gets or sets the highest of the node's own ballots that it has promised or accepted.</summary>
-    public Ballot SaidOwn { get; set; }
+    public Ballot AcknowledgedOwn { get; set; }
 
     /// <summary>Gets the highest ballot that this node has promised or accepted, for each other proposer.</summary>
-    public Dictionary<NodeId, Ballot> SaidOthers { get; } = [];
+    public Dictionary<NodeId, Ballot> AcknowledgedOthers { get; } = [];
 
-    public Ballot Said
+    public Ballot HighestAcknowledged
     {
         get
         {
-            var highest = SaidOwn;
-            foreach (var ballot in SaidOthers.Values)
+            var highest = AcknowledgedOwn;
+            foreach (var ballot in AcknowledgedOthers.Values)
             {
                 if (ballot > highest)
                 {
@@ -133,13 +133,13 @@ internal sealed class NodeFacts
     public Slot DurableChosen { get; set; }
 
     /// <summary>Gets the smallest lag, in chosen slots, that the node reported to the leader of each ballot.</summary>
-    public Dictionary<Ballot, long> Lacked { get; } = [];
+    public Dictionary<Ballot, long> MinLag { get; } = [];
 
     /// <summary>Gets or sets the slot of the node's newest intact snapshot.</summary>
     public Slot Snapshot { get; set; }
 
     /// <summary>Gets or sets whether snapshot damage has left a gap between the snapshot and the log.</summary>
-    public bool Hollow { get; set; }
+    public bool HasLogGap { get; set; }
 
     /// <summary>Gets all peer incarnations that the node has ever recorded on disk.</summary>
     public HashSet<(NodeId Node, ulong Incarnation)> Met { get; } = [];
@@ -155,7 +155,7 @@ internal sealed class NodeFacts
         _votes[index] = (ballot, value);
     }
 
-    public void LetGo(Slot slot)
+    public void DropVote(Slot slot)
     {
         if (slot.Number <= _votes.Count)
         {
@@ -179,7 +179,7 @@ internal sealed class NodeFacts
     {
         _votes.Clear();
         DurablePromise = Ballot.None;
-        SaidOwn = Ballot.None;
+        AcknowledgedOwn = Ballot.None;
         Admitted = false;
         Base = Slot.Zero;
         DurableChosen = Slot.Zero;

@@ -205,7 +205,7 @@ internal sealed partial class Judge
     {
         var facts = _nodes[node];
         Check(
-            facts.Base <= facts.Snapshot || facts.Hollow,
+            facts.Base <= facts.Snapshot || facts.HasLogGap,
             "hole between snapshot and log",
             $"n{node + 1} has a snapshot of {facts.Snapshot}, its log begins after {facts.Base}"
         );

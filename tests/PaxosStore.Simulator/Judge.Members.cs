@@ -78,7 +78,7 @@ internal sealed partial class Judge
         );
         foreach (var voter in next.Voters.Where(v => !before.Configuration!.IsVoter(v)))
         {
-            var hasAnswered = _nodes[(int)voter.Value - 1].Lacked.TryGetValue(m.Ballot, out var behind);
+            var hasAnswered = _nodes[(int)voter.Value - 1].MinLag.TryGetValue(m.Ballot, out var behind);
             Check(
                 hasAnswered && behind <= Configuration.UsualAlpha,
                 "laggard promoted",
@@ -97,11 +97,11 @@ internal sealed partial class Judge
         var others = (forgetful ? governing.Voters() : governing[^1].Configuration.Voters)
             .Where(v => v != self)
             .ToArray();
-        var know = KnowIt(others);
+        var know = CountWitnesses(others);
         var enough =
             others.Length == 0
             || know >= (forgetful ? others.Length : (others.Length / 2) + 1)
-            || (!forgetful && FoundersKnowIt());
+            || (!forgetful && FoundersRecognizeNode());
         Check(enough, "admitted too early", $"n{node + 1} is known to {know} of {others.Length}");
         if (!forgetful)
         {
@@ -119,22 +119,22 @@ internal sealed partial class Judge
         }
 
         // A proposer without a vote in these configurations can't lead there, so promises to it no longer matter.
-        foreach (var proposer in _nodes[node].SaidOthers.Keys.Except(others).ToArray())
+        foreach (var proposer in _nodes[node].AcknowledgedOthers.Keys.Except(others).ToArray())
         {
-            _nodes[node].SaidOthers.Remove(proposer);
+            _nodes[node].AcknowledgedOthers.Remove(proposer);
         }
 
-        int KnowIt(IEnumerable<NodeId> nodes) =>
+        int CountWitnesses(IEnumerable<NodeId> nodes) =>
             nodes.Count(v => v != self && _nodes[(int)v.Value - 1].Met.Contains((self, incarnation)));
 
         // A founding member that starts late may find a changed membership. The other founding members still know
         // whether it ever voted, provided that any two groups of this size share a member with an intact journal. At
         // most a minority may have lost their journals, including this member.
-        bool FoundersKnowIt()
+        bool FoundersRecognizeNode()
         {
             var founders = _governing[0].Configuration.Voters;
             return founders.Contains(self)
-                && (2 * KnowIt(founders)) - (founders.Length - 1) > ((founders.Length - 1) / 2) - 1;
+                && (2 * CountWitnesses(founders)) - (founders.Length - 1) > ((founders.Length - 1) / 2) - 1;
         }
     }
 

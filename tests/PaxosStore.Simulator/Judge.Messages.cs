@@ -17,14 +17,14 @@ internal sealed partial class Judge
     /// <param name="node">Index of the sender.</param>
     /// <param name="incarnation">The number of times that the sender has started.</param>
     /// <param name="tenure">Number of the sender's current leadership.</param>
-    /// <param name="abroad">Whether the receiver is another node.</param>
+    /// <param name="isRemote">Whether the receiver is another node.</param>
     /// <param name="message">The message.</param>
     /// <param name="now">True time, in microseconds.</param>
-    public void Sent(int node, int incarnation, long tenure, bool abroad, Message message, long now)
+    public void Sent(int node, int incarnation, long tenure, bool isRemote, Message message, long now)
     {
         switch (message)
         {
-            case Prepare m when abroad:
+            case Prepare m when isRemote:
                 if (!_preparedBy.TryGetValue(m.Ballot, out var before))
                 {
                     _preparedBy[m.Ballot] = incarnation;
@@ -40,7 +40,7 @@ internal sealed partial class Judge
 
                 break;
             case Promise m:
-                Says(node, m.Ballot);
+                CheckMayAcknowledge(node, m.Ballot);
                 var onDisk = _nodes[node].DurablePromise;
                 Check(onDisk >= m.Ballot, "said before durable", $"n{node + 1} promises {m.Ballot}, on disk {onDisk}");
                 break;
@@ -52,7 +52,7 @@ internal sealed partial class Judge
                 _asked[(m.Ballot, m.Number)] = m.Chosen;
                 break;
             case Confirmed m:
-                var lacked = _nodes[node].Lacked;
+                var lacked = _nodes[node].MinLag;
                 lacked[m.Ballot] = Math.Min(
                     lacked.GetValueOrDefault(m.Ballot, long.MaxValue),
                     _asked[(m.Ballot, m.Number)] - m.Chosen
@@ -62,7 +62,7 @@ internal sealed partial class Judge
                 Announced(node, m.Chosen);
                 break;
             case Accepted m:
-                Says(node, m.Ballot);
+                CheckMayAcknowledge(node, m.Ballot);
                 Voted(node, m);
                 break;
         }
@@ -82,19 +82,23 @@ internal sealed partial class Judge
     }
 
     /// <summary>Checks that an acceptor may promise or accept a ballot.</summary>
-    private void Says(int node, Ballot ballot)
+    private void CheckMayAcknowledge(int node, Ballot ballot)
     {
         var facts = _nodes[node];
         Check(!facts.Wiped, "wiped node votes", $"n{node + 1} speaks for {ballot} although its journal was lost");
         Check(facts.Admitted, "votes before it is admitted", $"n{node + 1} speaks for {ballot}");
-        Check(ballot >= facts.Said, "promise taken back", $"n{node + 1} says {ballot} after {facts.Said}");
+        Check(
+            ballot >= facts.HighestAcknowledged,
+            "promise taken back",
+            $"n{node + 1} says {ballot} after {facts.HighestAcknowledged}"
+        );
         if (ballot.Node.Value == (ulong)node + 1)
         {
-            facts.SaidOwn = ballot;
+            facts.AcknowledgedOwn = ballot;
         }
         else
         {
-            facts.SaidOthers[ballot.Node] = ballot;
+            facts.AcknowledgedOthers[ballot.Node] = ballot;
         }
     }
 

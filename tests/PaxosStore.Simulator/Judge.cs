@@ -163,7 +163,7 @@ internal sealed partial class Judge
     /// <summary>
     /// Checks a record that a node hands to its journal: it must not contradict what the node has promised to others.
     /// </summary>
-    public void Handed(int node, JournalRecord record)
+    public void CheckSubmittedRecord(int node, JournalRecord record)
     {
         if (record is not AcceptRecord r)
         {
@@ -171,9 +171,9 @@ internal sealed partial class Judge
         }
 
         Check(
-            r.Ballot >= _nodes[node].Said,
+            r.Ballot >= _nodes[node].HighestAcknowledged,
             "vote below what was promised to others",
-            $"n{node + 1} {r.Ballot} at {r.Slot} after {_nodes[node].Said}"
+            $"n{node + 1} {r.Ballot} at {r.Slot} after {_nodes[node].HighestAcknowledged}"
         );
     }
 
@@ -189,7 +189,7 @@ internal sealed partial class Judge
         };
         if (slot > facts.Base)
         {
-            facts.LetGo(slot);
+            facts.DropVote(slot);
         }
     }
 
@@ -303,7 +303,7 @@ internal sealed partial class Judge
         if (wiped)
         {
             facts.Snapshot = Slot.Zero;
-            facts.Hollow = false;
+            facts.HasLogGap = false;
         }
     }
 

@@ -10,20 +10,20 @@ internal sealed partial record Mutant
             Rule(
                 "leaves-with-write-under-way",
                 15,
-                "a message leaves when its write has begun, not when it is durable",
+                "a message is sent when its write has begun, not when it is durable",
                 new LeavesTooEarly()
             ),
             Rule(
                 "votes-recovered-without-promise",
                 1,
-                "a start does not count votes as promises",
+                "recovery does not count votes as promises",
                 new RecoversNoPromise()
             ),
-            Rule("votes-recovered-as-chosen", 25, "a start applies all that was voted for", new RecoversTooMuch()),
+            Rule("votes-recovered-as-chosen", 25, "recovery applies all that was voted for", new RecoversTooMuch()),
             Rule(
                 "snapshot-unknown-to-journal",
                 26,
-                "a start does not tell the acceptor of a snapshot that its journal does not know",
+                "recovery does not tell the acceptor of a snapshot that its journal does not know",
                 new SnapshotUnknown()
             ),
             Journals(
@@ -33,7 +33,7 @@ internal sealed partial record Mutant
             ),
             Journals(
                 "journal-trusts-memory",
-                "a start treats records as durable that are only in the system's memory",
+                "recovery treats records as durable that are only in the system's memory",
                 JournalDefect.TrustsMemory
             ),
             Journals("journal-forgets-names", "the names of new files are not flushed", JournalDefect.ForgetsNames),
@@ -44,10 +44,10 @@ internal sealed partial record Mutant
             ),
             Journals(
                 "journal-ends-at-damage",
-                "a start treats damage as the end of the journal",
+                "recovery treats damage as the end of the journal",
                 JournalDefect.EndsAtDamage
             ),
-            Journals("journal-leaves-out-last", "a start leaves out the last write", JournalDefect.LeavesOutLast),
+            Journals("journal-leaves-out-last", "recovery omits the last write", JournalDefect.LeavesOutLast),
             Rule(
                 "reads-miss-learners",
                 8,

@@ -43,7 +43,7 @@ internal sealed partial record Mutant
             Whole(
                 "snapshot-loses-sessions",
                 16,
-                "a snapshot of the store leaves out client sessions",
+                "a snapshot of the store omits client sessions",
                 WholeDefect.SnapshotWithoutSessions
             ),
             Whole(
@@ -76,7 +76,7 @@ internal sealed partial record Mutant
             Whole(
                 "unknown-told-as-denied",
                 33,
-                "a client hears that a request of unknown outcome did not happen",
+                "a request with an unknown outcome is reported as not applied",
                 WholeDefect.UnknownToldAsDenied
             ),
             Whole(
@@ -103,14 +103,9 @@ internal sealed partial record Mutant
                 "a watch continues after its user has lost the permission",
                 WholeDefect.WatchKeepsPermission
             ),
-            Whole("snapshot-loses-users", 45, "a snapshot leaves out users and roles", WholeDefect.SnapshotWithoutAuth),
+            Whole("snapshot-loses-users", 45, "a snapshot omits users and roles", WholeDefect.SnapshotWithoutAuth),
             Whole("leases-by-wall-clock", 55, "key leases end by the wall clock", WholeDefect.LeasesByWallClock),
-            Whole(
-                "lock-given-in-delay",
-                56,
-                "a lock is given while it is withheld after the end of a session",
-                WholeDefect.LockGivenInDelay
-            ),
+            Whole("lock-given-in-delay", 56, "a lock is granted during its lock delay", WholeDefect.LockGivenInDelay),
             Whole(
                 "ended-session-keeps-locks",
                 56,
@@ -145,25 +140,25 @@ internal sealed partial record Mutant
             Whole(
                 "session-forgets-checks",
                 57,
-                "a session goes on though its check is critical",
+                "a session survives although its check is critical",
                 WholeDefect.SessionForgetsChecks
             ),
             Whole(
                 "late-probe-counts",
                 58,
-                "the result of a probe counts though the check was changed meanwhile",
+                "the result of a probe is accepted although the check was changed meanwhile",
                 WholeDefect.LateProbeCounts
             ),
             Whole(
                 "lapsed-runner-counts",
                 58,
-                "the result of a probe counts though its server had lost its share of the checks",
+                "the result of a probe is accepted although its server had lost its share of the checks",
                 WholeDefect.LapsedRunnerCounts
             ),
             Whole(
                 "registration-forgets-status",
                 59,
-                "a check that is registered again forgets what it said",
+                "a check that is registered again loses its status",
                 WholeDefect.RegistrationForgetsStatus
             ),
             Whole(
@@ -193,7 +188,7 @@ internal sealed partial record Mutant
             Whole(
                 "multi-skips-checks",
                 70,
-                "a multi happens though one of its checks has a wrong version",
+                "a multi succeeds although one of its checks has a wrong version",
                 WholeDefect.MultiSkipsChecks
             ),
             Whole(
@@ -210,7 +205,7 @@ internal sealed partial record Mutant
                 WholeDefect.NullDataBecomesEmpty
             ),
             Whole("delete-ignores-acl", 70, "a delete needs no permission on the parent", WholeDefect.DeleteIgnoresAcl),
-            Whole("container-stays", 70, "a container outlives its last child for ever", WholeDefect.ContainerStays),
+            Whole("container-stays", 70, "a container outlives its last child forever", WholeDefect.ContainerStays),
             Whole(
                 "ttl-in-whole-seconds",
                 70,

@@ -18,7 +18,7 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         Rule(
             "ballot-reused-after-restart",
             3,
-            "rounds start from what others tell, not from the journal",
+            "rounds start from the rounds that peers report, not from the journal",
             new BallotReused()
         ),
         Rule(
@@ -50,9 +50,9 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         Rule("confirms-any-ballot", 9, "an acceptor confirms a leader that lost", new ConfirmsAnything()),
         Rule("old-confirmation-counts", 10, "a read round takes the answer to the round before", new OldConfirmation()),
         Rule("confirmation-of-other-ballot", 10, "confirmations of an older ballot count", new ConfirmationOfOther()),
-        Rule("unheard-clock-runs-on", 11, "the clock of a leader that no quorum hears goes on", new UnheardStamps()),
+        Rule("unheard-clock-runs-on", 11, "the clock of a leader without a quorum keeps running", new UnheardStamps()),
         Rule("log-time-runs-ahead", 12, "a new leader starts ahead of the log's time", new LogTimeAhead()),
-        Rule("vote-before-durable", 15, "a vote leaves before it is on disk", new VoteEarly()),
+        Rule("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
         new(
             "ack-before-chosen",
             15,
@@ -68,7 +68,7 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         new(
             "snapshot-without-sessions",
             16,
-            "a snapshot leaves out client sessions",
+            "a snapshot omits client sessions",
             new Defects { SnapshotWithoutSessions = true, SafetyOnly = true }
         ),
         new(
@@ -77,11 +77,11 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             "a snapshot is installed after its first piece",
             new Defects { InstallsPart = true, SafetyOnly = true }
         ),
-        Rule("truncates-unchosen", 25, "the log is cut beyond what is chosen", new TruncatesUnchosen()),
+        Rule("truncates-unchosen", 25, "the log is truncated beyond what is chosen", new TruncatesUnchosen()),
         new(
             "cut-before-snapshot-durable",
             25,
-            "the log is cut when a snapshot begins",
+            "the log is truncated when a snapshot begins",
             new Defects { CutBeforeDurable = true, SafetyOnly = true }
         ),
         Rule(
@@ -116,21 +116,16 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
             new LearnsNothing()
         ),
         Rule("majority-vouches-for-forgetful", 27, "a forgetful node asks a majority only", new MajorityVouches()),
-        Rule("promise-before-durable", 28, "a promise leaves before it is on disk", new PromiseEarly()),
+        Rule("promise-before-durable", 28, "a promise is sent before it is on disk", new PromiseEarly()),
         Rule("cuts-votes", 28, "votes after the base are deleted with what was before it", new CutsVotes()),
         new(
             "base-loses-promise",
             29,
-            "the base record leaves out the promise",
+            "the base record omits the promise",
             new Defects { BaseWithoutPromise = true, SafetyOnly = true }
         ),
         Rule("reports-cut-log", 30, "a promise stays silent about slots that were cut", new ReportsCutLog()),
-        Rule(
-            "first-vote-not-reported",
-            30,
-            "a promise leaves out the first vote above the watermark",
-            new FirstVoteKept()
-        ),
+        Rule("first-vote-not-reported", 30, "a promise omits the first vote above the watermark", new FirstVoteKept()),
         new(
             "write-error-ignored",
             31,
@@ -185,7 +180,7 @@ internal sealed partial record Mutant(string Name, int Row, string What, Defects
         Rule(
             "stamps-unheard",
             11,
-            "a leader that no quorum hears stamps values with the time at which its clock stood still",
+            "a leader without a quorum stamps values with the time at which its clock stood still",
             new StampsStandingStill()
         ),
         Rule(

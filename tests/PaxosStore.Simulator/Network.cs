@@ -8,7 +8,7 @@ internal sealed class Network(Plan plan, Counters counters)
     private readonly SplitMix _random = new(Plan.Mix(plan.Seed, 2));
     private readonly int[,] _cuts = new int[plan.Nodes, plan.Nodes];
     private readonly long[] _slow = [.. plan.Extras.Delays];
-    private bool _calm;
+    private bool _faultsStopped;
 
     /// <summary>Returns the links that a fault cuts, as a bit mask: bit from × nodes + to.</summary>
     public ulong Links(Fault fault, int node)
@@ -53,9 +53,9 @@ internal sealed class Network(Plan plan, Counters counters)
     }
 
     /// <summary>Heals all links and stops random faults. Links can still be cut or slowed explicitly.</summary>
-    public void Calm()
+    public void StopFaults()
     {
-        _calm = true;
+        _faultsStopped = true;
         Array.Clear(_cuts);
     }
 
@@ -76,14 +76,14 @@ internal sealed class Network(Plan plan, Counters counters)
             return 0;
         }
 
-        if (!_calm && fate < plan.Drop)
+        if (!_faultsStopped && fate < plan.Drop)
         {
             counters.Dropped++;
             return 0;
         }
 
         delays[0] = delay + _slow[from] + _slow[to];
-        if (_calm || fate < 1 - plan.Duplicate)
+        if (_faultsStopped || fate < 1 - plan.Duplicate)
         {
             return 1;
         }
@@ -96,7 +96,7 @@ internal sealed class Network(Plan plan, Counters counters)
     private long Delay()
     {
         var delay = 50 + Exponential(plan.DelayMean);
-        if (_calm || plan.Tail == 0 || _random.NextUnit() >= plan.Tail)
+        if (_faultsStopped || plan.Tail == 0 || _random.NextUnit() >= plan.Tail)
         {
             return delay;
         }

@@ -19,7 +19,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     // State for conflicting changes: the muted leader, and the number of polls for its successor (−1 before the first
     // change).
     private SimNode? _muted;
-    private int _looked;
+    private int _successorPolls;
 
     public void Begin() => Schedule(plan.Extras.Pace);
 
@@ -34,7 +34,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
         if (_muted is not null)
         {
-            GoOnWithRivalry(_muted);
+            ContinueConflictingChanges(_muted);
             return;
         }
 
@@ -73,7 +73,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private void Schedule(long mean) =>
         simulation.After(
             (mean / 2) + _random.Below((int)mean),
-            new Event(EventKind.OperatorTurn, 0, 0, Role.Client, 0, ++_turn, null)
+            new Event(EventKind.OperatorTurn, Role: Role.Client, Arg: ++_turn)
         );
 
     private void Think()
@@ -92,7 +92,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         )
         {
             _muted = nodes[leading];
-            _looked = -1;
+            _successorPolls = -1;
             simulation.Mute(_muted, Plan.ElectionTimeout + _random.Below(2 * (int)Plan.ElectionTimeout));
             Schedule(Plan.Heartbeat);
             return;
@@ -104,7 +104,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             return;
         }
 
-        if (Idea(node) is not { } next)
+        if (PickChange(node) is not { } next)
         {
             return;
         }
@@ -129,7 +129,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         }
     }
 
-    private Configuration? Idea(SimNode node)
+    private Configuration? PickChange(SimNode node)
     {
         var known = node.Learner.Governing[^1].Configuration;
         var members = plan.Extras.Churn switch
@@ -165,11 +165,11 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     /// Requests a change from the muted leader. Once a new leader is elected, requests from it a conflicting change
     /// based on the same configuration.
     /// </summary>
-    private void GoOnWithRivalry(SimNode muted)
+    private void ContinueConflictingChanges(SimNode muted)
     {
-        if (_looked < 0)
+        if (_successorPolls < 0)
         {
-            _looked = 0;
+            _successorPolls = 0;
             Schedule(Plan.ElectionTimeout);
             if (muted.Up && !muted.Paused)
             {
@@ -182,12 +182,12 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
         var leads = simulation.LeaderIndex();
         if (leads >= 0 && nodes[leads] is { Paused: false } successor && successor != muted)
         {
-            successor.DiesOverChange = _random.Below(3) > 0 ? _random.Below(20) : -1;
+            successor.DiesAfterChange = _random.Below(3) > 0 ? _random.Below(20) : -1;
             AskItself(successor);
-            _looked = 10;
+            _successorPolls = 10;
         }
 
-        if (++_looked > 10)
+        if (++_successorPolls > 10)
         {
             _muted = null;
         }
@@ -197,7 +197,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     private void AskItself(SimNode leader)
     {
-        if (Idea(leader) is { } next)
+        if (PickChange(leader) is { } next)
         {
             simulation.SendFromClient(leader, leader.Id, new Reconfigure(-1, next));
         }

@@ -29,7 +29,7 @@ internal static class RarePlans
             Tail = 0,
             Core = (1 << voters) - 1,
             Extras = Quiet(voters) with { Storage = forgets },
-            Faults = [.. forgets ? OfForgottenAcquaintance(r) : OfStaleStamp(r)],
+            Faults = [.. forgets ? OfLostPeerRecords(r) : OfStaleStamp(r)],
         };
     }
 
@@ -37,7 +37,7 @@ internal static class RarePlans
     /// Makes two founding members lose their records of peer incarnations. A third then loses its disk, while a member
     /// that still has its record is isolated.
     /// </summary>
-    private static IEnumerable<Fault> OfForgottenAcquaintance(SplitMix r)
+    private static IEnumerable<Fault> OfLostPeerRecords(SplitMix r)
     {
         int[] order = [0, 1, 2, 3, 4];
         for (var i = order.Length - 1; i > 0; i--)

@@ -7,16 +7,16 @@ namespace PaxosStore.Simulator;
 internal sealed class Shrinker
 {
     private readonly Func<Plan, string?> _invariantOf;
-    private readonly int _mostRuns;
+    private readonly int _maxRuns;
     private readonly string _invariant;
 
     /// <param name="plan">A plan that fails.</param>
     /// <param name="invariantOf">Runs a plan and returns the invariant that fails, or null.</param>
-    /// <param name="mostRuns">The maximum number of runs.</param>
-    public Shrinker(Plan plan, Func<Plan, string?> invariantOf, int mostRuns = 5_000)
+    /// <param name="maxRuns">The maximum number of runs.</param>
+    public Shrinker(Plan plan, Func<Plan, string?> invariantOf, int maxRuns = 5_000)
     {
         _invariantOf = invariantOf;
-        _mostRuns = mostRuns;
+        _maxRuns = maxRuns;
         _invariant = invariantOf(plan) ?? throw new ArgumentException("nothing fails in this plan", nameof(plan));
         Shortest = plan;
     }
@@ -34,11 +34,11 @@ internal sealed class Shrinker
             before = Shortest;
             Reduce(p => p.Steps ?? [], (p, steps) => p with { Steps = steps });
             Reduce(p => p.Faults, (p, faults) => p with { Faults = faults });
-            foreach (var calmer in Calmer())
+            foreach (var simplify in Simplifications())
             {
-                Try(calmer(Shortest));
+                Try(simplify(Shortest));
             }
-        } while (Runs < _mostRuns && before != Shortest);
+        } while (Runs < _maxRuns && before != Shortest);
         return Shortest;
     }
 
@@ -48,7 +48,7 @@ internal sealed class Shrinker
         for (var parts = 1; list(Shortest).Count > 0; parts = Math.Min(parts * 2, list(Shortest).Count))
         {
             var size = (list(Shortest).Count + parts - 1) / parts;
-            for (var at = 0; at < list(Shortest).Count && Runs < _mostRuns; )
+            for (var at = 0; at < list(Shortest).Count && Runs < _maxRuns; )
             {
                 var all = list(Shortest);
                 List<T> rest = [.. all.Take(at), .. all.Skip(at + size)];
@@ -58,14 +58,14 @@ internal sealed class Shrinker
                 }
             }
 
-            if (size == 1 || Runs >= _mostRuns)
+            if (size == 1 || Runs >= _maxRuns)
             {
                 return;
             }
         }
     }
 
-    private static IEnumerable<Func<Plan, Plan>> Calmer() =>
+    private static IEnumerable<Func<Plan, Plan>> Simplifications() =>
         [
             p => p with { Drop = 0 },
             p => p with { Duplicate = 0 },
@@ -84,7 +84,7 @@ internal sealed class Shrinker
 
     private bool Try(Plan plan)
     {
-        if (plan == Shortest || Runs >= _mostRuns)
+        if (plan == Shortest || Runs >= _maxRuns)
         {
             return false;
         }

@@ -81,7 +81,7 @@ internal sealed class SimNode
     /// Gets or sets the number of effects between sending a membership change and crashing. Negative if no such crash
     /// is scheduled.
     /// </summary>
-    public int DiesOverChange { get; set; } = -1;
+    public int DiesAfterChange { get; set; } = -1;
 
     /// <summary>Gets or sets whether the judge has checked the node's admission.</summary>
     public bool AdmissionNoted { get; set; }
@@ -89,7 +89,7 @@ internal sealed class SimNode
     public SimulatedJournal Journal { get; }
 
     /// <summary>Gets or sets the records of the write in progress.</summary>
-    public ImmutableArray<JournalRecord> UnderWay { get; set; } = [];
+    public ImmutableArray<JournalRecord> WriteInProgress { get; set; } = [];
 
     public SnapshotStore Snapshots { get; }
 
@@ -106,13 +106,13 @@ internal sealed class SimNode
     /// <summary>
     /// Gets or sets the version of the newest configuration that the learner received outside the log.
     /// </summary>
-    public long Told { get; set; }
+    public long ExternalConfigurationVersion { get; set; }
 
     /// <summary>Gets or sets the snapshot being written, if any.</summary>
     public (LogBase Base, Func<byte[]> Data)? Writing { get; set; }
 
     /// <summary>Gets or sets the snapshot being received, if any.</summary>
-    public Intake? Intake { get; set; }
+    public IncomingSnapshot? IncomingSnapshot { get; set; }
 
     /// <summary>Slots applied since the last snapshot.</summary>
     public int SinceSnapshot { get; set; }
@@ -144,9 +144,9 @@ internal sealed class SimNode
         DiesAfter = -1;
         WasLeading = false;
         Writing = null;
-        Intake = null;
+        IncomingSnapshot = null;
         SinceSnapshot = 0;
-        UnderWay = [];
+        WriteInProgress = [];
         _clock = _seeds.Below(1_000_000_000);
         _clockAt = now;
         Array.Clear(LocalArrival);
@@ -176,7 +176,7 @@ internal sealed class SimNode
             State.Load(snapshot.Data);
         }
 
-        Told = Learner.Governing[^1].Configuration.Version;
+        ExternalConfigurationVersion = Learner.Governing[^1].Configuration.Version;
         AdmissionNoted = Acceptor.Admitted;
     }
 
@@ -205,7 +205,7 @@ internal sealed class SimNode
         Paused = false;
         DiesAfter = -1;
         Writing = null;
-        Intake = null;
+        IncomingSnapshot = null;
         Held.Clear();
     }
 

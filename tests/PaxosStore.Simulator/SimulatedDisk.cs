@@ -135,7 +135,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
                 // A torn write damages only the bytes that it changes.
                 else if (survives == 3)
                 {
-                    Spoil(sector, random);
+                    CorruptSector(sector, random);
                 }
 
                 Sector(Now, sector).CopyTo(Sector(_durable, sector));
@@ -146,7 +146,7 @@ internal sealed class SimulatedDisk : ISegmentDisk
 
         public void Dispose() { }
 
-        private void Spoil(int sector, SplitMix random)
+        private void CorruptSector(int sector, SplitMix random)
         {
             var now = Sector(Now, sector);
             var before = Sector(_durable, sector);

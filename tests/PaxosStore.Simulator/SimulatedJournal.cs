@@ -70,12 +70,12 @@ internal sealed class SimulatedJournal
     /// Ends the process or cuts the power, possibly in the middle of a write. Returns the records that became durable
     /// without the process knowing.
     /// </summary>
-    public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> underWay, SplitMix random)
+    public ImmutableArray<JournalRecord> Die(ImmutableArray<JournalRecord> inProgress, SplitMix random)
     {
         var told = _log.Last;
-        if (underWay.Length > 0 && random.Below(3) > 0)
+        if (inProgress.Length > 0 && random.Below(3) > 0)
         {
-            Interrupt(_defect == JournalDefect.SkipsTornRecord ? underWay.RemoveAt(0) : underWay);
+            Interrupt(_defect == JournalDefect.SkipsTornRecord ? inProgress.RemoveAt(0) : inProgress);
         }
 
         if (random.Below(2) == 0)
@@ -155,9 +155,9 @@ internal sealed class SimulatedJournal
         SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
 
     /// <summary>Interrupts a write: the disk may have all of it, a part or nothing.</summary>
-    private void Interrupt(ImmutableArray<JournalRecord> underWay)
+    private void Interrupt(ImmutableArray<JournalRecord> inProgress)
     {
-        if (underWay.IsEmpty)
+        if (inProgress.IsEmpty)
         {
             return;
         }
@@ -165,7 +165,7 @@ internal sealed class SimulatedJournal
         IsBroken = true;
         try
         {
-            Write(underWay);
+            Write(inProgress);
         }
         catch (IOException)
         {

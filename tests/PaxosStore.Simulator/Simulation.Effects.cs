@@ -33,7 +33,7 @@ internal sealed partial class Simulation
 
         foreach (var message in ready.Send)
         {
-            if (node.DiesOverChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
+            if (node.DiesAfterChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
             {
                 DieSoon(node);
             }
@@ -67,12 +67,15 @@ internal sealed partial class Simulation
 
         if (ready.Store is { } piece)
         {
-            After(Storing(node, 1), new Event(EventKind.PieceStored, node.Index, 0, 0, node.Incarnation, 0, piece));
+            After(
+                Storing(node, 1),
+                new Event(EventKind.PieceStored, Node: node.Index, Incarnation: node.Incarnation, Message: piece)
+            );
         }
 
         if (ready.Stop != StopReason.None)
         {
-            StopForGood(node, ready.Stop);
+            StopPermanently(node, ready.Stop);
         }
         else if (ready.Apply.Count > 0)
         {
@@ -97,7 +100,7 @@ internal sealed partial class Simulation
     {
         node.State.Apply(chosen, _judge);
         node.SinceSnapshot++;
-        _judge.Applied(node.Index, chosen, node.State, node.Told, _now);
+        _judge.Applied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
         _trace.Applied(_now, node.Index, chosen, node.State.Chain);
         _workload.OnApplied(node, chosen);
         if (chosen.Next is { } next)
@@ -112,10 +115,10 @@ internal sealed partial class Simulation
     {
         foreach (var record in records)
         {
-            _judge.Handed(node.Index, record);
+            _judge.CheckSubmittedRecord(node.Index, record);
         }
 
-        node.UnderWay = _defects.BaseWithoutPromise
+        node.WriteInProgress = _defects.BaseWithoutPromise
             ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)]
             : records;
         var latency = 20 + (long)(-Math.Log(1 - _disk.NextUnit()) * _plan.DiskMean);
@@ -125,12 +128,15 @@ internal sealed partial class Simulation
             latency += node.DiskSlowUntil - _now;
         }
 
-        After(latency, new Event(EventKind.WriteDone, node.Index, 0, Role.Acceptor, node.Incarnation, 0, null));
+        After(
+            latency,
+            new Event(EventKind.WriteDone, Node: node.Index, Role: Role.Acceptor, Incarnation: node.Incarnation)
+        );
     }
 
     private void WriteDone(SimNode node, Event e)
     {
-        if (!node.UnderWay.IsEmpty && !BringToDisk(node))
+        if (!node.WriteInProgress.IsEmpty && !TryPersist(node))
         {
             return;
         }
@@ -147,11 +153,11 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Completes the write; false when it failed and the node stopped.</summary>
-    private bool BringToDisk(SimNode node)
+    private bool TryPersist(SimNode node)
     {
         try
         {
-            node.Journal.Write(node.UnderWay);
+            node.Journal.Write(node.WriteInProgress);
         }
         catch (IOException)
         {
@@ -161,12 +167,12 @@ internal sealed partial class Simulation
                 Crash(node, Plan.ElectionTimeout);
             }
 
-            node.UnderWay = [];
+            node.WriteInProgress = [];
             return _defects.WriteErrorIgnored;
         }
 
-        MadeDurable(node, node.UnderWay);
-        node.UnderWay = [];
+        MadeDurable(node, node.WriteInProgress);
+        node.WriteInProgress = [];
         return true;
     }
 
@@ -191,7 +197,7 @@ internal sealed partial class Simulation
         }
         else
         {
-            SendAbroad(node.Index, to, outgoing.Role, outgoing.Message);
+            SendRemotely(node.Index, to, outgoing.Role, outgoing.Message);
         }
     }
 
@@ -200,10 +206,20 @@ internal sealed partial class Simulation
     {
         ref var last = ref node.LocalArrival[((int)from * 4) + (int)to];
         last = Math.Max(last, _now + _local.Below(60));
-        At(last, new Event(EventKind.Deliver, node.Index, node.Index, to, node.Incarnation, 0, message));
+        At(
+            last,
+            new Event(
+                EventKind.Deliver,
+                Node: node.Index,
+                From: node.Index,
+                Role: to,
+                Incarnation: node.Incarnation,
+                Message: message
+            )
+        );
     }
 
-    private void SendAbroad(int from, int to, Role role, Message message)
+    private void SendRemotely(int from, int to, Role role, Message message)
     {
         if (message is Accept && _now < _valuesLostUntil && !_healed)
         {
@@ -222,7 +238,7 @@ internal sealed partial class Simulation
 
         for (var i = 0; i < copies; i++)
         {
-            After(delays[i], new Event(EventKind.Deliver, to, from, role, 0, 0, message));
+            After(delays[i], new Event(EventKind.Deliver, Node: to, From: from, Role: role, Message: message));
         }
     }
 
@@ -242,9 +258,9 @@ internal sealed partial class Simulation
 
     private static void DieSoon(SimNode node)
     {
-        node.DiesAfter = node.DiesOverChange;
+        node.DiesAfter = node.DiesAfterChange;
         node.DownFor = Plan.ElectionTimeout;
-        node.DiesOverChange = -1;
+        node.DiesAfterChange = -1;
     }
 
     private bool DiesHere(SimNode node)
@@ -267,18 +283,18 @@ internal sealed partial class Simulation
     {
         Counters.Crashes++;
         Die(node);
-        After(downFor, new Event(EventKind.Restart, node.Index, 0, 0, node.Incarnation, 0, null));
+        After(downFor, new Event(EventKind.Restart, Node: node.Index, Incarnation: node.Incarnation));
     }
 
     private void Die(SimNode node)
     {
-        var underWay = node.UnderWay;
-        var kept = node.Journal.Die(node.UnderWay, _faults);
-        Counters.RecordsLost += underWay.Length - kept.Length;
+        var inProgress = node.WriteInProgress;
+        var kept = node.Journal.Die(node.WriteInProgress, _faults);
+        Counters.RecordsLost += inProgress.Length - kept.Length;
         _trace.Note(
             _now,
             node.Index,
-            $"dies, {kept.Length} of {underWay.Length} records that were not durable survive"
+            $"dies, {kept.Length} of {inProgress.Length} records that were not durable survive"
         );
         node.Stop();
         _workload.OnStopped(node);

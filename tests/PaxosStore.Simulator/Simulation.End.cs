@@ -14,7 +14,7 @@ internal sealed partial class Simulation
 
     public bool InCore(int node) => (_core & (1UL << node)) != 0;
 
-    private bool IsDeadForGood(int node) =>
+    private bool IsPermanentlyDown(int node) =>
         _nodes[node].Retired
         || (_healed && (_nodes[node].Gone != StopReason.None || (!InCore(node) && _plan.Rest == Frozen.Dead)));
 
@@ -32,7 +32,7 @@ internal sealed partial class Simulation
         _trace.Note(_now, -1, "faults end");
         _core = _plan.Extras.CoreIsFound ? FindCore() : (ulong)_plan.Core;
         _healed = true;
-        _network.Calm();
+        _network.StopFaults();
         _operator?.Stop();
         foreach (var node in _nodes.Where(n => n.Identity is not null))
         {
@@ -66,7 +66,7 @@ internal sealed partial class Simulation
         var usable = Mask(n =>
             n.Identity is not null && n.Gone == StopReason.None && (!n.Wiped || _judge[n.Index].Admitted)
         );
-        var sound = usable & Mask(n => _judge[n.Index] is { Admitted: true, Hollow: false });
+        var sound = usable & Mask(n => _judge[n.Index] is { Admitted: true, HasLogGap: false });
         for (var attempt = 0; attempt < 30; attempt++)
         {
             var core = DrawCore(r, sound, usable);
@@ -209,7 +209,7 @@ internal sealed partial class Simulation
     /// the leader. Then the newest configuration must be in effect, all candidates must be promoted, and all core nodes
     /// must apply the same log. The deadline is extended while nodes are catching up.
     /// </summary>
-    private void DemandProgress()
+    private void CheckProgress()
     {
         if (_defects.SafetyOnly)
         {
@@ -218,7 +218,7 @@ internal sealed partial class Simulation
 
         var began = _now;
         _workload.BeginProbe(ProbeHome());
-        RunWhileMoving((_plan.Rest == Frozen.Slow ? 60 : 20) * Plan.ElectionTimeout, () => _workload.ProbeDone);
+        RunWhileApplying((_plan.Rest == Frozen.Slow ? 60 : 20) * Plan.ElectionTimeout, () => _workload.ProbeDone);
         if (!_workload.ProbeDone && NoteQuorumLost())
         {
             return;
@@ -234,7 +234,7 @@ internal sealed partial class Simulation
 
         if (_operator is not null)
         {
-            RunWhileMoving(100 * Plan.ElectionTimeout, MembersAreSettled);
+            RunWhileApplying(100 * Plan.ElectionTimeout, MembersAreSettled);
 
             // The last promotion may have gone to a node that had just lost its journal.
             if (!MembersAreSettled() && NoteQuorumLost())
@@ -242,11 +242,11 @@ internal sealed partial class Simulation
                 return;
             }
 
-            DemandMembers();
+            CheckMembership();
         }
 
         var goal = _judge.AppliedAnywhere;
-        RunWhileLevelling(40 * Plan.ElectionTimeout, goal);
+        RunWhileCatchingUp(40 * Plan.ElectionTimeout, goal);
         if (!CoreApplied(goal))
         {
             throw new ViolationException("core not level", $"not all of the core applied #{goal}");
@@ -259,12 +259,12 @@ internal sealed partial class Simulation
     /// Runs for up to five intervals (in microseconds), as long as the nodes apply entries in each. A slow network may
     /// deliver entries one by one.
     /// </summary>
-    private void RunWhileMoving(long stretch, Func<bool> isDone)
+    private void RunWhileApplying(long interval, Func<bool> isDone)
     {
         for (var i = 0; i < 5; i++)
         {
             var before = Applied();
-            RunUntil(_now + stretch, isDone);
+            RunUntil(_now + interval, isDone);
             if (isDone() || Applied() == before)
             {
                 return;
@@ -273,12 +273,12 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Runs as long as the core's lag shrinks in each interval (in microseconds).</summary>
-    private void RunWhileLevelling(long stretch, long goal)
+    private void RunWhileCatchingUp(long interval, long goal)
     {
         for (var before = long.MaxValue; !CoreApplied(goal) && Missing(goal) < before; )
         {
             before = Missing(goal);
-            RunUntil(_now + stretch, () => CoreApplied(goal));
+            RunUntil(_now + interval, () => CoreApplied(goal));
         }
     }
 
@@ -331,15 +331,15 @@ internal sealed partial class Simulation
         node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_judge[node.Index].Admitted);
 
     private bool HasForgotten(SimNode node) =>
-        (node.Identity is { Forgetful: true } && _judge[node.Index] is not { Admitted: true, Hollow: false })
-        || HasLostWhatItCut(node);
+        (node.Identity is { Forgetful: true } && _judge[node.Index] is not { Admitted: true, HasLogGap: false })
+        || HasLostTruncatedSlots(node);
 
     /// <summary>
     /// Returns whether a node can no longer report its votes: it truncated its log, its snapshots are damaged, and no
     /// other node knows that all the truncated slots are chosen.
     /// </summary>
-    private bool HasLostWhatItCut(SimNode node) =>
-        _judge[node.Index].Hollow
+    private bool HasLostTruncatedSlots(SimNode node) =>
+        _judge[node.Index].HasLogGap
         && _nodes.All(other => other == node || other.Identity is null || KnownOn(other) < _judge[node.Index].Base);
 
     private bool NoteQuorumLost()
@@ -355,7 +355,7 @@ internal sealed partial class Simulation
 
     private bool MembersAreSettled() => _judge.NewestFrom <= _judge.Watermark.Next && NoCandidates();
 
-    private void DemandMembers()
+    private void CheckMembership()
     {
         if (_judge.NewestFrom > _judge.Watermark.Next)
         {
@@ -367,7 +367,7 @@ internal sealed partial class Simulation
             throw new ViolationException("candidate not promoted", $"{_judge.Newest}");
         }
 
-        RunWhileMoving(60 * Plan.ElectionTimeout, () => StrayNode() is null);
+        RunWhileApplying(60 * Plan.ElectionTimeout, () => StrayNode() is null);
         if (StrayNode() is { } stray)
         {
             throw new ViolationException(

@@ -7,7 +7,7 @@ internal sealed partial class Simulation
 {
     private long _valuesLostUntil;
 
-    private void Strike(Fault fault)
+    private void InjectFault(Fault fault)
     {
         if (_healed)
         {
@@ -43,7 +43,7 @@ internal sealed partial class Simulation
             case FaultKind.Pause when node.Up:
                 Counters.Pauses++;
                 node.Paused = true;
-                After(fault.For, new Event(EventKind.Resume, target, 0, 0, node.Incarnation, 0, null));
+                After(fault.For, new Event(EventKind.Resume, Node: target, Incarnation: node.Incarnation));
                 break;
             case FaultKind.Isolate
             or FaultKind.Mute
@@ -54,7 +54,7 @@ internal sealed partial class Simulation
                 Counters.Partitions++;
                 var links = _network.Links(fault, target);
                 _network.Cut(links, 1);
-                After(fault.For, new Event(EventKind.Heal, target, 0, 0, 0, (long)links, null));
+                After(fault.For, new Event(EventKind.Heal, Node: target, Arg: (long)links));
                 break;
             case FaultKind.LoseValues:
                 Counters.Partitions++;
@@ -77,7 +77,7 @@ internal sealed partial class Simulation
                 node.WallOffset += fault.Arg;
                 break;
             case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe:
-                StrikeStorage(node, fault);
+                InjectStorageFault(node, fault);
                 break;
         }
     }
@@ -89,7 +89,7 @@ internal sealed partial class Simulation
         Counters.Partitions++;
         var links = _network.Links(new Fault(0, FaultKind.Mute, node.Index, -1, 0, 0), node.Index);
         _network.Cut(links, 1);
-        After(time, new Event(EventKind.Heal, node.Index, 0, 0, 0, (long)links, null));
+        After(time, new Event(EventKind.Heal, Node: node.Index, Arg: (long)links));
     }
 
     /// <summary>Returns the node that leads under the highest ballot, −1 when none does.</summary>

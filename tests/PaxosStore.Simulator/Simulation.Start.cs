@@ -15,7 +15,7 @@ internal sealed partial class Simulation
         node.Identity = new Identity(++_incarnations, false, LogBase.Initial(_first), null);
         if (!_plan.Extras.Fresh)
         {
-            ImmutableArray<JournalRecord> journal = [.. Acquaintances(node), new AdmittedRecord()];
+            ImmutableArray<JournalRecord> journal = [.. KnownPeerRecords(node), new AdmittedRecord()];
             node.Journal.Replace(journal);
             MadeDurable(node, journal);
         }
@@ -27,7 +27,7 @@ internal sealed partial class Simulation
     /// Returns the journal records of the peers that this node vouched for. The incarnations of the founding members
     /// are known in advance.
     /// </summary>
-    private IEnumerable<MetRecord> Acquaintances(SimNode node)
+    private IEnumerable<MetRecord> KnownPeerRecords(SimNode node)
     {
         for (var i = 0; i < _plan.FirstNodes; i++)
         {
@@ -96,11 +96,11 @@ internal sealed partial class Simulation
 
         After(
             _local.Below((int)TickInterval),
-            new Event(EventKind.Tick, node.Index, 0, Role.Proposer, node.Incarnation, 0, null)
+            new Event(EventKind.Tick, Node: node.Index, Role: Role.Proposer, Incarnation: node.Incarnation)
         );
     }
 
-    private void StopForGood(SimNode node, StopReason reason)
+    private void StopPermanently(SimNode node, StopReason reason)
     {
         _trace.Note(_now, node.Index, $"stops for good: {reason}");
         if (reason == StopReason.Removed)
@@ -121,7 +121,7 @@ internal sealed partial class Simulation
         {
             After(
                 _storage.Below(2 * (int)Plan.ElectionTimeout),
-                new Event(EventKind.Restart, node.Index, 0, 0, node.Incarnation, 0, null)
+                new Event(EventKind.Restart, Node: node.Index, Incarnation: node.Incarnation)
             );
         }
     }
@@ -135,10 +135,7 @@ internal sealed partial class Simulation
         {
             if (Node(id).Identity is null && _expected.Add(Node(id).Index))
             {
-                After(
-                    _storage.Below((int)Plan.ElectionTimeout),
-                    new Event(EventKind.Join, Node(id).Index, 0, 0, 0, 0, null)
-                );
+                After(_storage.Below((int)Plan.ElectionTimeout), new Event(EventKind.Join, Node: Node(id).Index));
             }
         }
     }
@@ -161,7 +158,7 @@ internal sealed partial class Simulation
         }
         else
         {
-            After(Plan.ElectionTimeout / 2, new Event(EventKind.Join, node.Index, 0, 0, 0, 0, null));
+            After(Plan.ElectionTimeout / 2, new Event(EventKind.Join, Node: node.Index));
         }
     }
 

@@ -27,7 +27,7 @@ internal sealed partial class Simulation
 
         node.Writing = (covers, node.State.Save());
         node.SinceSnapshot = 0;
-        After(Storing(node, 4), new Event(EventKind.SnapshotDone, node.Index, 0, 0, node.Incarnation, 0, null));
+        After(Storing(node, 4), new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation));
         if (_defects.CutBeforeDurable)
         {
             SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(covers));
@@ -80,7 +80,7 @@ internal sealed partial class Simulation
         facts.Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
         if (facts.Snapshot >= facts.Base)
         {
-            facts.Hollow = false;
+            facts.HasLogGap = false;
         }
     }
 
@@ -125,10 +125,10 @@ internal sealed partial class Simulation
     {
         if (piece.Index == 0)
         {
-            node.Intake = new Intake(piece);
+            node.IncomingSnapshot = new IncomingSnapshot(piece);
         }
 
-        if (node.Intake is not { } intake)
+        if (node.IncomingSnapshot is not { } intake)
         {
             node.Replica.Abandon();
             return;
@@ -142,18 +142,21 @@ internal sealed partial class Simulation
             return;
         }
 
-        After(Storing(node, 2), new Event(EventKind.IntakeDone, node.Index, 0, 0, node.Incarnation, 0, null));
+        After(
+            Storing(node, 2),
+            new Event(EventKind.IncomingSnapshotDone, Node: node.Index, Incarnation: node.Incarnation)
+        );
     }
 
-    private void IntakeDone(SimNode node)
+    private void IncomingSnapshotDone(SimNode node)
     {
-        if (node.Intake is not { } intake)
+        if (node.IncomingSnapshot is not { } intake)
         {
             return;
         }
 
         var whole = intake.Whole;
-        node.Intake = null;
+        node.IncomingSnapshot = null;
         if (_defects.InstallsPart)
         {
             whole = Simulator.Snapshot.Make(whole.Base, whole.Data);
@@ -175,7 +178,7 @@ internal sealed partial class Simulation
         {
             Counters.Installed++;
             node.SinceSnapshot = 0;
-            node.Told = whole.Base.Configurations[^1].Configuration.Version;
+            node.ExternalConfigurationVersion = whole.Base.Configurations[^1].Configuration.Version;
             node.State.Install(whole.Data);
             _trace.Note(_now, node.Index, $"installs the snapshot of {whole.Slot}");
             _judge.Snapshot(node.Index, whole, node.State);
@@ -225,14 +228,14 @@ internal sealed partial class Simulation
         || node.Gone != StopReason.None
         || node.Wiped
         || !_judge[node.Index].Admitted
-        || _judge[node.Index].Hollow;
+        || _judge[node.Index].HasLogGap;
 
     private ulong Gone =>
         _nodes
             .Where(n => n.Identity is null || n.Gone != StopReason.None || n.Wiped)
             .Aggregate(0UL, (mask, n) => mask | (1UL << n.Index));
 
-    private void StrikeStorage(SimNode node, Fault fault)
+    private void InjectStorageFault(SimNode node, Fault fault)
     {
         if (!CanSpare(node, fault.Kind != FaultKind.SnapshotDamage))
         {
@@ -325,7 +328,7 @@ internal sealed partial class Simulation
         NoteSnapshots(node);
         if (_judge[node.Index].Snapshot < _judge[node.Index].Base)
         {
-            _judge[node.Index].Hollow = true;
+            _judge[node.Index].HasLogGap = true;
         }
 
         _trace.Note(_now, node.Index, "finds snapshots damaged");

@@ -72,14 +72,14 @@ internal sealed partial class Simulation
 
         for (var i = 0; i < _plan.Faults.Count; i++)
         {
-            At(_plan.Faults[i].At, new Event(EventKind.Fault, 0, 0, 0, 0, i, null));
+            At(_plan.Faults[i].At, new Event(EventKind.Fault, Arg: i));
         }
 
         _workload.Begin();
         _operator?.Begin();
         RunUntil(_plan.FaultsEnd);
         HealCore();
-        DemandProgress();
+        CheckProgress();
         Counters.Chosen = _judge.Chosen;
         (Counters.Changes, Counters.Void) = _judge.Changes;
     }
@@ -119,7 +119,7 @@ internal sealed partial class Simulation
         switch (e.Kind)
         {
             case EventKind.Fault:
-                Strike(_plan.Faults[(int)e.Arg]);
+                InjectFault(_plan.Faults[(int)e.Arg]);
                 return;
             case EventKind.Heal:
                 if (!_healed)
@@ -138,7 +138,7 @@ internal sealed partial class Simulation
                 Join(_nodes[e.Node]);
                 return;
             case EventKind.Restart:
-                if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !IsDeadForGood(e.Node))
+                if (!_nodes[e.Node].Up && _nodes[e.Node].Incarnation == e.Incarnation && !IsPermanentlyDown(e.Node))
                 {
                     Start(_nodes[e.Node]);
                 }
@@ -197,8 +197,8 @@ internal sealed partial class Simulation
                 case EventKind.PieceStored:
                     PieceStored(node, (SnapshotPiece)e.Message!);
                     break;
-                case EventKind.IntakeDone:
-                    IntakeDone(node);
+                case EventKind.IncomingSnapshotDone:
+                    IncomingSnapshotDone(node);
                     break;
                 default:
                     Tick(node, e);
@@ -225,7 +225,7 @@ internal sealed partial class Simulation
 
         if (node.Replica.DiskIsBehind)
         {
-            Counters.TooMuch++;
+            Counters.DroppedByBacklog++;
         }
 
         // A probe from an unknown node may show that this node has lost its journal. The acceptor decides that.

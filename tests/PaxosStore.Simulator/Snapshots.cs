@@ -84,9 +84,9 @@ internal sealed class SnapshotStore(bool keepsOldest)
     /// <summary>
     /// Returns the newest undamaged snapshot. Deletes damaged ones, unless a mutant does not check them.
     /// </summary>
-    public Snapshot? Load(bool unchecked_)
+    public Snapshot? Load(bool skipDigestCheck)
     {
-        if (!unchecked_)
+        if (!skipDigestCheck)
         {
             _all.RemoveAll(s => !s.Intact);
         }
@@ -102,7 +102,7 @@ internal sealed class SnapshotStore(bool keepsOldest)
 }
 
 /// <summary>The pieces of a snapshot that a node is receiving. They are lost with the process.</summary>
-internal sealed class Intake(SnapshotPiece first)
+internal sealed class IncomingSnapshot(SnapshotPiece first)
 {
     private readonly List<byte> _data = [];
 

@@ -81,25 +81,25 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
 
     private void Expand(Chunks<int> level, long first, Chunks<int> next, Stopwatch clock)
     {
-        var happenings = new List<Happened>();
+        var possibleTransitions = new List<Transition>();
         Span<int> state = stackalloc int[_world.Width];
         for (long i = 0; i < level.Count && _visited.Count < bounds.MaxStates; i++)
         {
-            _world.Possible(level[i], happenings);
-            foreach (var happened in happenings)
+            _world.Possible(level[i], possibleTransitions);
+            foreach (var transition in possibleTransitions)
             {
                 level[i].CopyTo(state);
                 try
                 {
-                    _world.Do(state, happened);
+                    _world.Do(state, transition);
                 }
                 catch (ViolationException x)
                 {
-                    throw new Found(x, first + i, happened);
+                    throw new Found(x, first + i, transition);
                 }
 
                 _transitions++;
-                Add(state, next, first + i, happened);
+                Add(state, next, first + i, transition);
             }
 
             if ((i & 0xFFFF) == 0 && clock.Elapsed > TimeSpan.FromSeconds(10))
@@ -118,7 +118,7 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
         );
     }
 
-    private void Add(ReadOnlySpan<int> state, Chunks<int> level, long origin, Happened happened)
+    private void Add(ReadOnlySpan<int> state, Chunks<int> level, long origin, Transition transition)
     {
         if (!_visited.Add(state))
         {
@@ -127,21 +127,21 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
 
         Results?.Add(_world.Result(state));
         level.Add(state);
-        _origins.Add([((ulong)origin << 32) | happened.Packed]);
+        _origins.Add([((ulong)origin << 32) | transition.Packed]);
     }
 
     /// <summary>Replays the path to a state plus one more step, and returns the trace.</summary>
-    private List<string> Replay(long last, Happened happened)
+    private List<string> Replay(long last, Transition transition)
     {
-        var path = new Stack<Happened>([happened]);
+        var path = new Stack<Transition>([transition]);
         for (; last >= _beginnings; last = (long)(_origins[last][0] >> 32))
         {
-            path.Push(Happened.Unpack((uint)_origins[last][0]));
+            path.Push(Transition.Unpack((uint)_origins[last][0]));
         }
 
         var trace = new List<string>();
         var state = _world.Begin().ElementAt((int)last);
-        _world.Tell = trace.Add;
+        _world.TraceLine = trace.Add;
         foreach (var step in path)
         {
             try
@@ -154,16 +154,16 @@ internal sealed class Explorer(Bounds bounds, Defects defects)
             }
         }
 
-        _world.Tell = null;
+        _world.TraceLine = null;
         return trace;
     }
 
-    private sealed class Found(ViolationException violation, long from, Happened last) : Exception
+    private sealed class Found(ViolationException violation, long from, Transition last) : Exception
     {
         public ViolationException Violation { get; } = violation;
 
         public long From { get; } = from;
 
-        public Happened Last { get; } = last;
+        public Transition Last { get; } = last;
     }
 }

@@ -211,8 +211,8 @@ internal sealed class Roles
             return new Outcome(
                 next,
                 [.. effects.Records],
-                Lettered(state, effects.Now),
-                Lettered(state, effects.AfterDurable),
+                ToLetters(state, effects.Now),
+                ToLetters(state, effects.AfterDurable),
                 [.. effects.Deliver.Select(d => (d.Slot, ValueOf(d.Value)))]
             );
         }
@@ -222,7 +222,7 @@ internal sealed class Roles
         }
     }
 
-    private Letter[] Lettered(RoleState state, List<Outgoing> outgoing) =>
+    private Letter[] ToLetters(RoleState state, List<Outgoing> outgoing) =>
         [
             .. outgoing
                 .Where(o => o.Role != Role.Client && IsInBounds(o.Message))

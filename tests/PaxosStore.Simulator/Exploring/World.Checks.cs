@@ -154,9 +154,9 @@ internal sealed partial class World
     /// <summary>
     /// Checks that a node writes no vote below a ballot that it has promised or accepted in messages.
     /// </summary>
-    private void CheckHanded(ReadOnlySpan<int> state, int node, JournalRecord record)
+    private void CheckSubmitted(ReadOnlySpan<int> state, int node, JournalRecord record)
     {
-        var said = _ballots[state[(node * PerNode) + Said]];
+        var said = _ballots[state[(node * PerNode) + HighestAcknowledged]];
         if (record is AcceptRecord r && r.Ballot < said)
         {
             throw new ViolationException(
@@ -171,10 +171,10 @@ internal sealed partial class World
         switch (letter.Message)
         {
             case Promise m:
-                CheckSaid(state, letter, m.Ballot);
+                CheckAcknowledgement(state, letter, m.Ballot);
                 break;
             case Accepted m:
-                CheckSaid(state, letter, m.Ballot);
+                CheckAcknowledgement(state, letter, m.Ballot);
                 CheckVoted(state, letter.From, m);
                 break;
             case Accept m:
@@ -190,9 +190,9 @@ internal sealed partial class World
     /// <summary>
     /// Checks that an acceptor's message matches its disk and does not contradict an earlier message.
     /// </summary>
-    private void CheckSaid(Span<int> state, Letter letter, Ballot ballot)
+    private void CheckAcknowledgement(Span<int> state, Letter letter, Ballot ballot)
     {
-        ref var said = ref state[(letter.From * PerNode) + Said];
+        ref var said = ref state[(letter.From * PerNode) + HighestAcknowledged];
         if (ballot < _ballots[said])
         {
             throw new ViolationException(

@@ -33,7 +33,7 @@ internal sealed partial class World
         ListNetwork(state[Network]);
         foreach (var id in _onNetwork)
         {
-            if (!IsVain(state, _letters[id]) && !IsVoid(state, _letters[id]))
+            if (!IsIgnoredByProposer(state, _letters[id]) && !IsIgnoredByAcceptor(state, _letters[id]))
             {
                 _kept.Add(id);
             }
@@ -51,7 +51,7 @@ internal sealed partial class World
     /// </summary>
     private bool IsRetired(ReadOnlySpan<int> state, int node) =>
         _roles[state[node * PerNode]].Phase == ProposerPhase.Idle
-        && (node >= _bounds.Candidates || Left(state, Happening.Elects) == 0);
+        && (node >= _bounds.Candidates || Left(state, TransitionKind.Elects) == 0);
 
     private bool IsAt(ReadOnlySpan<int> state, Ballot ballot)
     {
@@ -64,7 +64,7 @@ internal sealed partial class World
     /// promises and votes for any other than its current ballot are permanently stale. It already knows their round,
     /// because its own promise came first. Rejections only report rounds, which matter only for another election.
     /// </summary>
-    private bool IsVain(ReadOnlySpan<int> state, Letter letter)
+    private bool IsIgnoredByProposer(ReadOnlySpan<int> state, Letter letter)
     {
         if (!Reduces || letter.Receiver != Role.Proposer)
         {
@@ -77,7 +77,7 @@ internal sealed partial class World
         }
 
         var proposer = _roles[state[letter.To * PerNode]];
-        var isLast = Left(state, Happening.Elects) == 0;
+        var isLast = Left(state, TransitionKind.Elects) == 0;
         return letter.Message switch
         {
             Promise m => proposer.Phase != ProposerPhase.Preparing || proposer.Ballot != m.Ballot,
@@ -92,9 +92,9 @@ internal sealed partial class World
     /// Returns whether a message to an acceptor can have no effect: the acceptor has promised a higher ballot and can't
     /// forget that in a crash, so it can only refuse, and the proposer has given up that ballot.
     /// </summary>
-    private bool IsVoid(ReadOnlySpan<int> state, Letter letter)
+    private bool IsIgnoredByAcceptor(ReadOnlySpan<int> state, Letter letter)
     {
-        if (letter.Receiver != Role.Acceptor || Left(state, Happening.Elects) > 0 || MayCrash(state, letter.To))
+        if (letter.Receiver != Role.Acceptor || Left(state, TransitionKind.Elects) > 0 || MayCrash(state, letter.To))
         {
             return false;
         }

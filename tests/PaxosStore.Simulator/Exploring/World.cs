@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 namespace PaxosStore.Simulator.Exploring;
 
 /// <summary>Kinds of steps.</summary>
-internal enum Happening
+internal enum TransitionKind
 {
     /// <summary>A message on the network arrives, for the first time or again.</summary>
     Arrives,
@@ -30,12 +30,12 @@ internal enum Happening
 /// <param name="Kind">Kind of step.</param>
 /// <param name="Node">Index of the node.</param>
 /// <param name="Argument">The ID of the message, or number of surviving records.</param>
-internal readonly record struct Happened(Happening Kind, int Node, int Argument)
+internal readonly record struct Transition(TransitionKind Kind, int Node, int Argument)
 {
     public uint Packed => ((uint)Kind << 28) | ((uint)Node << 24) | (uint)Argument;
 
-    public static Happened Unpack(uint packed) =>
-        new((Happening)(packed >> 28), (int)(packed >> 24) & 15, (int)(packed & 0xFFFFFF));
+    public static Transition Unpack(uint packed) =>
+        new((TransitionKind)(packed >> 28), (int)(packed >> 24) & 15, (int)(packed & 0xFFFFFF));
 }
 
 /// <summary>
@@ -48,7 +48,7 @@ internal sealed partial class World
     private const int PerNode = 7;
     private const int Disk = 3;
     private const int Pending = 4;
-    private const int Said = 5;
+    private const int HighestAcknowledged = 5;
     private const int Lanes = 6;
 
     private readonly Bounds _bounds;
@@ -80,7 +80,7 @@ internal sealed partial class World
     public int Width => (_bounds.Nodes * PerNode) + 3;
 
     /// <summary>If set, receives a line foreverything that a step does.</summary>
-    public Action<string>? Tell { get; set; }
+    public Action<string>? TraceLine { get; set; }
 
     public string Sizes =>
         $"{_roles.Count:N0} states of roles by {_roles.Tried:N0} steps of the machines, {_networks.Count:N0} "
@@ -90,7 +90,7 @@ internal sealed partial class World
 
     private int Spent => Network + 1;
 
-    private int Doomed => Network + 2;
+    private int CrashableNodes => Network + 2;
 
     /// <summary>
     /// Returns one initial state for each set of nodes that may crash. Fixing the set up front lets the writes of all
@@ -98,15 +98,15 @@ internal sealed partial class World
     /// </summary>
     public IEnumerable<int[]> Begin()
     {
-        for (var doomed = 0; doomed < 1 << _bounds.Nodes; doomed++)
+        for (var crashable = 0; crashable < 1 << _bounds.Nodes; crashable++)
         {
-            if (System.Numerics.BitOperations.PopCount((uint)doomed) != Math.Min(_bounds.Crashes, _bounds.Nodes))
+            if (System.Numerics.BitOperations.PopCount((uint)crashable) != Math.Min(_bounds.Crashes, _bounds.Nodes))
             {
                 continue;
             }
 
             var state = new int[Width];
-            state[Doomed] = doomed;
+            state[CrashableNodes] = crashable;
             for (var node = 0; node < _bounds.Nodes; node++)
             {
                 Start(state, node, _disks.First(node), 0);
@@ -151,14 +151,14 @@ internal sealed partial class World
     // Possible steps.
 
     /// <summary>Lists all steps that can change a state.</summary>
-    public void Possible(ReadOnlySpan<int> state, List<Happened> happenings)
+    public void Possible(ReadOnlySpan<int> state, List<Transition> possibleTransitions)
     {
-        happenings.Clear();
+        possibleTransitions.Clear();
         ListNetwork(state[Network]);
         foreach (var id in _onNetwork)
         {
             var letter = _letters[id];
-            if (IsVain(state, letter))
+            if (IsIgnoredByProposer(state, letter))
             {
                 continue;
             }
@@ -166,7 +166,7 @@ internal sealed partial class World
             var receiver = _roles[state[(letter.To * PerNode) + (int)letter.Receiver]];
             if (!_roles.Receive(receiver, letter).IsNothing(receiver))
             {
-                happenings.Add(new Happened(Happening.Arrives, letter.To, id));
+                possibleTransitions.Add(new Transition(TransitionKind.Arrives, letter.To, id));
             }
         }
 
@@ -175,36 +175,36 @@ internal sealed partial class World
             var own = state.Slice(node * PerNode, PerNode);
             if (own[Pending] != 0)
             {
-                happenings.Add(new Happened(Happening.Durable, node, 0));
+                possibleTransitions.Add(new Transition(TransitionKind.Durable, node, 0));
             }
 
             if (own[Lanes] != 0)
             {
-                AddLanes(node, own[Lanes], happenings);
+                AddLanes(node, own[Lanes], possibleTransitions);
             }
 
             if (MayCrash(state, node))
             {
                 for (var kept = PendingRecords(own[Pending]); kept >= 0; kept--)
                 {
-                    happenings.Add(new Happened(Happening.Crashes, node, kept));
+                    possibleTransitions.Add(new Transition(TransitionKind.Crashes, node, kept));
                 }
             }
 
             var leads = _roles[own[0]].Phase == ProposerPhase.Leading;
-            if (!leads && node < _bounds.Candidates && Left(state, Happening.Elects) > 0)
+            if (!leads && node < _bounds.Candidates && Left(state, TransitionKind.Elects) > 0)
             {
-                happenings.Add(new Happened(Happening.Elects, node, 0));
+                possibleTransitions.Add(new Transition(TransitionKind.Elects, node, 0));
             }
 
-            if (leads && Left(state, Happening.Commands) > 0)
+            if (leads && Left(state, TransitionKind.Commands) > 0)
             {
-                happenings.Add(new Happened(Happening.Commands, node, 0));
+                possibleTransitions.Add(new Transition(TransitionKind.Commands, node, 0));
             }
 
-            if (Left(state, Happening.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0)
+            if (Left(state, TransitionKind.Fetches) > 0 && _roles.Do(_roles[own[2]], Cause.Fetch).Now.Length > 0)
             {
-                happenings.Add(new Happened(Happening.Fetches, node, 0));
+                possibleTransitions.Add(new Transition(TransitionKind.Fetches, node, 0));
             }
         }
     }
@@ -221,7 +221,7 @@ internal sealed partial class World
         _listed = network;
     }
 
-    private void AddLanes(int node, int lanes, List<Happened> happenings)
+    private void AddLanes(int node, int lanes, List<Transition> possibleTransitions)
     {
         var lane = -1;
         foreach (var id in _sequences[lanes])
@@ -232,25 +232,26 @@ internal sealed partial class World
             }
 
             lane = _letters[id].Lane;
-            happenings.Add(new Happened(Happening.Passes, node, id));
+            possibleTransitions.Add(new Transition(TransitionKind.Passes, node, id));
         }
     }
 
     private bool MayCrash(ReadOnlySpan<int> state, int node) =>
-        Left(state, Happening.Crashes) > 0 && (state[Doomed] & (1 << node)) != 0;
+        Left(state, TransitionKind.Crashes) > 0 && (state[CrashableNodes] & (1 << node)) != 0;
 
-    private int Left(ReadOnlySpan<int> state, Happening kind) => Most(kind) - ((state[Spent] >> Shift(kind)) & 255);
+    private int Left(ReadOnlySpan<int> state, TransitionKind kind) =>
+        MaxCount(kind) - ((state[Spent] >> Shift(kind)) & 255);
 
-    private int Most(Happening kind) =>
+    private int MaxCount(TransitionKind kind) =>
         kind switch
         {
-            Happening.Elects => _bounds.Ballots,
-            Happening.Crashes => _bounds.Crashes,
-            Happening.Fetches => _bounds.Fetches,
+            TransitionKind.Elects => _bounds.Ballots,
+            TransitionKind.Crashes => _bounds.Crashes,
+            TransitionKind.Fetches => _bounds.Fetches,
             _ => _bounds.Commands,
         };
 
-    private static int Shift(Happening kind) => ((int)kind - (int)Happening.Crashes) * 8;
+    private static int Shift(TransitionKind kind) => ((int)kind - (int)TransitionKind.Crashes) * 8;
 
     private int PendingRecords(int pending)
     {
@@ -266,34 +267,34 @@ internal sealed partial class World
     // Step execution.
 
     /// <summary>Executes a step. Throws <see cref="ViolationException"/> when an invariant fails.</summary>
-    public void Do(Span<int> state, Happened happened)
+    public void Do(Span<int> state, Transition transition)
     {
-        var kind = happened.Kind;
-        var node = happened.Node;
-        Tell?.Invoke(Describe(happened));
-        if (kind >= Happening.Crashes)
+        var kind = transition.Kind;
+        var node = transition.Node;
+        TraceLine?.Invoke(Describe(transition));
+        if (kind >= TransitionKind.Crashes)
         {
             state[Spent] += 1 << Shift(kind);
         }
 
         switch (kind)
         {
-            case Happening.Arrives:
-                Receive(state, _letters[happened.Argument]);
+            case TransitionKind.Arrives:
+                Receive(state, _letters[transition.Argument]);
                 break;
-            case Happening.Passes:
-                Pass(state, node, happened.Argument);
+            case TransitionKind.Passes:
+                Pass(state, node, transition.Argument);
                 break;
-            case Happening.Durable:
+            case TransitionKind.Durable:
                 MakeDurable(state, node);
                 break;
-            case Happening.Crashes:
-                Crash(state, node, happened.Argument);
+            case TransitionKind.Crashes:
+                Crash(state, node, transition.Argument);
                 break;
-            case Happening.Elects:
+            case TransitionKind.Elects:
                 Work(state, node, Role.Proposer, Cause.Elect);
                 break;
-            case Happening.Fetches:
+            case TransitionKind.Fetches:
                 Work(state, node, Role.Learner, Cause.Fetch);
                 break;
             default:
@@ -404,7 +405,7 @@ internal sealed partial class World
 
         foreach (var record in outcome.Records)
         {
-            CheckHanded(state, node, record);
+            CheckSubmitted(state, node, record);
         }
 
         ref var pending = ref state[(node * PerNode) + Pending];
@@ -482,7 +483,7 @@ internal sealed partial class World
     private void Write(Span<int> own, int node, int record)
     {
         own[Disk] = _disks.With(node, _disks[own[Disk]], record).Id;
-        Tell?.Invoke($"    n{node + 1} has on disk {_disks.Record(record)}");
+        TraceLine?.Invoke($"    n{node + 1} has on disk {_disks.Record(record)}");
     }
 
     private void Crash(Span<int> state, int node, int kept)
@@ -505,7 +506,7 @@ internal sealed partial class World
     private void Send(Span<int> state, Letter letter)
     {
         CheckSent(state, letter);
-        Tell?.Invoke($"    {letter}");
+        TraceLine?.Invoke($"    {letter}");
         if (letter.IsLocal)
         {
             Enqueue(state, letter);
@@ -531,17 +532,17 @@ internal sealed partial class World
         lanes = _sequences.Of([.. content[..at], letter.Id, .. content[at..]]);
     }
 
-    private string Describe(Happened happened)
+    private string Describe(Transition transition)
     {
-        var node = $"n{happened.Node + 1}";
-        return happened.Kind switch
+        var node = $"n{transition.Node + 1}";
+        return transition.Kind switch
         {
-            Happening.Arrives or Happening.Passes => $"arrives: {_letters[happened.Argument]}",
-            Happening.Durable => $"{node}'s disk completes a write",
-            Happening.Crashes =>
-                $"{node} dies, {happened.Argument} records on their way to the disk survive, and starts again",
-            Happening.Elects => $"{node} tries to lead",
-            Happening.Fetches => $"{node}'s learner asks a peer for what it misses",
+            TransitionKind.Arrives or TransitionKind.Passes => $"arrives: {_letters[transition.Argument]}",
+            TransitionKind.Durable => $"{node}'s disk completes a write",
+            TransitionKind.Crashes =>
+                $"{node} dies, {transition.Argument} records on their way to the disk survive, and starts again",
+            TransitionKind.Elects => $"{node} tries to lead",
+            TransitionKind.Fetches => $"{node}'s learner asks a peer for what it misses",
             _ => $"a client's command reaches {node}",
         };
     }

@@ -41,7 +41,7 @@ internal sealed class CatalogJudge(Model model)
     private string Commands() => string.Join('\n', model.Last.Outcomes.Select(o => ReplyText.Record(o.Asked.Command)));
 
     /// <summary>Compares the full state after the last slot with the model.</summary>
-    public void Look(int index, KvView view)
+    public void CheckFullState(int index, KvView view)
     {
         var catalog = new CatalogView(view);
         var held = model.Catalog;

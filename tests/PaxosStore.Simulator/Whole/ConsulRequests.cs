@@ -303,8 +303,8 @@ internal static class ConsulRequests
     /// <summary>
     /// Returns a random duration, coarse enough that some deadlines coincide. One in <c>zeros</c> results is zero.
     /// </summary>
-    private static TimeSpan Time(SplitMix r, int zeros, int most) =>
-        r.Below(zeros) == 0 ? TimeSpan.Zero : TimeSpan.FromMilliseconds(50 + (50 * r.Below(most / 50)));
+    private static TimeSpan Time(SplitMix r, int zeros, int maxMilliseconds) =>
+        r.Below(zeros) == 0 ? TimeSpan.Zero : TimeSpan.FromMilliseconds(50 + (50 * r.Below(maxMilliseconds / 50)));
 
     private static T Pick<T>(SplitMix r, IReadOnlyList<T> choices) => choices[r.Below(choices.Count)];
 }

@@ -32,7 +32,7 @@ internal static class ConsulTampering
                     c.Runner
                 ),
             },
-            (WholeDefect.PassDoesNotExtend, CheckStatusCommand c) when IsSaidAlready(before, c) => c with
+            (WholeDefect.PassDoesNotExtend, CheckStatusCommand c) when IsStatusUnchanged(before, c) => c with
             {
                 Definition = -1,
             },
@@ -50,7 +50,7 @@ internal static class ConsulTampering
         (defect, op.Verb) switch
         {
             (WholeDefect.LockGivenInDelay, ConsulVerb.Lock)
-                when Session(before, op.Session) is not null && IsWithheld(before, op.Key) => op with
+                when Session(before, op.Session) is not null && HasLockDelay(before, op.Key) => op with
             {
                 Verb = ConsulVerb.Set,
             },
@@ -101,11 +101,11 @@ internal static class ConsulTampering
     private static bool MustFail(KvView view, ConsulKvOp op) =>
         op.Verb is ConsulVerb.Lock or ConsulVerb.Unlock && Session(view, op.Session) is null;
 
-    private static bool IsSaidAlready(KvView view, CheckStatusCommand c) =>
+    private static bool IsStatusUnchanged(KvView view, CheckStatusCommand c) =>
         new CatalogView(view).Check(c.Node, c.CheckId)?.Record is { } check
         && (check.Status, check.Output) == (c.Status, c.Output);
 
-    private static bool IsWithheld(KvView view, ReadOnlyMemory<byte> key) =>
+    private static bool HasLockDelay(KvView view, ReadOnlyMemory<byte> key) =>
         view.Range(
             new RangeOp(KeyRange.SingleKey((byte[])[(byte)'d', .. key.Span]) with { Space = KeySpace.Catalog })
         ).Count > 0;

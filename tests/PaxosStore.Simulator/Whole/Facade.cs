@@ -75,7 +75,7 @@ internal sealed class Facade
     public List<Call> Calls { get; } = [];
 
     /// <summary>Returns whether the leader has changed since the last call.</summary>
-    public bool IsNews(NodeId? leader)
+    public bool TryUpdateLeader(NodeId? leader)
     {
         if (_leader == leader)
         {
@@ -171,7 +171,7 @@ internal sealed class Call(Step step, int client)
     public KvCommand? Command { get; init; }
 
     /// <summary>Gets the read, or null for a command.</summary>
-    public KvOp? Question { get; init; }
+    public KvOp? ReadOperation { get; init; }
 
     /// <summary>Gets the highest slot whose effect any client had seen when the request began.</summary>
     public long FloorSlot { get; init; }

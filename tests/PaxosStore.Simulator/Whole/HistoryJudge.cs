@@ -17,7 +17,7 @@ namespace PaxosStore.Simulator.Whole;
 internal sealed class HistoryJudge
 {
     // The judge compares all keys only every few slots, because a wrong state stays wrong.
-    private const int LookEvery = 4;
+    private const int FullCheckInterval = 4;
 
     private static readonly RangeOp Everything = new(new KeyRange(new byte[] { 0 }, ReadOnlyMemory<byte>.Empty));
 
@@ -107,7 +107,7 @@ internal sealed class HistoryJudge
                 + $"{expected.Revision}, {expected.Compacted}, {expected.LogTime}"
         );
         ZnodeJudge.CheckEvents(node, view, Model[slot - 1].Revision, Model.Znodes);
-        if (slot != Model.Last.Slot || slot % LookEvery != 0)
+        if (slot != Model.Last.Slot || slot % FullCheckInterval != 0)
         {
             return;
         }
@@ -115,13 +115,13 @@ internal sealed class HistoryJudge
         var keys = ReplyText.Of(view.Range(Everything));
         var should = Model.Keys.Range(Everything, expected.Revision);
         Check(keys == should, "state differs from the log", $"n{node + 1} at #{slot} holds {keys}, not {should}");
-        if (slot % (2 * LookEvery) == 0)
+        if (slot % (2 * FullCheckInterval) == 0)
         {
-            _catalog.Look(node, view);
+            _catalog.CheckFullState(node, view);
         }
         else
         {
-            ZnodeJudge.Look(node, view, Model.Znodes);
+            ZnodeJudge.CheckFullState(node, view, Model.Znodes);
         }
 
         Check(
@@ -317,12 +317,14 @@ internal sealed class HistoryJudge
             Saw(slot, state.Revision);
         }
 
-        var forbidden = state.Auth.May(call.Caller, call.Question!, state.KeysOf);
+        var forbidden = state.Auth.May(call.Caller, call.ReadOperation!, state.KeysOf);
         var expected =
-            forbidden != KvErrorCode.None ? ReplyText.Refused(forbidden) : Read(call.Question!, state, state.Compacted);
+            forbidden != KvErrorCode.None
+                ? ReplyText.Refused(forbidden)
+                : Read(call.ReadOperation!, state, state.Compacted);
         if (said != expected && forbidden == KvErrorCode.None && said == ReplyText.Refused(KvErrorCode.Compacted))
         {
-            expected = Read(call.Question!, state, compacted);
+            expected = Read(call.ReadOperation!, state, compacted);
         }
 
         Check(
@@ -333,7 +335,7 @@ internal sealed class HistoryJudge
         Check(
             said == expected,
             "read differs from the log",
-            $"{call} at #{slot}: {call.Question} shows {said}, not {expected}"
+            $"{call} at #{slot}: {call.ReadOperation} shows {said}, not {expected}"
         );
     }
 

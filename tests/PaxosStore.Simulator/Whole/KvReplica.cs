@@ -70,7 +70,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
         _digest = null;
         _trigger.Applied(value.Size);
-        WriteOn();
+        WriteNextChunk();
     }
 
     public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.Due(Machine.View.HistoryBytes);
@@ -100,7 +100,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
     }
 
     /// <summary>Writes the next piece of a snapshot in progress.</summary>
-    private void WriteOn()
+    private void WriteNextChunk()
     {
         if (_writing is { } writing && writing.MoveNext())
         {

@@ -219,7 +219,7 @@ internal sealed class Model
                 (_auth, var denied) = _auth.Change(c);
                 return DoneUnless(denied);
             default:
-                throw new InvalidOperationException($"the model knows no {command.GetType().Name}");
+                throw new InvalidOperationException($"the model does not support {command.GetType().Name}");
         }
     }
 

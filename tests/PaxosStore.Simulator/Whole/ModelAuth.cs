@@ -144,7 +144,7 @@ internal sealed record ModelAuth
                     .Concat(txn.Success.Concat(txn.Failure).Select(inner => May(caller, inner, keysOfLease)));
                 return all.FirstOrDefault(e => e != KvErrorCode.None);
             default:
-                throw new InvalidOperationException($"the model knows no {op.GetType().Name}");
+                throw new InvalidOperationException($"the model does not support {op.GetType().Name}");
         }
     }
 
@@ -236,7 +236,7 @@ internal sealed record ModelAuth
             AuthenticateCommand when !Enabled => No(KvErrorCode.AuthNotEnabled),
             AuthenticateCommand c when c.SeenRevision != Revision => No(KvErrorCode.AuthOldRevision),
             AuthenticateCommand c => Passwords.Contains(c.User) ? (this, KvErrorCode.None) : No(KvErrorCode.AuthFailed),
-            _ => throw new InvalidOperationException($"the model knows no {command.GetType().Name}"),
+            _ => throw new InvalidOperationException($"the model does not support {command.GetType().Name}"),
         };
 
     private (ModelAuth, KvErrorCode) Switch(bool on)

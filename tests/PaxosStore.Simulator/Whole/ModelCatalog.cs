@@ -89,7 +89,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
     /// <summary>Returns the session that has locked a key, or 0.</summary>
     public long HolderOf(ModelVersion version) => HasSession(version.Lease) ? version.Lease : 0;
 
-    public bool IsWithheld(string key) => _tables.Withheld.Any(w => w.Keys.Contains(key));
+    public bool HasLockDelay(string key) => _tables.Withheld.Any(w => w.Keys.Contains(key));
 
     /// <summary>Returns a key as the Consul API shows it.</summary>
     public string Entry(ModelVersion v, bool withValue) =>
@@ -210,9 +210,9 @@ internal sealed class ModelCatalog(ModelKeys keys)
                 };
                 return (ReplyText.Session(session.What), KvErrorCode.None);
             case SessionDestroyCommand c:
-                if (_tables.Sessions.TryGetValue(IdText(c.Id), out var doomed))
+                if (_tables.Sessions.TryGetValue(IdText(c.Id), out var crashable))
                 {
-                    End(doomed.What);
+                    End(crashable.What);
                 }
 
                 break;
@@ -220,7 +220,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
                 _tables = _tables with { Events = With(_tables.Events, IdText(_draft.Revision), c.Event, Never) };
                 break;
             default:
-                throw new InvalidOperationException($"the model knows no {command.GetType().Name}");
+                throw new InvalidOperationException($"the model does not support {command.GetType().Name}");
         }
 
         return (ReplyText.Done, KvErrorCode.None);
@@ -475,11 +475,11 @@ internal sealed class ModelCatalog(ModelKeys keys)
 
         _tables = _tables with { Services = _tables.Services.Remove(name) };
         _changed = true;
-        Tidy(service.What.Node);
+        RemoveUnusedNode(service.What.Node);
     }
 
     /// <summary>Removes an implicitly created node once it has no services, checks or sessions.</summary>
-    private void Tidy(string node)
+    private void RemoveUnusedNode(string node)
     {
         var isUsed =
             Services.Any(s => Same(s.What.Node, node))
@@ -554,7 +554,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
         _tables = _tables with { Checks = _tables.Checks.Remove(name), Doubts = _tables.Doubts.Remove(name) };
         _changed = true;
         EndBound(check.What.Node, check.What.Id);
-        Tidy(check.What.Node);
+        RemoveUnusedNode(check.What.Node);
     }
 
     // Sessions.
@@ -626,7 +626,7 @@ internal sealed class ModelCatalog(ModelKeys keys)
                 : _tables.Withheld;
         _tables = _tables with { Sessions = _tables.Sessions.Remove(IdText(session.Id)), Withheld = withheld };
         _changed = true;
-        Tidy(session.Node);
+        RemoveUnusedNode(session.Node);
     }
 
     private void Release(Withheld locks)

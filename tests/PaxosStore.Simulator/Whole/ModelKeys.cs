@@ -317,7 +317,7 @@ internal sealed class ModelKeys
                 var holds = txn.Compare.All(c => Holds(c, before));
                 return ReplyText.Txn(holds, (holds ? txn.Success : txn.Failure).Select(inner => Run(inner, before)));
             default:
-                throw new InvalidOperationException($"the model knows no {op.GetType().Name}");
+                throw new InvalidOperationException($"the model does not support {op.GetType().Name}");
         }
     }
 

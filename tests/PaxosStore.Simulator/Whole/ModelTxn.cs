@@ -135,7 +135,7 @@ internal sealed class ModelTxn(ModelDraft keys, ModelCatalog catalog, Func<Acces
                 return (ConsulError.InvalidSession, 0);
 
             // A key that is attached to a lease cannot also be attached to a session.
-            case ConsulVerb.Lock when holder != op.Session && (lease != 0 || catalog.IsWithheld(key)):
+            case ConsulVerb.Lock when holder != op.Session && (lease != 0 || catalog.HasLockDelay(key)):
                 return (ConsulError.LockHeld, holder);
             case ConsulVerb.Lock:
                 if (holder != op.Session)

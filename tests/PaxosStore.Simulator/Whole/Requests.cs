@@ -127,7 +127,7 @@ internal static class Requests
             : Range(key);
 
     /// <summary>Returns the read operation for a step, or null if the step is not a read.</summary>
-    public static KvOp? Question(Step step, KvView view)
+    public static KvOp? ReadOperation(Step step, KvView view)
     {
         var r = new SplitMix(Plan.Mix((ulong)step.Id, (ulong)step.Arg + 50));
         return step.Kind switch

@@ -124,7 +124,10 @@ internal sealed class Users : IWorkload
     }
 
     private void Schedule(Client client, long delay) =>
-        _simulation.After(delay, new Event(EventKind.ClientTurn, client.Index, 0, Role.Client, 0, ++client.Turn, null));
+        _simulation.After(
+            delay,
+            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Client, Arg: ++client.Turn)
+        );
 
     private SimNode? Pick(int home) =>
         Enumerable.Range(0, _nodes.Length).Select(i => _nodes[(home + i) % _nodes.Length]).FirstOrDefault(n => n.Up);
@@ -163,11 +166,11 @@ internal sealed class Users : IWorkload
             return;
         }
 
-        var question = Requests.Question(step, view);
+        var question = Requests.ReadOperation(step, view);
         client.Call = new Call(step, client.Index)
         {
             Caller = client == Probe ? Caller.Node : Requests.CallerOf(client.Index, view),
-            Question = question,
+            ReadOperation = question,
             Command = question switch
             {
                 not null => null,
@@ -204,7 +207,7 @@ internal sealed class Users : IWorkload
 
     private void Repeat(Client client, Call call)
     {
-        if (call.Question is not null)
+        if (call.ReadOperation is not null)
         {
             return;
         }
@@ -229,7 +232,7 @@ internal sealed class Users : IWorkload
         _simulation.SendFromClient(facade.Node, leader, new Propose(-++_numbers, [client.Bytes]));
     }
 
-    private void LookForOwn(Facade facade, IReadOnlyList<AppliedCommand> applied)
+    private void CompleteOwnSessionCalls(Facade facade, IReadOnlyList<AppliedCommand> applied)
     {
         foreach (var command in applied)
         {
@@ -302,7 +305,7 @@ internal sealed class Users : IWorkload
             if (
                 client.Call is not { } call
                 || client.Home != node.Index
-                || (client.Session != 0 && call.Question is null)
+                || (client.Session != 0 && call.ReadOperation is null)
             )
             {
                 continue;
@@ -323,7 +326,7 @@ internal sealed class Users : IWorkload
 
     public void OnProposer(SimNode node)
     {
-        if (_facades[node.Index] is { } facade && facade.IsNews(node.Proposer.Leader))
+        if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(node.Proposer.Leader))
         {
             _simulation.SendLocally(node, Role.Proposer, Role.Client, new LeaderHere(node.Proposer.Leader));
         }
@@ -361,12 +364,12 @@ internal sealed class Users : IWorkload
         );
         if (chosen.Slot.Number % CompareEvery == 0 && _facades[node.Index] is { } facade)
         {
-            TellChecksum(facade, chosen.Slot.Number, replica.Machine.View.Checksum);
+            BroadcastChecksum(facade, chosen.Slot.Number, replica.Machine.View.Checksum);
         }
     }
 
     /// <summary>Compares the nodes' states as the product does, but far more often.</summary>
-    private void TellChecksum(Facade facade, long slot, UInt128 checksum)
+    private void BroadcastChecksum(Facade facade, long slot, UInt128 checksum)
     {
         var due = new Slot(slot / CompareEvery * LedgerEvery);
         facade.Checksums.Own(due, checksum);
@@ -418,7 +421,7 @@ internal sealed class Users : IWorkload
 
         if (message is AppliedHere applied)
         {
-            LookForOwn(facade, applied.Commands);
+            CompleteOwnSessionCalls(facade, applied.Commands);
         }
 
         Pump(node);
@@ -429,12 +432,12 @@ internal sealed class Users : IWorkload
     {
         var atOnce =
             call.Step.Kind == StepKind.StaleGet
-            || (_defect == WholeDefect.ReadWithoutBarrier && call.Question is not null);
+            || (_defect == WholeDefect.ReadWithoutBarrier && call.ReadOperation is not null);
         if (atOnce)
         {
             Show(facade, call, facade.Replica.Machine.View);
         }
-        else if (call.Question is not null)
+        else if (call.ReadOperation is not null)
         {
             facade.Read(call, now);
         }
@@ -546,7 +549,7 @@ internal sealed class Users : IWorkload
     {
         _simulation.Counters.Reads++;
         var early = _defect == WholeDefect.ReadJudgedEarly;
-        var verdict = early ? KvErrorCode.None : view.Check(call.Caller, call.Question!);
+        var verdict = early ? KvErrorCode.None : view.Check(call.Caller, call.ReadOperation!);
         string said;
         try
         {
@@ -554,7 +557,9 @@ internal sealed class Users : IWorkload
                 verdict != KvErrorCode.None
                     ? ReplyText.Refused(verdict)
                     : ReplyText.Of(
-                        call.Question is RangeOp range ? view.Range(range) : view.Evaluate((TxnOp)call.Question!)
+                        call.ReadOperation is RangeOp range
+                            ? view.Range(range)
+                            : view.Evaluate((TxnOp)call.ReadOperation!)
                     );
         }
         catch (KvException x)

@@ -21,7 +21,7 @@ internal sealed class WatchRecord(KeyRange range, bool puts, bool deletes, long 
     public bool Resumed { get; set; }
 
     /// <summary>Gets the delivered events.</summary>
-    public HashSet<(long Revision, string Key)> Brought { get; } = [];
+    public HashSet<(long Revision, string Key)> DeliveredEvents { get; } = [];
 
     public long LastRevision { get; set; }
 
@@ -36,7 +36,7 @@ internal sealed class WatchRecord(KeyRange range, bool puts, bool deletes, long 
 internal sealed class WatchJudge(Model model)
 {
     /// <summary>Checks a delivery, with or without events.</summary>
-    public void Brought(WatchRecord watch, Frame frame)
+    public void CheckDelivery(WatchRecord watch, Frame frame)
     {
         var state = model[frame.Slot];
         HistoryJudge.Check(
@@ -64,7 +64,7 @@ internal sealed class WatchJudge(Model model)
         CheckWhole(watch, frame, state);
         foreach (var e in frame.Events)
         {
-            watch.Brought.Add((e.Kv.ModRevision, ReplyText.Text(e.Kv.Key)));
+            watch.DeliveredEvents.Add((e.Kv.ModRevision, ReplyText.Text(e.Kv.Key)));
         }
 
         if (last > 0)
@@ -122,7 +122,11 @@ internal sealed class WatchJudge(Model model)
         HistoryJudge.Check(ModelKeys.Within(watch.Range, key), "watch filtered", $"{key}@{revision} is not watched");
         if (revision <= watch.Bookmark)
         {
-            HistoryJudge.Check(!watch.Brought.Contains((revision, key)), "watch unique", $"{key}@{revision} again");
+            HistoryJudge.Check(
+                !watch.DeliveredEvents.Contains((revision, key)),
+                "watch unique",
+                $"{key}@{revision} again"
+            );
             HistoryJudge.Check(
                 revision != watch.LastRevision,
                 "watch atomic",

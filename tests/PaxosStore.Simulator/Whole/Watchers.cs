@@ -19,14 +19,14 @@ internal sealed class Watchers(
     SplitMix random
 )
 {
-    private const int Most = 8;
+    private const int MaxWatches = 8;
     private const long Progress = 150_000;
 
     private readonly List<Watching> _all = [];
 
     public void Open(Step step, SimNode node)
     {
-        if (_all.Count >= Most)
+        if (_all.Count >= MaxWatches)
         {
             return;
         }
@@ -99,7 +99,10 @@ internal sealed class Watchers(
     }
 
     private void Schedule(Watching watch, long delay) =>
-        simulation.After(delay, new Event(EventKind.ClientTurn, watch.Index, 0, Role.Client, 0, ++watch.Turns, null));
+        simulation.After(
+            delay,
+            new Event(EventKind.ClientTurn, Node: watch.Index, Role: Role.Client, Arg: ++watch.Turns)
+        );
 
     public void OnStopped(SimNode node)
     {
@@ -164,7 +167,7 @@ internal sealed class Watchers(
         var slot = machine.View.AppliedSlot;
         try
         {
-            var batch = Spoil(watch.Cursor!.TryRead(watch.MaxBytes));
+            var batch = CorruptSector(watch.Cursor!.TryRead(watch.MaxBytes));
             HistoryJudge.Check(
                 woken || batch.Events.Count == 0 || !watch.CaughtUp,
                 "watch reliable",
@@ -175,7 +178,10 @@ internal sealed class Watchers(
                 return;
             }
 
-            judge.Watches.Brought(watch.Record!, new Frame(batch.Events, Through(watch, batch), batch.Revision, slot));
+            judge.Watches.CheckDelivery(
+                watch.Record!,
+                new Frame(batch.Events, Through(watch, batch), batch.Revision, slot)
+            );
             watch.CaughtUp = batch.CaughtUp;
             simulation.Counters.WatchEvents += batch.Events.Count;
         }
@@ -226,7 +232,7 @@ internal sealed class Watchers(
             ? Math.Max(batch.Revision, watch.Cursor!.DeliveredThrough)
             : watch.Cursor!.DeliveredThrough;
 
-    private WatchBatch Spoil(WatchBatch batch) =>
+    private WatchBatch CorruptSector(WatchBatch batch) =>
         defect switch
         {
             WholeDefect.SlowWatchLoses when batch.Events.Count > 2 => batch with { Events = [.. batch.Events.Take(2)] },

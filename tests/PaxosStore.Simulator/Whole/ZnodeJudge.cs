@@ -42,7 +42,7 @@ internal static class ZnodeJudge
     }
 
     /// <summary>Compares the full state after the last slot with the model.</summary>
-    public static void Look(int index, KvView view, ModelZnodes model)
+    public static void CheckFullState(int index, KvView view, ModelZnodes model)
     {
         const string Invariant = "znodes differ from the log";
         var tree = new ZnodeTree(view);

@@ -239,7 +239,7 @@ internal sealed class ZnodeRequests(Step step, KvView view, SplitMix r)
         );
 
     /// <summary>Returns a duration in milliseconds, coarse enough that some deadlines coincide.</summary>
-    private int Time(int most) => 100 + (100 * r.Below(most / 100));
+    private int Time(int maxMilliseconds) => 100 + (100 * r.Below(maxMilliseconds / 100));
 
     private T Pick<T>(IReadOnlyList<T> choices) => choices[r.Below(choices.Count)];
 
