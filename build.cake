@@ -116,7 +116,7 @@ Counts RunTests(FilePath project)
     var report = (FilePath)(testResults + File(name + ".trx"));
     var exit = StartProcess("dotnet", new ProcessSettings
     {
-        Arguments = $"test \"{project}\" -c {configuration} --no-build --nologo --logger \"trx;LogFileName={name}.trx\" "
+        Arguments = $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"Suite=Long|Suite!=Long\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
         EnvironmentVariables = serverUnderTest is null ? [] : new Dictionary<string, string> { ["PAXOSSTORE_SERVER_DLL"] = serverUnderTest.FullPath },
     });

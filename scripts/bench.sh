@@ -8,4 +8,4 @@ case " $* " in
   *" zookeeper "*) [ -e /usr/share/java/zookeeper.jar ] ;;
   *) command -v etcd >/dev/null ;;
 esac || { echo "bench.sh: the server to compare with is not installed; run scripts/install-test-tools.sh" >&2; exit 1; }
-exec dotnet run -c Release --project tests/PaxosStore.Benchmarks -v q -- "$@"
+exec dotnet run -c Release --project tests/PaxosStore.Tools -v q -- bench "$@"

@@ -4,19 +4,19 @@ set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 artifacts=$repo/artifacts/campaign
-program=$repo/tests/PaxosStore.Campaign/bin/Release/net10.0/PaxosStore.Campaign.dll
+program=$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll
 simulator=$repo/tests/PaxosStore.Simulator/bin/Release/net10.0/PaxosStore.Simulator.dll
 
 usage() {
   cat <<TEXT
-Searches for violations, prints a summary, and appends the results to docs/campaigns.jsonl.
+Searches for violations, prints a summary, and appends the results to campaigns.jsonl.
 Write durations as 90s, 30m or 1h.
 
   scripts/campaign.sh blackbox 1h                 run real processes under faults for the given duration
   scripts/campaign.sh blackbox --runs N           do N runs
   scripts/campaign.sh blackbox --seed N [--runs M]   run M seeds, starting at N
   scripts/campaign.sh blackbox --plan FILE        run a saved plan, such as that of a failed run
-  scripts/campaign.sh sim 1h [--jobs J]           run the simulator on seeds not yet in docs/campaigns.jsonl
+  scripts/campaign.sh sim 1h [--jobs J]           run the simulator on seeds not yet in campaigns.jsonl
   scripts/campaign.sh nightly [8h]                sim and blackbox for half the time each, then the report
   scripts/campaign.sh broken [NAME] [--runs N]    run servers with injected bugs until each bug is detected
   scripts/campaign.sh judge DIRECTORY             check the saved history of a run again
@@ -67,16 +67,16 @@ isolated() {
 }
 
 blackbox() {
-  build PaxosStore.Campaign
+  build PaxosStore.Tools
   publish
-  (isolated dotnet "$program" blackbox "$@")
+  (isolated dotnet "$program" campaign blackbox "$@")
 }
 
 # Runs chunks of seeds until the deadline. Records each chunk immediately, so that no campaign repeats its seeds.
 simulate() {
   local kind=$1 chunk=$2 time=$3 jobs=$4 from begin=$SECONDS begun bad done=0 failed=0
   shift 4
-  from=$(dotnet "$program" next-seed "$kind")
+  from=$(dotnet "$program" campaign next-seed "$kind")
   while [ $((SECONDS - begin)) -lt "$time" ] && [ $failed -eq 0 ]; do
     begun=$SECONDS
     # A larger young generation: all objects of a run die together at its end.
@@ -84,7 +84,7 @@ simulate() {
     # A chunk ends at its first failing seed.
     bad=$(sed -n 's/^FAILED seed \([0-9]*\):.*/\1/p' "$artifacts/sim-$kind.log" | head -1)
     [ -z "$bad" ] || chunk=$((bad - from + 1))
-    dotnet "$program" note-sim "$kind" --from "$from" --seeds "$chunk" --seconds $((SECONDS - begun)) --violations "$failed"
+    dotnet "$program" campaign note-sim "$kind" --from "$from" --seeds "$chunk" --seconds $((SECONDS - begun)) --violations "$failed"
     from=$((from + chunk)) done=$((done + chunk))
     echo "simulator, $kind: $done seeds, $((SECONDS - begin)) s, $([ $failed -eq 0 ] && echo "no violation" || echo "FAILED")"
   done
@@ -95,7 +95,7 @@ sim() {
   local time jobs=1 failed=0
   time=$(seconds "${1:?campaign.sh: sim needs a time, such as 1h}")
   [ "${2:-}" != --jobs ] || jobs=$3
-  build PaxosStore.Campaign
+  build PaxosStore.Tools
   build PaxosStore.Simulator
   mkdir -p "$artifacts"
   if dotnet "$simulator" --help | grep -q -- '--whole'; then
@@ -112,7 +112,7 @@ nightly() {
   half=$(($(seconds "${1:-8h}") / 2))s
   sim "$half" || failed=1
   blackbox "$half" || failed=1
-  dotnet "$program" report
+  dotnet "$program" campaign report
   return $failed
 }
 
@@ -121,8 +121,8 @@ main() {
   [ $# -eq 0 ] || shift
   case "$command" in
     blackbox | sim | nightly) "$command" "$@" ;;
-    broken) build PaxosStore.Campaign; publish; (isolated dotnet "$program" broken "$@") ;;
-    judge | plan | report) build PaxosStore.Campaign; dotnet "$program" "$command" "$@" ;;
+    broken) build PaxosStore.Tools; publish; (isolated dotnet "$program" campaign broken "$@") ;;
+    judge | plan | report) build PaxosStore.Tools; dotnet "$program" campaign "$command" "$@" ;;
     -h | --help | help) usage ;;
     *) usage >&2; echo "campaign.sh: unknown command \"$command\"" >&2; exit 2 ;;
   esac

@@ -3,4 +3,4 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-exec dotnet run -c Release --project tests/PaxosStore.Differential -v q -- "$@"
+exec dotnet run -c Release --project tests/PaxosStore.Tools -v q -- differential "$@"

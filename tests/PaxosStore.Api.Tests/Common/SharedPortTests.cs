@@ -8,7 +8,7 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Common;
 

@@ -2,7 +2,7 @@ using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 

@@ -7,7 +7,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Testing;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 

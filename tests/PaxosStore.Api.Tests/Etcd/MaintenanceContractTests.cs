@@ -5,7 +5,7 @@ using Grpc.Core;
 using PaxosStore.Kv;
 using PaxosStore.Testing;
 using static Etcdserverpb.AlarmRequest.Types;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 

@@ -3,7 +3,7 @@ using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Testing;
 using static Etcdserverpb.AlarmRequest.Types;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 

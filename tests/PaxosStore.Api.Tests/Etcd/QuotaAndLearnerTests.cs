@@ -3,7 +3,7 @@ using Grpc.Core;
 using Grpc.Health.V1;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 

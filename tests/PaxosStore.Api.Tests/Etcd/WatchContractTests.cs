@@ -3,7 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Mvccpb;
 using PaxosStore.Testing;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 
 namespace PaxosStore.Api.Tests.Etcd;

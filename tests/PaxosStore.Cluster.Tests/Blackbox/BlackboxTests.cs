@@ -1,5 +1,5 @@
-using PaxosStore.Cluster.Tests.Processes;
-using PaxosStore.Cluster.Tests.Scenarios;
+using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
@@ -8,6 +8,7 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 /// Three short black-box runs with two faults each. <c>scripts/campaign.sh blackbox</c> does many longer ones.
 /// </summary>
 [Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {
     /// <summary>PAXOSSTORE_BLACKBOX_RATE sets the operations a second that make a run valid.</summary>

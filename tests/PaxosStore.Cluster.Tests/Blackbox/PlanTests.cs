@@ -1,5 +1,6 @@
-using PaxosStore.Cluster.Tests.History;
-using PaxosStore.Cluster.Tests.Judges;
+using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 

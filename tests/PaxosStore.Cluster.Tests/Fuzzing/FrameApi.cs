@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf;
-using PaxosStore.Cluster.Tests.Scenarios;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 

@@ -3,7 +3,7 @@ using System.Net.Security;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Cluster.Tests.Processes;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 

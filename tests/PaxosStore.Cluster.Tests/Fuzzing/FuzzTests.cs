@@ -1,6 +1,5 @@
 using System.Diagnostics;
-using PaxosStore.Cluster.Tests.Processes;
-using PaxosStore.Cluster.Tests.Scenarios;
+using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
 using Xunit.Abstractions;
 
@@ -11,6 +10,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <c>scripts/fuzz.sh</c> attacks for longer.
 /// </summary>
 [Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
 public class FuzzTests(ITestOutputHelper output)
 {
     private const double CapMegabytes = 600;

@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 using Etcdserverpb;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
-using PaxosStore.Cluster.Tests.Processes;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 

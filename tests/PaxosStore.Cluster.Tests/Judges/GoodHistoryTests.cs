@@ -1,4 +1,5 @@
-using PaxosStore.Cluster.Tests.History;
+using PaxosStore.Testing.Judges;
+using PaxosStore.Testing.History;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
-using PaxosStore.Cluster.Tests.Processes;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Patroni;
 

@@ -2,8 +2,7 @@ using System.Diagnostics;
 using Authpb;
 using Etcdserverpb;
 using Google.Protobuf;
-using PaxosStore.Cluster.Tests.Processes;
-using PaxosStore.Cluster.Tests.Scenarios;
+using PaxosStore.Testing.Processes;
 using PaxosStore.Cluster.Tests.ZooKeeper;
 using PaxosStore.Testing;
 using Xunit.Abstractions;
@@ -12,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Patroni;
 
 /// <summary>Patroni and PostgreSQL on a store of three nodes, through failures of either.</summary>
 [Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
 public sealed class PatroniTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Recovery = PatroniCluster.Ttl + TimeSpan.FromSeconds(40);

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using PaxosStore.Cluster.Tests.Processes;
+using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;

@@ -1,4 +1,4 @@
-using PaxosStore.Cluster.Tests.Processes;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 

@@ -1,8 +1,7 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using Etcdserverpb;
-using PaxosStore.Cluster.Tests.Processes;
-using PaxosStore.Cluster.Tests.Scenarios;
+using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.ZkRequest;
 
@@ -10,6 +9,7 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>TLS, certificates in ACLs, and the store's users on ZooKeeper's ports.</summary>
 [Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
 public sealed class ZooKeeperAccessTests : IDisposable
 {
     private readonly TestCertificates _certificates = new();

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using PaxosStore.Cluster.Tests.Scenarios;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.ZkRequest;
 

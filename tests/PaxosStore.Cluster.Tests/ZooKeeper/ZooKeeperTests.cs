@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
-using PaxosStore.Cluster.Tests.Processes;
-using PaxosStore.Cluster.Tests.Scenarios;
+using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
 using Xunit.Abstractions;
 
@@ -8,6 +7,7 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>Programs made for ZooKeeper, unmodified, on a real cluster.</summary>
 [Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
 public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
 {
     [SkippableFact]

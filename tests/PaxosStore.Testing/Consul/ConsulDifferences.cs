@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 
-namespace PaxosStore.Testing;
+namespace PaxosStore.Testing.Consul;
 
 /// <summary>
 /// Where PaxosStore answers otherwise than Consul, on purpose. What differs is taken out of the answers of both before

@@ -1,4 +1,4 @@
-namespace PaxosStore.Testing;
+namespace PaxosStore.Testing.ZooKeeper;
 
 /// <summary>The error code of a reply.</summary>
 public enum ZkError

@@ -5,7 +5,7 @@ using Grpc.Core;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 using WirePermission = Authpb.Permission;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;

@@ -1,3 +1,4 @@
+using PaxosStore.Testing.Auth;
 using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Callers;

@@ -1,3 +1,4 @@
+using PaxosStore.Testing.Auth;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Auth;

@@ -8,7 +8,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 

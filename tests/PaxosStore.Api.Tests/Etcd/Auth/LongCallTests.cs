@@ -4,7 +4,7 @@ using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 using V3Electionpb;
 using V3Lockpb;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 

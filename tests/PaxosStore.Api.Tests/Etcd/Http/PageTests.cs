@@ -6,7 +6,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
-using static PaxosStore.Api.Tests.Etcd.Expect;
+using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 

@@ -1,0 +1,102 @@
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Judges;
+using PaxosStore.Testing.Load;
+using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace PaxosStore.Cluster.Tests.Availability;
+
+/// <summary>Members join and leave under load, without lost writes, stale reads or long pauses for writes.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public class MembershipTests(ITestOutputHelper output)
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// PAXOSSTORE_SILENCE_MS sets the longest allowed time without an acknowledged write; 1800 is three election
+    /// time-outs.
+    /// </summary>
+    [SkippableFact]
+    public async Task Growing_replacing_and_shrinking_lose_nothing()
+    {
+        var recorder = new HistoryRecorder();
+        await using var cluster = await TestCluster.StartAsync("membership", size: 1, "--snapshot-count", "500");
+        await cluster.RunAsync(async () =>
+        {
+            await using var watches = new WatchRecorders(cluster);
+            await UnderLoadAsync(cluster, recorder, seed: 11, async (membership, step) =>
+            {
+                await GrowAsync(cluster, membership, step, size: 3);
+                await ReplaceEachAsync(cluster, membership, step);
+                await GrowAsync(cluster, membership, step, size: 5);
+            });
+            await UnderLoadAsync(cluster, recorder, seed: 12, (membership, step) =>
+                ShrinkAsync(cluster, membership, step)
+            );
+            await watches.AssertCompleteAsync(await cluster.DumpAsync(), Limit);
+        });
+    }
+
+    /// <summary>Adds members one by one, every second one as a learner that is then promoted.</summary>
+    private static async Task GrowAsync(TestCluster cluster, Membership membership, Func<Task> step, int size)
+    {
+        while (cluster.Nodes.Length < size)
+        {
+            await membership.AddAsync(learner: cluster.Nodes.Length % 2 == 1);
+            await step();
+        }
+    }
+
+    /// <summary>Replaces every member, including the leader, by a new one with an empty directory.</summary>
+    private static async Task ReplaceEachAsync(TestCluster cluster, Membership membership, Func<Task> step)
+    {
+        foreach (var old in cluster.Nodes)
+        {
+            await RemoveAsync(membership, old, cluster);
+            await membership.AddAsync();
+            await step();
+        }
+    }
+
+    /// <summary>Removes the leader again and again until one member is left.</summary>
+    private static async Task ShrinkAsync(TestCluster cluster, Membership membership, Func<Task> step)
+    {
+        while (cluster.Nodes.Length > 1)
+        {
+            await RemoveAsync(membership, cluster.Nodes[await cluster.LeaderAsync(Limit)], cluster);
+            await step();
+        }
+    }
+
+    private static async Task RemoveAsync(Membership membership, NodeProcess node, TestCluster cluster)
+    {
+        var code = await membership.RemoveAsync(node);
+        Assert.Contains("removed", node.LogSinceStart, StringComparison.Ordinal);
+        if (!cluster.Target.IsEtcd)
+        {
+            Assert.NotEqual(0, code);
+        }
+    }
+
+    private async Task UnderLoadAsync(
+        TestCluster cluster,
+        HistoryRecorder recorder,
+        int seed,
+        Func<Membership, Func<Task>, Task> changes
+    )
+    {
+        Silence silence;
+        await using (var load = new LoadGenerator(cluster, recorder, seed, clients: 4))
+        await using (var probe = new WriteProbe(cluster, recorder))
+        {
+            await load.WaitAcknowledgedAsync(100, Limit);
+            await changes(new Membership(cluster), () => load.WaitAcknowledgedAsync(100, Limit));
+            silence = await probe.StopAsync();
+        }
+
+        Figures.Tell(output, $"members changed ({cluster.Nodes.Length} now): {silence}");
+        Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 400);
+        Assert.InRange(silence.Milliseconds, 0, Amount.From("PAXOSSTORE_SILENCE_MS", usual: 5_000));
+    }
+}

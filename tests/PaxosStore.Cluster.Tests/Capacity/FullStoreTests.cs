@@ -1,0 +1,95 @@
+using System.Net;
+using System.Text.Json;
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Testing.Processes;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cluster.Tests.Capacity;
+
+/// <summary>History does not fill the store, and a full store keeps its clients alive.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class FullStoreTests
+{
+    private const string Service = """{"Name":"web","Check":{"CheckID":"ttl","TTL":"10s","Status":"passing"}}""";
+
+    private static readonly string Large = new('x', 500_000);
+
+    [Fact]
+    public Task A_large_znode_is_rewritten_2000_times_under_a_small_quota_while_a_check_stays_passing() =>
+        AllApisNode.RunAsync(1, ["--quota-backend-bytes=32000000"], async node =>
+        {
+            await node.PutAsync("agent/service/register", Service);
+            var session = await CreateSessionAsync(node);
+            using var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            await client.DoAsync(ZkRequest.Create("/large"));
+            var rewrite = ZkRequest.SetData("/large", Large);
+            for (var i = 0; i < 2_000; i++)
+            {
+                Assert.Equal(ZkError.Ok, (await client.AskAsync(rewrite)).Error);
+                if (i % 10 == 0)
+                {
+                    await node.PutAsync($"agent/check/pass/ttl?note={i}");
+                }
+            }
+
+            // The session would have ended if its check had been critical for a moment.
+            await node.PutAsync($"session/renew/{session}");
+        });
+
+    [Fact]
+    public Task A_full_store_takes_check_results_and_sessions_reports_its_state_and_recovers_by_itself() =>
+        AllApisNode.RunAsync(1, ["--quota-backend-bytes=2000000"], async node =>
+        {
+            await node.PutAsync("agent/service/register", Service);
+            using var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            for (var i = 0; (await client.AskAsync(ZkRequest.Create($"/{i}", Large))).Error == ZkError.Ok; i++)
+            {
+                Assert.InRange(i, 0, 200);
+            }
+
+            await node.PutAsync("agent/check/pass/ttl?note=alive");
+            Assert.Contains("alive", await node.Consul.GetStringAsync("health/checks/web"), StringComparison.Ordinal);
+            await node.PutAsync($"session/renew/{await CreateSessionAsync(node)}");
+            Assert.Equal(
+                ("ro", HttpStatusCode.TooManyRequests, HttpStatusCode.ServiceUnavailable),
+                await ProbeAsync(node)
+            );
+
+            using var cleaner = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            await cleaner.DoAsync(ZkRequest.Delete("/0"), ZkRequest.Create("/small", "x"));
+            Assert.Equal(("rw", HttpStatusCode.OK, HttpStatusCode.OK), await ProbeAsync(node));
+        });
+
+    [Fact]
+    public Task Retention_and_quota_hold_under_a_leader_that_has_neither_option() =>
+        AllApisNode.RunAsync(3, ["--quota-backend-bytes=400000", "--auto-compaction-retention=1s"], async node =>
+        {
+            await node.Process.StopAsync(AllApisNode.Timeout);
+            var leader = node.Cluster.Clients[await node.Cluster.LeaderAsync(AllApisNode.Timeout, except: 0)];
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8("key") };
+            var revision = (await leader.Kv.PutAsync(put)).Header.Revision;
+            await Poll.UntilAsync("the leader compacts", async () =>
+                (await leader.Maintenance.HashKVAsync(new HashKVRequest())).CompactRevision == revision
+            );
+
+            put.Value = ByteString.CopyFromUtf8(Large);
+            var error = await Assert.ThrowsAsync<RpcException>(() => leader.Kv.PutAsync(put).ResponseAsync);
+            Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
+        });
+
+    private static async Task<string?> CreateSessionAsync(AllApisNode node)
+    {
+        var reply = await node.PutAsync("session/create", """{"Checks":["ttl"],"TTL":"1h"}""");
+        return JsonElement.Parse(reply).GetProperty("ID").GetString();
+    }
+
+    private static async Task<(string, HttpStatusCode, HttpStatusCode)> ProbeAsync(AllApisNode node)
+    {
+        using var consul = await node.Consul.GetAsync("operator/autopilot/health");
+        using var etcd = await node.Etcd.GetAsync("/health");
+        return (await ZkClient.WordAsync(node.ZooKeeperPort, "isro"), consul.StatusCode, etcd.StatusCode);
+    }
+}

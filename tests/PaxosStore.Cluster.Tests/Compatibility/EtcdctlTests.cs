@@ -1,0 +1,237 @@
+using System.Text.RegularExpressions;
+using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
+
+namespace PaxosStore.Cluster.Tests.Compatibility;
+
+/// <summary>etcdctl prints the same for the same commands on this store and on a real etcd.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public partial class EtcdctlTests(ITestOutputHelper output)
+{
+    private static readonly Dictionary<string, string> Environment = new() { ["ETCDCTL_API"] = "3" };
+
+    [SkippableTheory]
+    [InlineData("3.4", 1)]
+    [InlineData("3.5", 2)]
+    public async Task Every_command_prints_and_ends_as_with_a_real_etcd(string version, int otherEndpoint)
+    {
+        var etcd = EtcdctlCommands.Versions[version];
+        Programs.Require(etcd.Tool("etcdctl"));
+        await using var subject = await TestCluster.StartAsync(
+            new ClusterPlan("etcdctl", 3) { Target = Target.UnderTest.IsEtcd ? etcd : Target.UnderTest }
+        );
+        await using var reference = await TestCluster.StartAsync(
+            new ClusterPlan("etcdctl-reference", 3) { Target = etcd }
+        );
+        await subject.RunAsync(async () =>
+        {
+            var differences = new List<string>();
+            await CompareAsync(0, EtcdctlCommands.Steps(etcd));
+            await CompareAsync(otherEndpoint, EtcdctlScript.Steps("script/"));
+            Assert.True(differences.Count == 0, $"{differences.Count} differ:\n{string.Join('\n', differences)}");
+
+            async Task CompareAsync(int endpoint, IEnumerable<EtcdctlStep> steps)
+            {
+                var ours = new EtcdctlSession(subject, endpoint, etcd);
+                var theirs = new EtcdctlSession(reference, endpoint, etcd);
+                foreach (var batch in Batches(steps))
+                {
+                    var results = await Task.WhenAll(
+                        batch.Select(async s => (s, await Task.WhenAll(ours.RunAsync(s), OnceHealthyAsync(theirs, s))))
+                    );
+                    foreach (var (step, said) in results)
+                    {
+                        if (said[0] != said[1])
+                        {
+                            differences.Add($"{step}\n  ours: {said[0]}\n  etcd: {said[1]}");
+                        }
+                    }
+                }
+            }
+        });
+    }
+
+    /// <summary>
+    /// etcd refuses a new member until its peers have been connected for five seconds, and a fast machine gets there
+    /// sooner.
+    /// </summary>
+    private static async Task<string> OnceHealthyAsync(EtcdctlSession etcd, EtcdctlStep step)
+    {
+        for (var attempt = 1; ; attempt++, await Task.Delay(250))
+        {
+            var said = await etcd.RunAsync(step);
+            if (
+                attempt == 40
+                || !said.Contains("unhealthy cluster", StringComparison.Ordinal)
+                || step.Arguments is not ["member", "add", ..]
+            )
+            {
+                return said;
+            }
+        }
+    }
+
+    /// <summary>Groups consecutive steps that only watch; all other steps run alone.</summary>
+    private static IEnumerable<List<EtcdctlStep>> Batches(IEnumerable<EtcdctlStep> steps)
+    {
+        var batch = new List<EtcdctlStep>();
+        foreach (var step in steps)
+        {
+            if (batch.Count > 0 && !(step.IsOnlooker && batch[0].IsOnlooker))
+            {
+                yield return batch;
+                batch = [];
+            }
+
+            batch.Add(step);
+        }
+
+        yield return batch;
+    }
+
+    /// <summary>
+    /// Each check takes a minute or more, so they run only with PAXOSSTORE_ETCDCTL_CHECKS=1 (scripts/endurance.sh
+    /// checks).
+    /// </summary>
+    [SkippableFact]
+    public async Task Checks_come_to_their_verdict()
+    {
+        Skip.If(Amount.From("PAXOSSTORE_ETCDCTL_CHECKS", usual: 0) == 0, "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it");
+        Programs.Require("etcdctl");
+        await using var subject = await TestCluster.StartAsync("etcdctl-checks");
+        await subject.RunAsync(async () =>
+        {
+            foreach (var check in EtcdctlCommands.Checks)
+            {
+                var result = await CheckAsync(subject, check.Arguments);
+                Assert.Contains("PASS", result.Output, StringComparison.Ordinal);
+                Assert.DoesNotContain("FAIL", result.Output, StringComparison.Ordinal);
+                Assert.Equal(0, result.ExitCode);
+            }
+        });
+    }
+
+    /// <summary>
+    /// The load is too large for two cores. So the test only reports the verdicts on this store and on a real etcd,
+    /// twice each in turn.
+    /// </summary>
+    [SkippableFact]
+    public async Task Checks_with_the_largest_load_are_told_beside_a_real_etcd()
+    {
+        Skip.If(Amount.From("PAXOSSTORE_ETCDCTL_CHECKS", usual: 0) == 0, "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it");
+        Programs.Require("etcd");
+        Programs.Require("etcdctl");
+        foreach (var target in (Target[])[Target.PaxosStore, Target.Etcd, Target.PaxosStore, Target.Etcd])
+        {
+            await using var cluster = await TestCluster.StartAsync(
+                new ClusterPlan("etcdctl-largest-load", 3) { Target = target }
+            );
+            await cluster.RunAsync(async () =>
+            {
+                var result = await CheckAsync(cluster, ["check", "perf", "--load=l"]);
+                Assert.Contains("writes/s", result.Output, StringComparison.Ordinal);
+            });
+        }
+    }
+
+    private async Task<ProgramResult> CheckAsync(TestCluster cluster, IReadOnlyList<string> check)
+    {
+        string[] arguments = ["--endpoints", string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)), .. check];
+        var result = await Programs.RunAsync(
+            "etcdctl",
+            arguments,
+            environment: Environment,
+            timeout: TimeSpan.FromMinutes(5)
+        );
+        var verdicts = result
+            .Output.Split('\n', '\r')
+            .Where(l =>
+                l.StartsWith("PASS", StringComparison.Ordinal) || l.StartsWith("FAIL", StringComparison.Ordinal)
+            );
+        Figures.Tell(
+            output,
+            $"etcdctl {string.Join(' ', check)} on {cluster.Target.Name}: {string.Join("; ", verdicts)}"
+        );
+        return result;
+    }
+
+    [SkippableTheory]
+    [InlineData("3.4")]
+    [InlineData("3.5")]
+    public async Task No_command_and_no_flag_is_forgotten(string version)
+    {
+        var etcd = EtcdctlCommands.Versions[version];
+        Programs.Require(etcd.Tool("etcdctl"));
+        var help = await HelpAsync(etcd, "");
+        var commands = help.Split('\n')
+            .SkipWhile(l => l != "COMMANDS:")
+            .Skip(1)
+            .TakeWhile(l => l != "OPTIONS:")
+            .Select(l => l.Trim().Split('\t')[0])
+            .Where(c => c.Length > 0)
+            .ToArray();
+        Assert.True(commands.Length > 40, help);
+
+        var skipped = EtcdctlCommands.NotCompared.Values.SelectMany(names => names).ToHashSet();
+        var steps = EtcdctlCommands
+            .Steps(etcd)
+            .Concat(EtcdctlCommands.Checks)
+            .Concat(EtcdctlScript.Steps(""))
+            .ToLookup(step =>
+                commands.Where(c => $" {step} ".Contains($" {c} ", StringComparison.Ordinal)).MaxBy(c => c.Length)
+            );
+        var missing = Flags(help).Except(steps.SelectMany(its => its).SelectMany(Used)).ToList();
+        foreach (var command in commands.Except(skipped))
+        {
+            var used = steps[command].SelectMany(Used).ToHashSet();
+            if (used.Count == 0)
+            {
+                missing.Add(command);
+            }
+
+            missing.AddRange(Flags(await HelpAsync(etcd, command)).Except(used).Select(flag => $"{command} {flag}"));
+            if (!EtcdctlCommands.OutputFormats.All(used.Contains))
+            {
+                missing.Add($"{command} -w");
+            }
+        }
+
+        Assert.True(missing.All(skipped.Contains), $"no step uses {string.Join(", ", missing.Except(skipped))}");
+    }
+
+    /// <summary>The long flags in a help text.</summary>
+    private static IEnumerable<string> Flags(string help) =>
+        help.Split('\n')
+            .SkipWhile(l => l != "OPTIONS:")
+            .Skip(1)
+            .TakeWhile(l => l != "GLOBAL OPTIONS:")
+            .Select(l => FlagName().Match(l).Value)
+            .Where(flag => flag.Length > 0 && flag != "--help");
+
+    /// <summary>The flags of a step, and its output format.</summary>
+    private static IEnumerable<string> Used(EtcdctlStep step)
+    {
+        var written = step.Arguments.Select(a =>
+            a switch
+            {
+                "-w" => "--write-out",
+                "-i" => "--interactive",
+                _ => a.Split('=')[0],
+            }
+        );
+        return step.Arguments.Contains("-w") ? written : written.Append("simple");
+    }
+
+    private static async Task<string> HelpAsync(Target etcd, string command) =>
+        (
+            await Programs.RunAsync(
+                etcd.Tool("etcdctl"),
+                [.. command.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--help"],
+                environment: Environment
+            )
+        ).Output;
+
+    [GeneratedRegex(@"(?<=^  .{4})--[\w-]+")]
+    private static partial Regex FlagName();
+}

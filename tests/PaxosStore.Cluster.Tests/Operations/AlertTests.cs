@@ -1,0 +1,182 @@
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.Processes;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+/// <summary>
+/// Evaluates the alert rules on the metrics of live nodes: each state fires exactly the right alerts.
+/// </summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public class AlertTests
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Look = TimeSpan.FromSeconds(2);
+
+    [SkippableFact]
+    public async Task Slow_links_slow_disks_and_lost_members_are_told_apart()
+    {
+        Programs.Require("promtool");
+        Programs.Require("strace");
+        using var network = new PeerNetwork(new FaultCounts());
+        await using var cluster = TestCluster.Prepare(new ClusterPlan("alerts", 3) { Ports = network.NewPorts });
+        network.Serve(() => cluster.Nodes);
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.StartAllAsync();
+            var leader = await cluster.LeaderAsync(Limit);
+            var others = cluster.Nodes.RemoveAt(leader);
+            Task FiringAsync(params string[] alerts) =>
+                Alerts.WaitFiringAsync(cluster.Nodes, () => WorkAsync(cluster.Clients[leader]), Limit, alerts);
+
+            await FiringAsync();
+            using (
+                network.Impose(
+                    new LinkRule { Delay = TimeSpan.FromMilliseconds(200) },
+                    n => n == others[0],
+                    n => n == others[1]
+                )
+            )
+            {
+                await FiringAsync("etcdMemberCommunicationSlow");
+            }
+
+            using (
+                var strace = Strace.Inject(
+                    others[0],
+                    $"{Strace.Flushes}:delay_enter=600000",
+                    others[0].LogFile + ".strace"
+                )
+            )
+            {
+                await FiringAsync("etcdHighCommitDurations", "etcdHighFsyncDurations");
+                await Strace.EndAsync(strace);
+            }
+
+            others[0].Kill();
+            await FiringAsync("etcdMembersDown");
+
+            others[1].Kill();
+            await Alerts.WaitFiringAsync(
+                cluster.Nodes,
+                () => Task.Delay(Look),
+                Limit,
+                "etcdInsufficientMembers",
+                "etcdMembersDown",
+                "etcdNoLeader"
+            );
+
+            // One member reports lost members that Prometheus does not scrape.
+            await Alerts.WaitFiringAsync(
+                [cluster.Nodes[leader]],
+                () => Task.Delay(Look),
+                Limit,
+                "etcdMembersDown",
+                "etcdNoLeader"
+            );
+        });
+    }
+
+    [SkippableTheory]
+    [InlineData("16777216", "etcdDatabaseQuotaLowSpace")]
+    [InlineData("-1")]
+    public async Task A_quota_that_is_nearly_used_up_is_told_until_the_history_is_compacted(
+        string quota,
+        params string[] alerts
+    )
+    {
+        Programs.Require("promtool");
+        await using var cluster = await TestCluster.StartAsync("quota-alert", 1, "--quota-backend-bytes", quota);
+        await cluster.RunAsync(async () =>
+        {
+            var client = cluster.Clients[0];
+            var put = new PutRequest
+            {
+                Key = ByteString.CopyFromUtf8("large"),
+                Value = UnsafeByteOperations.UnsafeWrap(new byte[500_000]),
+            };
+            long revision = 0;
+            while ((await client.Maintenance.StatusAsync(new StatusRequest())).DbSize < 16_000_000)
+            {
+                revision = (await client.Kv.PutAsync(put)).Header.Revision;
+            }
+
+            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(Look), Limit, alerts);
+
+            await client.Kv.CompactAsync(new CompactionRequest { Revision = revision });
+            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(Look), Limit);
+        });
+    }
+
+    [SkippableFact]
+    public async Task Prometheus_reads_both_ports_of_a_member_that_waits_for_the_others()
+    {
+        Programs.Require("prometheus");
+        using var certificates = new TestCertificates();
+        var metrics = FreePorts.One();
+        var plan = new ClusterPlan(
+            "scrape",
+            3,
+            [.. certificates.ClientFlags, "--listen-metrics-urls", $"http://127.0.0.1:{metrics}"]
+        )
+        {
+            ClientScheme = "https",
+            Tls = certificates.Client,
+        };
+        await using var cluster = TestCluster.Prepare(plan);
+        await cluster.RunAsync(async () =>
+        {
+            var node = cluster.Nodes[0];
+            node.Start();
+            using var prometheus = await Prometheus.StartAsync(
+                cluster.Directory,
+                new
+                {
+                    job_name = "client-port",
+                    scheme = "https",
+                    tls_config = new
+                    {
+                        ca_file = certificates.At("ca.crt"),
+                        cert_file = certificates.At("client.crt"),
+                        key_file = certificates.At("client.key"),
+                    },
+                    static_configs = new[] { new { targets = new[] { $"127.0.0.1:{node.Ports.Client}" } } },
+                },
+                new
+                {
+                    job_name = "metrics-port",
+                    static_configs = new[] { new { targets = new[] { $"127.0.0.1:{metrics}" } } },
+                }
+            );
+            await prometheus.WaitAsync("count(etcd_server_has_leader == 0)", "2", Limit);
+        });
+    }
+
+    /// <summary>Normal work of clients: writes, reads, and watches that they end.</summary>
+    private static async Task WorkAsync(NodeClient client)
+    {
+        using var end = new CancellationTokenSource(Look);
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 4)
+                .Select(async i =>
+                {
+                    var key = ByteString.CopyFromUtf8($"key-{i}");
+                    while (!end.IsCancellationRequested)
+                    {
+                        await client.Kv.PutAsync(new PutRequest { Key = key, Value = key });
+                        await client.Kv.RangeAsync(new RangeRequest { Key = key });
+                        using var watch = client.Watch.Watch();
+                        await watch.RequestStream.WriteAsync(
+                            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } }
+                        );
+                        await watch.ResponseStream.MoveNext();
+                    }
+                })
+        );
+    }
+}

@@ -1,0 +1,132 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using PaxosStore.Testing.Processes;
+using PaxosStore.Cluster.Tests.ZooKeeper;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cluster.Tests.Security;
+
+/// <summary>A client without credentials gets neither data nor much memory.</summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class UnauthenticatedTests
+{
+    private const int DnsServerFailure = 2;
+
+    /// <summary>The member restarts without its peers, so it stays in the phase that is otherwise short.</summary>
+    [Fact]
+    public Task A_restarted_member_answers_nothing_before_it_has_its_state() =>
+        AllApisNode.RunAsync(3, ["--request-timeout=3s"], async node =>
+        {
+            await node.PutAsync("agent/service/register", """{"Name":"web"}""");
+            await node.PutAsync("kv/secret", "value");
+            await node.EnableAuthAsync();
+            foreach (var member in node.Cluster.Nodes)
+            {
+                member.Kill();
+            }
+
+            node.Process.Start();
+            Assert.Equal("imok", await Ensemble.RetryAsync(() => ZkClient.WordAsync(node.ZooKeeperPort, "ruok")));
+            var replies = await Task.WhenAll(
+                node.Consul.GetAsync("kv/secret?stale"),
+                node.Consul.GetAsync("health/service/web?stale"),
+                node.Consul.GetAsync("snapshot?stale"),
+                node.Etcd.PostAsync("/v3/kv/range", new StringContent("""{"key":"c2VjcmV0","serializable":true}""")),
+                node.Etcd.PostAsync("/v3/maintenance/snapshot", new StringContent("{}")),
+                node.Etcd.GetAsync("/health?serializable=true"),
+                node.Etcd.GetAsync("/readyz")
+            );
+            Assert.All(replies, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
+            Assert.Equal(DnsServerFailure, await DnsCodeAsync(node.DnsPort));
+            Assert.Contains(
+                "not currently serving",
+                await ZkClient.WordAsync(node.ZooKeeperPort, "dump"),
+                StringComparison.Ordinal
+            );
+            Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/livez")).StatusCode);
+            Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/metrics")).StatusCode);
+
+            node.Cluster.Nodes[1].Start();
+            await node.Process.WaitReadyAsync(AllApisNode.Timeout);
+            Assert.Equal(HttpStatusCode.Forbidden, (await node.Consul.GetAsync("kv/secret?stale")).StatusCode);
+        });
+
+    [Fact]
+    public Task Unfinished_requests_on_all_ports_share_one_budget_that_spares_signed_in_clients() =>
+        AllApisNode.RunAsync(1, [], async node =>
+        {
+            await node.EnableAuthAsync();
+            using var user = await SignInAsync(node);
+            var watches = new byte[15 << 20];
+            BinaryPrimitives.WriteInt32BigEndian(watches, watches.Length);
+            BinaryPrimitives.WriteInt32BigEndian(watches.AsSpan(8), (int)ZkOp.SetWatches);
+            await user.SendBytesAsync(watches);
+
+            await FloodAsync(() => ZkClient.ConnectAsync(node.ZooKeeperPort), watches, connections: 50);
+            await FloodAsync(
+                () => ZkClient.DialAsync(node.Process.Ports.Client),
+                Http("POST /v3/kv/put"),
+                connections: 200
+            );
+            await FloodAsync(
+                () => ZkClient.DialAsync(node.Consul.BaseAddress!.Port),
+                Http("PUT /v1/kv/a"),
+                connections: 200
+            );
+
+            await user.SendBytesAsync(new byte[4]);
+            Assert.NotNull(await user.ReceiveFrameAsync());
+            using var late = await SignInAsync(node);
+        });
+
+    private static byte[] Http(string request) =>
+        Encoding.ASCII.GetBytes(
+            $"{request} HTTP/1.1\r\nHost: a\r\nContent-Length: 510000\r\n\r\n{{\"key\":\"{new string('A', 500_000)}"
+        );
+
+    private static async Task<ZkClient> SignInAsync(AllApisNode node)
+    {
+        var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+        await client.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Exists("/"));
+        return client;
+    }
+
+    /// <summary>
+    /// Sends an unfinished request on many connections. Those that stay open must fit into the budget.
+    /// </summary>
+    private static async Task FloodAsync(Func<Task<ZkClient>> connect, byte[] request, int connections)
+    {
+        var clients = await Task.WhenAll(Enumerable.Range(0, connections).Select(_ => connect()));
+        var closed = clients
+            .Select(client =>
+                Record.ExceptionAsync(async () =>
+                {
+                    await client.SendBytesAsync(request);
+                    await client.ReceiveFrameAsync();
+                })
+            )
+            .ToList();
+
+        // The time-out is shorter than that of the clients and of their sessions.
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        while ((long)closed.Count * request.Length > 64 << 20)
+        {
+            closed.Remove(await Task.WhenAny(closed).WaitAsync(timeout.Token));
+        }
+
+        Array.ForEach(clients, client => client.Dispose());
+    }
+
+    private static async Task<int> DnsCodeAsync(int port)
+    {
+        using var udp = new UdpClient("127.0.0.1", port);
+        byte[] header = [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
+        byte[] query = [.. header, 3, .. "web"u8, 7, .. "service"u8, 6, .. "consul"u8, 0, 0, 1, 0, 1];
+        await udp.SendAsync(query);
+        var reply = await udp.ReceiveAsync().WaitAsync(AllApisNode.Timeout);
+        return reply.Buffer[3] & 0xF;
+    }
+}

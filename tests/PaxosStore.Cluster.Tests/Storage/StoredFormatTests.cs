@@ -1,0 +1,125 @@
+using System.IO.Compression;
+using PaxosStore.Testing.Processes;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cluster.Tests.Storage;
+
+/// <summary>
+/// Every version reads the data directories and backups in <c>Fixtures/</c>. Never replace one. For a new format, run
+/// these tests with <c>PAXOSSTORE_NEW_FIXTURE=name</c> and commit the new archive.
+/// </summary>
+[Collection(ProcessCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class StoredFormatTests
+{
+    private static readonly string Folder = Path.Combine(
+        Repository.Root,
+        "tests",
+        "PaxosStore.Cluster.Tests",
+        "Fixtures"
+    );
+    private static readonly string[] Places = ["snapshot", "journal"];
+
+    [Fact]
+    public async Task The_stored_directories_and_backups_hold_the_data_of_all_apis()
+    {
+        if (Environment.GetEnvironmentVariable("PAXOSSTORE_NEW_FIXTURE") is { } name)
+        {
+            await AllApisNode.RunAsync(1, ["--snapshot-count=100"], node => CreateAsync(node, name));
+        }
+
+        var archives = Directory.GetFiles(Folder, "*.zip");
+        Assert.NotEmpty(archives);
+        foreach (var archive in archives)
+        {
+            await AllApisNode.RunAsync(1, [], async node =>
+            {
+                var fixture = Path.Combine(node.Cluster.Directory, "fixture");
+                await ZipFile.ExtractToDirectoryAsync(archive, fixture);
+                Wipe(node);
+                Directory.Move(Path.Combine(fixture, "data"), node.Process.DataDirectory);
+                await AssertDataAsync(node);
+                Assert.Contains("snapshot loaded", node.Process.LogSinceStart, StringComparison.Ordinal);
+
+                Wipe(node);
+                await PaxosctlAsync(
+                    "snapshot",
+                    "restore",
+                    Path.Combine(fixture, "backup.db"),
+                    "--data-dir",
+                    node.Process.DataDirectory
+                );
+                await AssertDataAsync(node);
+            });
+        }
+    }
+
+    private static void Wipe(AllApisNode node)
+    {
+        node.Process.Kill();
+        Directory.Delete(node.Process.DataDirectory, recursive: true);
+    }
+
+    private static async Task AssertDataAsync(AllApisNode node)
+    {
+        await node.Cluster.StartAllAsync();
+        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+        foreach (var place in Places)
+        {
+            Assert.Equal("znode", (await zooKeeper.DoAsync(ZkRequest.GetData($"/{place}"))).Data);
+            Assert.Equal("value", await node.Consul.GetStringAsync($"kv/{place}?raw"));
+            Assert.Contains("\"Flags\":42", await node.Consul.GetStringAsync($"kv/{place}"), StringComparison.Ordinal);
+            Assert.Contains(
+                "\"Port\":80",
+                await node.Consul.GetStringAsync($"health/service/{place}?passing"),
+                StringComparison.Ordinal
+            );
+            Assert.Contains(place, await node.Consul.GetStringAsync("session/list"), StringComparison.Ordinal);
+            Assert.Equal(86_400, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).GrantedTTL);
+            Assert.Equal([place], (await node.Grpc.Auth.UserGetAsync(new() { Name = place })).Roles);
+        }
+    }
+
+    private static async Task CreateAsync(AllApisNode node, string name)
+    {
+        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+        foreach (var place in Places)
+        {
+            await zooKeeper.DoAsync(ZkRequest.Create($"/{place}", "znode"));
+            await node.PutAsync($"kv/{place}?flags=42", "value");
+            await node.PutAsync(
+                "agent/service/register",
+                $$"""{"Name":"{{place}}","Check":{"TTL":"24h","Status":"passing"},"Port":80}"""
+            );
+            await node.PutAsync("session/create", $$"""{"Name":"{{place}}"}""");
+            await node.Grpc.Lease.LeaseGrantAsync(new() { ID = place.Length, TTL = 86_400 });
+            await node.Grpc.Auth.RoleAddAsync(new() { Name = place });
+            await node.Grpc.Auth.UserAddAsync(new() { Name = place, Password = place });
+            await node.Grpc.Auth.UserGrantRoleAsync(new() { User = place, Role = place });
+            await Poll.UntilAsync("the node has a snapshot", async () =>
+            {
+                await node.PutAsync("kv/filler", new string('x', 100));
+                return Directory.GetFiles(node.Process.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length
+                    > 0;
+            });
+        }
+
+        var fixture = Directory.CreateDirectory(Path.Combine(node.Cluster.Directory, "fixture")).FullName;
+        await PaxosctlAsync(
+            "--endpoints",
+            node.Process.ClientUrl,
+            "snapshot",
+            "save",
+            Path.Combine(fixture, "backup.db")
+        );
+        await node.Process.StopAsync(AllApisNode.Timeout);
+        Directory.Move(node.Process.DataDirectory, Path.Combine(fixture, "data"));
+        await ZipFile.CreateFromDirectoryAsync(fixture, Path.Combine(Folder, name + ".zip"));
+    }
+
+    private static async Task PaxosctlAsync(params string[] arguments)
+    {
+        var result = await Programs.RunAsync("dotnet", [Target.ControlAssembly(), .. arguments]);
+        Assert.True(result.ExitCode == 0, result.ToString());
+    }
+}

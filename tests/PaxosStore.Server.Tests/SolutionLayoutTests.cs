@@ -1,0 +1,38 @@
+using System.Xml.Linq;
+
+namespace PaxosStore.Server.Tests;
+
+/// <summary>Enforces the borders between projects.</summary>
+public class SolutionLayoutTests
+{
+    [Fact]
+    public void No_project_compiles_files_of_another_project() =>
+        Assert.DoesNotContain(Items("Compile"), item => item.Include.Contains("..", StringComparison.Ordinal));
+
+    [Fact]
+    public void No_project_references_a_test_project() =>
+        Assert.DoesNotContain(Items("ProjectReference"), item => item.Include.EndsWith(".Tests.csproj", StringComparison.Ordinal));
+
+    [Theory]
+    [InlineData("Consensus")]
+    [InlineData("Kv")]
+    [InlineData("Client")]
+    [InlineData("Formats", "Kv")]
+    [InlineData("Api", "Formats", "Kv")]
+    [InlineData("Node", "Consensus", "Formats", "Kv")]
+    public void A_project_references_only_its_lower_layers(string project, params string[] layers)
+    {
+        var references = Items("ProjectReference")
+            .Where(item => item.Project == $"PaxosStore.{project}")
+            .Select(item => Path.GetFileNameWithoutExtension(item.Include));
+
+        Assert.Equal(layers.Select(layer => $"PaxosStore.{layer}"), references.Order());
+    }
+
+    private static IEnumerable<(string Project, string Include)> Items(string kind) =>
+        from folder in (string[])["src", "tests"]
+        from directory in Directory.GetDirectories(Path.Combine(Repository.Root, folder))
+        from file in Directory.GetFiles(directory, "*.csproj")
+        from item in XDocument.Load(file).Descendants(kind)
+        select (Path.GetFileNameWithoutExtension(file), (string?)item.Attribute("Include") ?? "");
+}

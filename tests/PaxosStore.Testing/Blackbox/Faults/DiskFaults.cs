@@ -1,0 +1,135 @@
+using System.Diagnostics;
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>Faults of disks: strace makes system calls fail, and small disks fill up.</summary>
+internal static class DiskFaults
+{
+    private static readonly TimeSpan ExitLimit = TimeSpan.FromSeconds(15);
+
+    /// <summary>
+    /// Makes flushes fail with EIO, or writes with ENOSPC. The node must end, and starts again after the fault.
+    /// </summary>
+    public static async Task FailAsync(World world, PlannedFault fault, CancellationToken heal)
+    {
+        var injection =
+            fault.Kind == "disk-error" ? $"{Strace.Flushes}:error=EIO" : "pwrite64,write,pwritev:error=ENOSPC";
+        await SpoilAsync(
+            world,
+            fault,
+            injection,
+            fault.Kind == "disk-error" ? "EIO at flushes" : "ENOSPC at writes",
+            async node =>
+            {
+                // The node needs a moment to end, perhaps beyond the heal.
+                for (
+                    var end = HistoryRecorder.Now + (long)ExitLimit.TotalNanoseconds;
+                    node.IsRunning && HistoryRecorder.Now < end;
+
+                )
+                {
+                    await Task.Delay(20, CancellationToken.None);
+                }
+
+                await World.LastAsync(fault, heal);
+            }
+        );
+    }
+
+    /// <summary>Kills a node during the Nth flush of one of its threads; N is the amount.</summary>
+    public static Task KillAtSyncAsync(World world, PlannedFault fault, CancellationToken heal) =>
+        SpoilAsync(world, fault, $"{Strace.Flushes}:signal=SIGKILL:when={fault.Amount}", "killed in a flush", node =>
+            World.LastAsync(fault, heal)
+        );
+
+    /// <summary>Makes each flush slower by the amount in ms.</summary>
+    public static Task SlowAsync(World world, PlannedFault fault, CancellationToken heal) =>
+        SpoilAsync(world, fault, $"{Strace.Flushes}:delay_enter={fault.Amount * 1000}", "flushes delayed", _ =>
+            World.LastAsync(fault, heal)
+        );
+
+    /// <summary>Fills a node's disk and frees the space after the fault. The node must stay up.</summary>
+    public static async Task FillAsync(World world, PlannedFault fault, CancellationToken heal)
+    {
+        if (world.Take(fault.Target) is not [var node])
+        {
+            return;
+        }
+
+        var from = HistoryRecorder.Now;
+        await SmallDisk.FillAsync(node);
+        world.Counts.Add("disk full", 1);
+        await World.LastAsync(fault, heal);
+        File.Delete(Path.Combine(node.DataDirectory, "ballast"));
+        if (!node.IsRunning)
+        {
+            world.Violate($"{node} ended when its disk was full: exit code {node.ExitCode}\n{node.LogTail}");
+        }
+
+        world.Release([node]);
+        world.Mark("disk full", node.Name, from);
+    }
+
+    /// <summary>Mounts a small disk for a node, visible only to this process and its children.</summary>
+    public static IReadOnlyList<string> SmallDiskWrapper(NodeProcess node)
+    {
+        Directory.CreateDirectory(node.DataDirectory);
+        using var mount = Process.Start("mount", ["-t", "tmpfs", "-o", "size=128m", "tmpfs", node.DataDirectory]);
+        mount.WaitForExit();
+        return mount.ExitCode == 0
+            ? []
+            : throw new InvalidOperationException($"could not mount a tmpfs at {node.DataDirectory}");
+    }
+
+    /// <summary>Unmounts the small disk.</summary>
+    public static void Unmount(NodeProcess node)
+    {
+        using var unmount = Process.Start("umount", ["-l", node.DataDirectory]);
+        unmount.WaitForExit();
+    }
+
+    private static async Task SpoilAsync(
+        World world,
+        PlannedFault fault,
+        string injection,
+        string what,
+        Func<NodeProcess, Task> lasts
+    )
+    {
+        if (world.Take(fault.Target) is not [var node])
+        {
+            return;
+        }
+
+        var from = HistoryRecorder.Now;
+        var output = $"{node.LogFile}.strace-{from}";
+        using (var strace = Strace.Inject(node, injection, output))
+        {
+            await lasts(node);
+            await Strace.EndAsync(strace);
+        }
+
+        var hits = Hits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");
+        world.Counts.Add(what, hits);
+        if (fault.Kind == "disk-error" && hits > 0 && node.IsRunning)
+        {
+            world.Violate($"{node} went on although {hits} of its calls failed ({what})");
+        }
+
+        world.Release([node]);
+        world.Mark(what, node.Name, from);
+    }
+
+    /// <summary>Number of calls that strace changed. strace does not record a call that killed the node.</summary>
+    private static int Hits(string output, bool died) =>
+        died ? 1
+        : File.Exists(output)
+            ? File.ReadLines(output)
+                .Count(l =>
+                    l.Contains("(INJECTED)", StringComparison.Ordinal)
+                    || l.Contains("(DELAYED)", StringComparison.Ordinal)
+                )
+        : 0;
+}

@@ -1,0 +1,20 @@
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>A rule for the bytes that one node sends to another. The default lets them pass.</summary>
+/// <param name="Delay">Additional time until the bytes arrive.</param>
+/// <param name="Stalled">Whether the bytes wait while the connection stays open.</param>
+/// <param name="Refused">Whether connections between the two nodes are cut and refused.</param>
+/// <param name="BytesPerSecond">Bandwidth; 0 = no limit.</param>
+internal readonly record struct LinkRule(TimeSpan Delay, bool Stalled, bool Refused, int BytesPerSecond)
+{
+    /// <summary>Combines the rules of two faults on one link.</summary>
+    public static LinkRule operator +(LinkRule a, LinkRule b) =>
+        new(
+            a.Delay + b.Delay,
+            a.Stalled || b.Stalled,
+            a.Refused || b.Refused,
+            a.BytesPerSecond == 0 || (b.BytesPerSecond > 0 && b.BytesPerSecond < a.BytesPerSecond)
+                ? b.BytesPerSecond
+                : a.BytesPerSecond
+        );
+}

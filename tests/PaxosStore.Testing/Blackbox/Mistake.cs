@@ -1,0 +1,108 @@
+using System.Text.RegularExpressions;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>
+/// A deliberate mistake that <c>scripts/campaign.sh broken</c> builds into a copy of the sources. It replaces one
+/// expression, in whatever file of the project and with whatever line breaks that is written.
+/// </summary>
+/// <param name="Name">Its name in reports.</param>
+/// <param name="Description">The wrong behaviour.</param>
+/// <param name="Faults">The faults that can show it: "kind", "kind target" or "any", separated by commas.</param>
+/// <param name="Project">The project that holds the expression.</param>
+/// <param name="Find">The expression; white space does not count.</param>
+/// <param name="Replace">Its replacement, in which <c>$0</c> is the original.</param>
+internal sealed record Mistake(
+    string Name,
+    string Description,
+    string Faults,
+    string Project,
+    string Find,
+    string Replace
+)
+{
+    public static IReadOnlyList<Mistake> All { get; } =
+    [
+        new(
+            "accepted-not-kept",
+            "The acceptor answers that it has accepted a value, but does not write the vote.",
+            Faults: "kill all, kill majority",
+            Project: "PaxosStore.Node",
+            Find: "PersistAsync(batch,",
+            Replace: "PersistAsync(new JournalBatch([.. batch.Records.Select(r => r is AcceptRecord a ? new "
+                + "PromiseRecord(a.Ballot) : r)]),"
+        ),
+        new(
+            "barrier-without-quorum",
+            "A leader answers reads without asking a quorum whether it still leads.",
+            Faults: "pause leader, isolate, partition, one-way",
+            Project: "PaxosStore.Consensus",
+            Find: "Span<long> numbers = stackalloc long[64];",
+            Replace: "$0 if (governing.Length > 0) return _number;"
+        ),
+        new(
+            "lease-by-wall-clock",
+            "Leases run on the leader's wall clock.",
+            Faults: "clock leader",
+            Project: "PaxosStore.Node",
+            Find: "Elapsed => _time.GetElapsedTime(_start);",
+            Replace: "Elapsed => _time.GetUtcNow() - _born; private readonly DateTimeOffset _born = "
+                + "DateTimeOffset.UtcNow;"
+        ),
+        new(
+            "lease-half",
+            "A lease ends after half its time to live.",
+            Faults: "any",
+            Project: "PaxosStore.Kv",
+            Find: "After(now, ttlSeconds), LeaseEnding.Delete",
+            Replace: "now + ((After(now, ttlSeconds) - now) / 2), LeaseEnding.Delete"
+        ),
+        new(
+            "previous-value-too-old",
+            "A watcher gets the value before the previous one as the previous value.",
+            Faults: "any",
+            Project: "PaxosStore.Kv",
+            Find: "previous = before.ToKeyValue()",
+            Replace: "previous = (before.Previous is { IsTombstone: false } older ? older : before).ToKeyValue()"
+        ),
+        new(
+            "read-without-barrier",
+            "A node answers linearizable reads from its own state, without asking the leader.",
+            Faults: "any",
+            Project: "PaxosStore.Node",
+            Find: "consistency == ReadConsistency.Serializable && HasState",
+            Replace: "HasState"
+        ),
+        new(
+            "repeat-applied",
+            "The state machine applies a repeated request again.",
+            Faults: "kill leader, pause leader, isolate, partition, reset",
+            Project: "PaxosStore.Kv",
+            Find: "|| session.Find(number) is not null",
+            Replace: ""
+        ),
+        new(
+            "watch-skips-one",
+            "A watch from an old revision skips the first one.",
+            Faults: "any",
+            Project: "PaxosStore.Kv",
+            Find: "_heard = _start - 1",
+            Replace: "($0) + (_start <= revision ? 1 : 0)"
+        ),
+    ];
+
+    /// <summary>Returns the file that holds the expression, and its text with the mistake.</summary>
+    /// <exception cref="InvalidOperationException">The expression does not occur exactly once.</exception>
+    public (string File, string Text) ApplyTo(string repository)
+    {
+        var characters = Find.Where(c => !char.IsWhiteSpace(c)).Select(c => Regex.Escape(c.ToString()));
+        var pattern = new Regex(string.Join(@"\s*", characters));
+        var places = Directory
+            .GetFiles(Path.Combine(repository, "src", Project), "*.cs", SearchOption.AllDirectories)
+            .SelectMany(file => Enumerable.Repeat(file, pattern.Count(File.ReadAllText(file))))
+            .ToList();
+        return places is [var place]
+            ? (place, pattern.Replace(File.ReadAllText(place), Replace))
+            : throw new InvalidOperationException($"{Name}: '{Find}' occurs {places.Count} times in {Project}.");
+    }
+}

@@ -1,0 +1,57 @@
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>The means of this machine to make faults. Runs leave out faults that it can't make, and say so.</summary>
+internal static class Tools
+{
+    private static readonly string[] FakeTimePlaces =
+    [
+        "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
+        "/usr/lib/aarch64-linux-gnu/faketime/libfaketimeMT.so.1",
+        "/usr/lib/faketime/libfaketimeMT.so.1",
+    ];
+
+    /// <summary>Whether strace is installed, which makes system calls fail.</summary>
+    public static bool Strace { get; } = OnPath("strace");
+
+    /// <summary>Path of the library that shifts a process's wall clock; null if it is missing.</summary>
+    public static string? FakeTime { get; } = FakeTimePlaces.FirstOrDefault(File.Exists);
+
+    /// <summary>
+    /// Whether this process has its own network and mounts, as scripts/campaign.sh arranges if it may. Then packet
+    /// filters and small disks affect no other process and end with this one.
+    /// </summary>
+    public static bool OwnNamespaces { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_OWN_NAMESPACES") == "1";
+
+    /// <summary>Whether this process may set packet filters.</summary>
+    public static bool PacketFilter { get; } = OwnNamespaces && OnPath("iptables");
+
+    /// <summary>The faults that this machine can't make, in words.</summary>
+    public static IEnumerable<string> Missing()
+    {
+        if (!Strace)
+        {
+            yield return "no strace: disks don't fail and nodes are not killed within a flush";
+        }
+
+        if (FakeTime is null)
+        {
+            yield return "no libfaketime: clocks are not shifted";
+        }
+
+        if (!OwnNamespaces)
+        {
+            yield return "no separate namespaces: disks don't fill up";
+        }
+
+        if (!PacketFilter)
+        {
+            yield return "no separate packet filter: packets are not lost (connections still stall, slow down and "
+                + "break)";
+        }
+    }
+
+    private static bool OnPath(string program) =>
+        (Environment.GetEnvironmentVariable("PATH") ?? "")
+            .Split(Path.PathSeparator)
+            .Any(d => File.Exists(Path.Combine(d, program)));
+}

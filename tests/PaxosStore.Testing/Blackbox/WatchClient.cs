@@ -1,0 +1,284 @@
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Load;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>How a watcher behaves.</summary>
+/// <param name="Prefix">Prefix of the keys that it watches; empty = all keys.</param>
+internal sealed record WatchHabit(string Prefix)
+{
+    /// <summary>Whether it asks for previous values.</summary>
+    public bool Previous { get; init; }
+
+    public bool NoPut { get; init; }
+
+    public bool NoDelete { get; init; }
+
+    public bool Fragment { get; init; }
+
+    /// <summary>Whether it keeps asking for progress.</summary>
+    public bool AsksProgress { get; init; }
+
+    /// <summary>Longest time (ms) after which it moves to another node by itself; 0 = it stays.</summary>
+    public int LeavesAfter { get; init; }
+
+    /// <summary>
+    /// Whether each of its streams is a new subscription, from a past, the current or a future revision.
+    /// </summary>
+    public bool Wanders { get; init; }
+
+    /// <summary>Whether it records the log in the log book.</summary>
+    public bool Scribe { get; init; }
+}
+
+/// <summary>A client that watches through all faults and records every reply.</summary>
+internal sealed class WatchClient
+{
+    private const int ProgressEvery = 300;
+    private static readonly TimeSpan AfterError = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(3);
+    private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
+    private readonly TestCluster _cluster;
+    private readonly LogBook _book;
+    private readonly WatchHabit _habit;
+    private readonly Random _random;
+    private readonly CancellationToken _stop;
+    private readonly int _id;
+    private readonly List<Subscription> _subscriptions = [];
+    private long _next = 2;
+    private long _told;
+    private long _covered;
+    private volatile bool _finishing;
+
+    public WatchClient(TestCluster cluster, LogBook book, WatchHabit habit, int id, int seed, CancellationToken stop)
+    {
+        _cluster = cluster;
+        _book = book;
+        _habit = habit;
+        _id = id;
+        _stop = stop;
+        _random = new Random(seed);
+        _subscriptions.Add(NewSubscription());
+        Running = Task.Run(RunAsync, CancellationToken.None);
+    }
+
+    /// <summary>Completes when the client has stopped.</summary>
+    public Task Running { get; }
+
+    /// <summary>The recorded replies. Read them only after <see cref="Running"/> has completed.</summary>
+    public IReadOnlyList<Subscription> Subscriptions => _subscriptions;
+
+    /// <summary>Number of events received so far.</summary>
+    public long Told => Interlocked.Read(ref _told);
+
+    /// <summary>The revision up to which it has received everything, by events or progress.</summary>
+    public long Covered => Interlocked.Read(ref _covered);
+
+    /// <summary>Whether it must have received everything at the end.</summary>
+    public bool FollowsToTheEnd => !_habit.Wanders;
+
+    /// <summary>Makes it ask for progress from now on, because the load has ended.</summary>
+    public void Finish() => _finishing = true;
+
+    private Subscription NewSubscription() =>
+        new(_id, _habit.Prefix, _habit.Previous, _habit.NoPut, _habit.NoDelete, _habit.Fragment)
+        {
+            ToTheEnd = FollowsToTheEnd,
+        };
+
+    private async Task RunAsync()
+    {
+        using var connections = new Connections(_cluster);
+        var start = _next;
+        while (!_stop.IsCancellationRequested)
+        {
+            if (_habit.Wanders)
+            {
+                start = Wander();
+            }
+
+            var node = connections.Any(_random);
+            var stream = new WatchStream(node.Name, start, HistoryRecorder.Now);
+            _subscriptions[^1].Streams.Add(stream);
+            try
+            {
+                await FollowAsync(node, stream);
+            }
+            catch (Exception e)
+                when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
+            {
+                await Task.WhenAny(Task.Delay(AfterError, _stop));
+            }
+
+            start = _next;
+        }
+    }
+
+    /// <summary>Begins a new subscription from the current, a past or a future revision.</summary>
+    private long Wander()
+    {
+        _subscriptions.Add(NewSubscription());
+        var known = _book.Contiguous;
+        return _next = _random.Next(3) switch
+        {
+            0 => 0,
+            1 => Math.Max(2, known - _random.Next(300)),
+            _ => known + _random.Next(1, 100),
+        };
+    }
+
+    private async Task FollowAsync(NodeClient client, WatchStream stream)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stop);
+        if (_habit.LeavesAfter > 0)
+        {
+            limit.CancelAfter(_random.Next(50, _habit.LeavesAfter));
+        }
+
+        using var call = client.Watch.Watch(cancellationToken: limit.Token);
+        var create = new WatchCreateRequest
+        {
+            Key = _habit.Prefix.Length == 0 ? FromFirstKey : ByteString.CopyFromUtf8(_habit.Prefix),
+            RangeEnd = _habit.Prefix.Length == 0 ? FromFirstKey : RecordingClient.PrefixEnd(_habit.Prefix),
+            StartRevision = stream.Start,
+            PrevKv = _habit.Previous,
+            Fragment = _habit.Fragment,
+        };
+        if (_habit.NoPut)
+        {
+            create.Filters.Add(WatchCreateRequest.Types.FilterType.Noput);
+        }
+
+        if (_habit.NoDelete)
+        {
+            create.Filters.Add(WatchCreateRequest.Types.FilterType.Nodelete);
+        }
+
+        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, limit.Token);
+        var asking = AskProgressAsync(call, limit.Token);
+        try
+        {
+            // If a node sends nothing, not even progress, it may be paused or cut off. Then the watcher moves to
+            // another one.
+            while (
+                await call
+                    .ResponseStream.MoveNext(limit.Token)
+                    .WaitAsync(_habit.AsksProgress ? Silence : Timeout.InfiniteTimeSpan, limit.Token)
+            )
+            {
+                if (!Take(call.ResponseStream.Current, stream))
+                {
+                    return;
+                }
+            }
+        }
+        catch (TimeoutException)
+        {
+            // RunAsync opens the next stream.
+        }
+        finally
+        {
+            await limit.CancelAsync();
+            await asking;
+        }
+    }
+
+    private async Task AskProgressAsync(
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call,
+        CancellationToken stop
+    )
+    {
+        try
+        {
+            while (true)
+            {
+                await Task.Delay(_random.Next(ProgressEvery), stop);
+                if (!_habit.AsksProgress && !_finishing)
+                {
+                    continue;
+                }
+
+                await call.RequestStream.WriteAsync(
+                    new WatchRequest { ProgressRequest = new WatchProgressRequest() },
+                    stop
+                );
+            }
+        }
+        catch (Exception e)
+            when (e
+                    is RpcException
+                        or HttpRequestException
+                        or IOException
+                        or OperationCanceledException
+                        or InvalidOperationException
+            )
+        {
+            // The stream has ended; its reader notices that too.
+        }
+    }
+
+    /// <summary>Records a reply; returns false for the last one.</summary>
+    private bool Take(WatchResponse response, WatchStream stream)
+    {
+        var reply = Translate(response);
+        stream.Replies.Add(reply);
+        switch (reply.Kind)
+        {
+            case WatchReplyKind.Created:
+                _next = stream.Start == 0 ? reply.Revision + 1 : stream.Start;
+                break;
+            case WatchReplyKind.Events:
+                Interlocked.Add(ref _told, reply.Events.Count);
+                if (_habit.Scribe)
+                {
+                    _book.Add(reply);
+                }
+
+                // After a fragment, the next stream asks for the whole revision again.
+                _next = Math.Max(_next, reply.Events[^1].Revision + (reply.IsFragment ? 0 : 1));
+                Cover(_next - 1);
+                break;
+            case WatchReplyKind.Progress:
+                Cover(reply.Revision);
+                break;
+            case WatchReplyKind.Canceled:
+                _next = Math.Max(_next, reply.CompactRevision);
+                return false;
+        }
+
+        return true;
+    }
+
+    private void Cover(long revision) => Interlocked.Exchange(ref _covered, Math.Max(_covered, revision));
+
+    private static WatchReply Translate(WatchResponse response)
+    {
+        var events = response
+            .Events.Select(e => new SeenEvent(
+                e.Kv.ModRevision,
+                e.Kv.Key.ToStringUtf8(),
+                e.Type == Mvccpb.Event.Types.EventType.Delete ? null : e.Kv.Value.ToStringUtf8(),
+                e.PrevKv?.Value.ToStringUtf8(),
+                e.Kv.CreateRevision,
+                e.Kv.Version
+            ))
+            .ToArray();
+        var kind =
+            response.Canceled ? WatchReplyKind.Canceled
+            : response.Created ? WatchReplyKind.Created
+            : events.Length > 0 ? WatchReplyKind.Events
+            : WatchReplyKind.Progress;
+        return new WatchReply(
+            HistoryRecorder.Now,
+            kind,
+            response.Header.Revision,
+            events,
+            response.Fragment,
+            response.CompactRevision
+        );
+    }
+}

@@ -1,0 +1,126 @@
+using System.Collections.Concurrent;
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>When a fault began and ended, by the clock of the history.</summary>
+internal sealed record FaultMark(string What, string Nodes, long From, long To);
+
+/// <summary>The world that faults act on: a cluster, the network between its nodes, and its leader.</summary>
+internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatch leaders, FaultCounts counts, int seed)
+{
+    private readonly ConcurrentDictionary<NodeProcess, bool> _taken = [];
+    private readonly ConcurrentQueue<FaultMark> _marks = [];
+    private readonly ConcurrentQueue<string> _violations = [];
+    private readonly Random _random = new(seed);
+
+    public TestCluster Cluster => cluster;
+
+    public PeerNetwork Network => network;
+
+    public FaultCounts Counts => counts;
+
+    public LeaderWatch Leaders => leaders;
+
+    /// <summary>The clients' token while users are on.</summary>
+    public Credentials Credentials { get; init; } = new();
+
+    /// <summary>The faults so far.</summary>
+    public IReadOnlyCollection<FaultMark> Marks => _marks;
+
+    /// <summary>Forbidden behaviour of nodes, even if no client noticed it.</summary>
+    public IReadOnlyCollection<string> Violations => _violations;
+
+    public void Violate(string what) => _violations.Enqueue(what);
+
+    public void Mark(string what, string nodes, long from) =>
+        _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
+
+    /// <summary>The nodes that a plan's target means now.</summary>
+    public IReadOnlyList<NodeProcess> Find(string target)
+    {
+        var nodes = cluster.Nodes;
+        var shuffled = nodes.ToArray();
+        lock (_random)
+        {
+            _random.Shuffle(shuffled);
+        }
+
+        var leader = nodes.FirstOrDefault(n => n.Name == leaders.Current) ?? shuffled[0];
+        return target switch
+        {
+            "all" => nodes,
+            "majority" => [.. shuffled.Take(nodes.Length / 2 + 1)],
+            "minority" => [.. shuffled.OrderBy(n => n != leader).Take((nodes.Length - 1) / 2)],
+            "leader" => [leader],
+            "follower" => [.. shuffled.Where(n => n != leader).Take(1)],
+            _ => [nodes.FirstOrDefault(n => n.Name == target) ?? shuffled[0]],
+        };
+    }
+
+    /// <summary>Reserves the target's nodes for one fault, except those that another fault has reserved.</summary>
+    public IReadOnlyList<NodeProcess> Take(string target) => [.. Find(target).Where(TryTake)];
+
+    /// <summary>Reserves one node, if it runs and no other fault has reserved it.</summary>
+    public bool TryTake(NodeProcess node) => node.IsRunning && _taken.TryAdd(node, true);
+
+    /// <summary>Releases nodes, and starts those that are down and still members.</summary>
+    public void Release(IEnumerable<NodeProcess> nodes)
+    {
+        foreach (var node in nodes)
+        {
+            if (!node.IsRunning && cluster.Nodes.Contains(node))
+            {
+                node.Start();
+            }
+
+            _taken.TryRemove(node, out _);
+        }
+    }
+
+    /// <summary>Reports nodes that end without a fault, and starts them again.</summary>
+    public async Task WatchOverNodesAsync(CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            foreach (
+                var node in cluster.Nodes.Where(n =>
+                    n is { WasStarted: true, IsRunning: false } && _taken.TryAdd(n, true)
+                )
+            )
+            {
+                // A fault may have released the node, and started it again, a moment ago.
+                if (!node.IsRunning && cluster.Nodes.Contains(node))
+                {
+                    Violate($"{node} ended by itself: exit code {node.ExitCode}\n{node.LogTail}");
+                }
+
+                Release([node]);
+            }
+
+            await Task.WhenAny(Task.Delay(100, stop));
+        }
+    }
+
+    /// <summary>Waits for the duration of a fault, or until all faults are healed.</summary>
+    public static Task LastAsync(PlannedFault fault, CancellationToken heal) =>
+        LastAsync(TimeSpan.FromSeconds(fault.Seconds), heal);
+
+    /// <summary>Waits for a time, or until all faults are healed.</summary>
+    public static async Task LastAsync(TimeSpan time, CancellationToken heal) =>
+        await Task.WhenAny(Task.Delay(time, heal));
+}
+
+/// <summary>The credentials of the clients.</summary>
+internal sealed class Credentials
+{
+    private string? _token;
+
+    /// <summary>The token; null while users are off.</summary>
+    public string? Token
+    {
+        get => Volatile.Read(ref _token);
+        set => Volatile.Write(ref _token, value);
+    }
+}

@@ -1,0 +1,110 @@
+namespace PaxosStore.Testing.History;
+
+/// <summary>One event as a watcher received it.</summary>
+/// <param name="Revision">The revision of the change.</param>
+/// <param name="Key">The key.</param>
+/// <param name="Value">The new value; null for a delete.</param>
+/// <param name="Previous">The previous value, if the watcher asked for it and got it.</param>
+/// <param name="CreateRevision">The revision that created the key; 0 for a delete.</param>
+/// <param name="Version">The key's version; 0 for a delete.</param>
+public readonly record struct SeenEvent(
+    long Revision,
+    string Key,
+    string? Value,
+    string? Previous,
+    long CreateRevision,
+    long Version
+)
+{
+    /// <summary>The change as it is in the log.</summary>
+    public KeyChange Change => new(Revision, Key, Value);
+}
+
+/// <summary>Kinds of replies on a watch stream.</summary>
+public enum WatchReplyKind
+{
+    /// <summary>The watch is open.</summary>
+    Created,
+
+    /// <summary>Events.</summary>
+    Events,
+
+    /// <summary>The watcher has received all events up to the revision.</summary>
+    Progress,
+
+    /// <summary>The watch has ended.</summary>
+    Canceled,
+}
+
+/// <summary>One reply on a watch stream.</summary>
+/// <param name="Time">Time of arrival, by <see cref="HistoryRecorder.Now"/>.</param>
+/// <param name="Kind">Kind of reply.</param>
+/// <param name="Revision">The revision in its header.</param>
+/// <param name="Events">Its events, in order.</param>
+/// <param name="IsFragment">Whether the next reply continues this one.</param>
+/// <param name="CompactRevision">The compacted revision, if that is why the watch was canceled; else 0.</param>
+public sealed record WatchReply(
+    long Time,
+    WatchReplyKind Kind,
+    long Revision,
+    IReadOnlyList<SeenEvent> Events,
+    bool IsFragment = false,
+    long CompactRevision = 0
+);
+
+/// <summary>One stream of a watch, with all replies until it broke.</summary>
+public sealed class WatchStream(string node, long start, long call)
+{
+    /// <summary>The node asked.</summary>
+    public string Node { get; } = node;
+
+    /// <summary>The requested start revision; 0 = the next one.</summary>
+    public long Start { get; } = start;
+
+    /// <summary>Time of the request, by <see cref="HistoryRecorder.Now"/>.</summary>
+    public long Call { get; } = call;
+
+    /// <summary>The replies, in order.</summary>
+    public List<WatchReply> Replies { get; init; } = [];
+}
+
+/// <summary>
+/// A client's subscription over all its streams. Each stream continues after the last revision of the one before it.
+/// </summary>
+public sealed class Subscription(
+    int watcher,
+    string prefix,
+    bool previous = false,
+    bool noPut = false,
+    bool noDelete = false,
+    bool fragment = false
+)
+{
+    /// <summary>Number of the client.</summary>
+    public int Watcher { get; } = watcher;
+
+    /// <summary>Prefix of the watched keys; empty = all keys.</summary>
+    public string Prefix { get; } = prefix;
+
+    /// <summary>Whether the client asks for previous values.</summary>
+    public bool WantsPrevious { get; } = previous;
+
+    /// <summary>Whether the client excludes puts.</summary>
+    public bool NoPut { get; } = noPut;
+
+    /// <summary>Whether the client excludes deletes.</summary>
+    public bool NoDelete { get; } = noDelete;
+
+    /// <summary>Whether the client accepts large replies in parts.</summary>
+    public bool Fragment { get; } = fragment;
+
+    /// <summary>Its streams, in order.</summary>
+    public List<WatchStream> Streams { get; init; } = [];
+
+    /// <summary>Whether the client must have received everything at the end of the run.</summary>
+    public bool ToTheEnd { get; set; }
+
+    /// <summary>Whether the subscription includes a change.</summary>
+    public bool Wants(KeyChange change) =>
+        change.Key.StartsWith(Prefix, StringComparison.Ordinal) && !(change.IsDelete ? NoDelete : NoPut);
+}

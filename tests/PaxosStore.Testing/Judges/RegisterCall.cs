@@ -1,0 +1,93 @@
+using PaxosStore.Testing.History;
+
+namespace PaxosStore.Testing.Judges;
+
+/// <summary>
+/// One operation on a register: the states that it demands or refuses, and the state that it leaves. States are
+/// numbers; 0 means absent.
+/// </summary>
+internal sealed record RegisterCall(long Call, long Return, int? Demands, int? Refuses, int? Leaves)
+{
+    /// <summary>Whether the operation need not have happened, because its outcome is unknown.</summary>
+    public bool Optional => Return == Operation.Never;
+
+    /// <summary>Whether the operation depends on the state before it.</summary>
+    public bool DependsOnState => Demands is not null || Refuses is not null;
+
+    /// <summary>Whether the operation can happen in <paramref name="state"/>, and the state after it.</summary>
+    public bool TryApply(int state, out int next)
+    {
+        next = Leaves ?? state;
+        return (Demands is null || Demands == state) && (Refuses is null || Refuses != state);
+    }
+}
+
+/// <summary>Turns the operations on one key into register calls.</summary>
+internal sealed class RegisterCalls
+{
+    private readonly Dictionary<string, int> _numbers = [];
+
+    /// <summary>
+    /// Leaves out a write of unknown outcome whose value no client ever saw. Only blind writes could follow it, and
+    /// they fit without it too. So the search stays small, and the verdict is the same.
+    /// </summary>
+    public static IReadOnlyList<RegisterCall> From(IEnumerable<Operation> operations)
+    {
+        var all = operations.ToArray();
+        var seen = all.SelectMany(Witnessed).ToHashSet();
+        var builder = new RegisterCalls();
+        return
+        [
+            .. all.Where(o => o.Outcome == Outcome.Ok || o.Kind == OperationKind.Delete || seen.Contains(o.Value!))
+                .Select(builder.Translate),
+        ];
+    }
+
+    private static IEnumerable<string> Witnessed(Operation operation)
+    {
+        if (operation.Seen is not null)
+        {
+            yield return operation.Seen;
+        }
+
+        if (operation is { Kind: OperationKind.CompareAndSet, Expected: not null })
+        {
+            yield return operation.Expected;
+        }
+    }
+
+    private RegisterCall Translate(Operation o)
+    {
+        var returned = o.Outcome == Outcome.Info ? Operation.Never : o.Return;
+        return o switch
+        {
+            { Kind: OperationKind.Get } => new(o.Call, returned, Number(o.Seen), null, null),
+            { Kind: OperationKind.Put } => new(o.Call, returned, null, null, Number(o.Value)),
+            { Kind: OperationKind.Delete, Outcome: Outcome.Info } => new(o.Call, returned, null, null, 0),
+            { Kind: OperationKind.Delete } => new(o.Call, returned, Number(o.Seen), null, 0),
+            { Succeeded: true } or { Outcome: Outcome.Info } => new(
+                o.Call,
+                returned,
+                Number(o.Expected),
+                null,
+                Number(o.Value)
+            ),
+            _ => new(o.Call, returned, Number(o.Seen), Number(o.Expected), null),
+        };
+    }
+
+    private int Number(string? value)
+    {
+        if (value is null)
+        {
+            return 0;
+        }
+
+        if (!_numbers.TryGetValue(value, out var number))
+        {
+            _numbers[value] = number = _numbers.Count + 1;
+        }
+
+        return number;
+    }
+}

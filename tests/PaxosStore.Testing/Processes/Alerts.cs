@@ -1,0 +1,183 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>
+/// Finds the alerts that would fire if a cluster stayed as it is for an hour. It reads the metrics pages twice,
+/// extrapolates the counters, keeps the gauges, and lets promtool evaluate the rules over that hour. So no test waits
+/// for their time windows.
+/// </summary>
+internal static class Alerts
+{
+    private const int Minutes = 60;
+    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
+
+    /// <summary>The file of the rules. PAXOSSTORE_ALERT_RULES names another one, such as etcd's.</summary>
+    private static string Rules =>
+        Environment.GetEnvironmentVariable("PAXOSSTORE_ALERT_RULES")
+        ?? Path.Combine(Repository.Root, "config", "prometheus-alerts.yml");
+
+    /// <summary>
+    /// Waits until exactly the alerts <paramref name="expected"/> fire, because a busy machine may be slow for a
+    /// moment.
+    /// </summary>
+    /// <param name="nodes">The nodes that Prometheus knows.</param>
+    /// <param name="meanwhile">The clients' work between the two readings.</param>
+    /// <param name="limit">Longest time to wait.</param>
+    /// <param name="expected">Names of alerts.</param>
+    public static async Task WaitFiringAsync(
+        IReadOnlyList<NodeProcess> nodes,
+        Func<Task> meanwhile,
+        TimeSpan limit,
+        params string[] expected
+    )
+    {
+        Programs.Require("promtool");
+        var end = TimeProvider.System.GetUtcNow() + limit;
+        while (true)
+        {
+            var result = await EvaluateAsync(await SeriesAsync(nodes, meanwhile), expected);
+            if (result.ExitCode == 0)
+            {
+                return;
+            }
+
+            if (TimeProvider.System.GetUtcNow() > end)
+            {
+                throw new TimeoutException($"other alerts fire than [{string.Join(", ", expected)}]: {result}");
+            }
+        }
+    }
+
+    private static async Task<ProgramResult> EvaluateAsync(IEnumerable<object> series, string[] expected)
+    {
+        var file = Path.GetTempFileName();
+        try
+        {
+            // promtool reads YAML, and JSON is YAML.
+            await File.WriteAllTextAsync(
+                file,
+                JsonSerializer.Serialize(
+                    new
+                    {
+                        rule_files = new[] { Rules },
+                        evaluation_interval = "1m",
+                        tests = new[]
+                        {
+                            new
+                            {
+                                interval = "1m",
+                                input_series = series,
+                                promql_expr_test = new[]
+                                {
+                                    new
+                                    {
+                                        expr = "group by (alertname) (ALERTS{alertstate=\"firing\"})",
+                                        eval_time = $"{Minutes}m",
+                                        exp_samples = expected.Select(name => new
+                                        {
+                                            labels = $"{{alertname=\"{name}\"}}",
+                                            value = 1,
+                                        }),
+                                    },
+                                },
+                            },
+                        },
+                    }
+                )
+            );
+            return await Programs.RunAsync("promtool", ["test", "rules", file]);
+        }
+        finally
+        {
+            File.Delete(file);
+        }
+    }
+
+    private static async Task<List<object>> SeriesAsync(IReadOnlyList<NodeProcess> nodes, Func<Task> meanwhile)
+    {
+        var begun = TimeProvider.System.GetTimestamp();
+        var before = await Task.WhenAll(nodes.Select(ScrapeAsync));
+        await meanwhile();
+        var pace = 60 / TimeProvider.System.GetElapsedTime(begun).TotalSeconds;
+        var after = await Task.WhenAll(nodes.Select(ScrapeAsync));
+        var series = new List<object>();
+        foreach (var (node, first, last) in nodes.Zip(before, after))
+        {
+            var target = $"job=\"etcd\",instance=\"{node.Name}\"";
+            series.Add(Series($"up{{{target}}}", last is null ? 0 : 1, 0));
+            foreach (var (name, sample) in last ?? [])
+            {
+                var step =
+                    sample.Grows && first?.GetValueOrDefault(name) is { } earlier
+                        ? (sample.Value - earlier.Value) * pace
+                        : 0;
+                var brace = name.IndexOf('{', StringComparison.Ordinal);
+                series.Add(
+                    Series(
+                        brace < 0 ? $"{name}{{{target}}}" : $"{name[..brace]}{{{target},{name[(brace + 1)..]}",
+                        sample.Value,
+                        step
+                    )
+                );
+            }
+        }
+
+        return series;
+    }
+
+    private static object Series(string name, double value, double step) =>
+        new
+        {
+            series = name,
+            values = double.IsInfinity(value)
+                ? $"Inf+0x{Minutes}"
+                : string.Create(CultureInfo.InvariantCulture, $"{value:F6}{(step < 0 ? "" : "+")}{step:F6}x{Minutes}"),
+        };
+
+    /// <summary>The samples of a node by name and labels; null when it does not answer.</summary>
+    private static async Task<Dictionary<string, MetricSample>?> ScrapeAsync(NodeProcess node)
+    {
+        try
+        {
+            var samples = new Dictionary<string, MetricSample>();
+            var grows = false;
+            foreach (
+                var line in (await Http.GetStringAsync(new Uri($"{node.ClientUrl}/metrics"))).Split(
+                    '\n',
+                    StringSplitOptions.RemoveEmptyEntries
+                )
+            )
+            {
+                if (line.StartsWith("# TYPE ", StringComparison.Ordinal))
+                {
+                    grows = !line.EndsWith(" gauge", StringComparison.Ordinal);
+                }
+
+                if (line[0] == '#')
+                {
+                    continue;
+                }
+
+                var blank = line.LastIndexOf(' ');
+                var value = line[(blank + 1)..];
+                samples.Add(
+                    line[..blank],
+                    new MetricSample(
+                        value == "+Inf" ? double.PositiveInfinity : double.Parse(value, CultureInfo.InvariantCulture),
+                        grows
+                    )
+                );
+            }
+
+            return samples;
+        }
+        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private sealed record MetricSample(double Value, bool Grows);
+}

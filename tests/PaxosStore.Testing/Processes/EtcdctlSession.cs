@@ -1,0 +1,283 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using Etcdserverpb;
+
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>
+/// One command for etcdctl. A watch never ends by itself, so the session stops it when it is quiet; until then its
+/// input stays open. With <paramref name="Distinct"/> equal lines count once, because the number of members with an
+/// alarm may differ.
+/// </summary>
+internal sealed record EtcdctlStep(
+    string[] Arguments,
+    string Input = "",
+    bool IsWatch = false,
+    bool AllEndpoints = false,
+    bool Distinct = false
+)
+{
+    /// <summary>
+    /// The reason for an intended difference in the output (docs/etcd.md). The exit codes must still be equal.
+    /// </summary>
+    public string? Meant { get; init; }
+
+    /// <summary>The reason for an intended difference from 3.4 only.</summary>
+    public string? Meant34 { get; init; }
+
+    /// <summary>Whether the command or one of its flags is missing in 3.4.</summary>
+    public bool Since35 { get; init; }
+
+    /// <summary>The tool that runs the command: etcdctl, or etcdutl, which works without a server.</summary>
+    public string Tool { get; init; } = "etcdctl";
+
+    /// <summary>Whether the command may run beside others like it, because it only watches.</summary>
+    public bool IsOnlooker => IsWatch && Arguments.Contains("watch");
+
+    public override string ToString() => $"{Tool} {string.Join(' ', Arguments)}";
+}
+
+/// <summary>
+/// Runs etcd's tools against one endpoint, and removes everything from their output that differs between any two
+/// clusters.
+/// </summary>
+internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, Target etcd)
+{
+    private static readonly Dictionary<string, string> Environment = new() { ["ETCDCTL_API"] = "3" };
+    private static readonly string[] OwnColumns =
+    [
+        "ID",
+        "VERSION",
+        "DB SIZE",
+        "RAFT TERM",
+        "RAFT INDEX",
+        "RAFT APPLIED INDEX",
+        "HASH",
+        "TOOK",
+        "TOTAL KEYS",
+        "TOTAL SIZE",
+    ];
+
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
+    private string _lease = "";
+    private string _member = "";
+
+    public async Task<string> RunAsync(EtcdctlStep step)
+    {
+        var arguments = await Task.WhenAll(step.Arguments.Select(FillInAsync));
+        var endpoints = step.AllEndpoints
+            ? string.Join(',', cluster.Nodes.Select(n => n.ClientUrl))
+            : cluster.Nodes[endpoint].ClientUrl;
+        string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. arguments] : arguments;
+        var result = await RunAsync(step, etcd.Tool(step.Tool), all);
+        if (GrantedLease().Match(result.Output) is { Success: true } lease)
+        {
+            _lease = lease.Groups[1].Value;
+        }
+
+        if ((step.Meant ?? (etcd == Target.Etcd ? step.Meant34 : null)) is { } meant)
+        {
+            return $"exit {result.ExitCode}, {meant}";
+        }
+
+        var isUnordered = step.Arguments.Any(a => a is "member" or "endpoint" or "alarm" or "defrag");
+        var output = isUnordered ? ListBorder().Replace(result.Output, "\n") : result.Output;
+        var lines = (output + "\n" + result.Error)
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Where(l => !InfoLine().IsMatch(l))
+            .TakeWhile(l => !l.StartsWith("goroutine ", StringComparison.Ordinal))
+            .ToArray();
+        var clean = lines.Any(IsRow) ? CleanTable(lines) : lines.Select(CleanLine);
+        var ordered = isUnordered ? clean.Order(StringComparer.Ordinal) : clean;
+        return $"exit {result.ExitCode}\n{string.Join('\n', step.Distinct ? ordered.Distinct() : ordered)}";
+    }
+
+    private static async Task<ProgramResult> RunAsync(EtcdctlStep step, string program, string[] arguments)
+    {
+        var isMessage = step.Arguments.Contains("protobuf");
+        var encoding = isMessage ? Encoding.Latin1 : null;
+        var result = step.IsWatch
+            ? await Programs.RunUntilQuietAsync(program, arguments, step.Input, Environment, MaxWait, encoding)
+            : await Programs.RunAsync(program, arguments, step.Input, Environment, encoding: encoding);
+        return isMessage
+            ? result with
+            {
+                Output = WireText.Of(Encoding.Latin1.GetBytes(result.Output)) ?? result.Output,
+            }
+            : result;
+    }
+
+    /// <summary>
+    /// Replaces variables by values of this cluster. <c>$EARLIER</c> is the revision five before the current one.
+    /// </summary>
+    private async Task<string> FillInAsync(string argument) =>
+        argument switch
+        {
+            "$ENDPOINT" => cluster.Nodes[endpoint].ClientUrl["http://".Length..],
+            "$MEMBER" => await AddedMemberAsync(),
+            "$FOLLOWER" => await FollowerAsync(),
+            "$REVISION" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait)}",
+            "$EARLIER" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait) - 5}",
+            _ => argument
+                .Replace("$LEASE", _lease, StringComparison.Ordinal)
+                .Replace("$DIRECTORY", cluster.Directory, StringComparison.Ordinal),
+        };
+
+    private async Task<string> FollowerAsync()
+    {
+        var leader = await cluster.LeaderAsync(TimeSpan.FromSeconds(20));
+        var status = await cluster
+            .Clients[(leader + 1) % cluster.Clients.Length]
+            .Maintenance.StatusAsync(new StatusRequest());
+        return $"{status.Header.MemberId:x}";
+    }
+
+    /// <summary>Id of the added member that has not started yet; if there is none, of the last one found.</summary>
+    private async Task<string> AddedMemberAsync()
+    {
+        var members = await cluster.Clients[endpoint].Cluster.MemberListAsync(new MemberListRequest());
+        return _member = members.Members.FirstOrDefault(m => m.Name.Length == 0) is { } added
+            ? $"{added.ID:x}"
+            : _member;
+    }
+
+    private string CleanLine(string line)
+    {
+        foreach (var node in cluster.Nodes)
+        {
+            line = line.Replace($"127.0.0.1:{node.Ports.Client}", $"<client {node.Name}>", StringComparison.Ordinal);
+            line = line.Replace($"127.0.0.1:{node.Ports.Peer}", $"<peer {node.Name}>", StringComparison.Ordinal);
+        }
+
+        if (LoggedError().Match(line) is { Success: true } logged)
+        {
+            return "logged: " + logged.Groups[1].Value;
+        }
+
+        line = line.Replace(cluster.Directory, "<directory>", StringComparison.Ordinal);
+        line = PaddedId().Replace(line, "$1 ");
+        line = StatusLine().Replace(line, "$1, <status>, learner $2,$3");
+        line = HashLine().Replace(line, "$1, <hash>");
+        line = BackupLine().Replace(line, "<hash>, $1, <keys>, <size>");
+        line = EncodedText()
+            .Replace(line, m =>
+                m.Groups[1].Value + Encoding.UTF8.GetString(Convert.FromBase64String(m.Groups[2].Value))
+            );
+        line = MessageHeader().Replace(line, "$1 4:<own>");
+        line = OwnFields().Replace(line, "$1<own>");
+        line = InitialCluster()
+            .Replace(line, m =>
+                m.Groups[1].Value + string.Join(',', m.Groups[2].Value.Split(',').Order(StringComparer.Ordinal))
+            );
+        line = OwnNumbers().Replace(line, "$1<own>");
+        line = Remaining().Replace(line, "remaining(<s>)");
+        line = Took().Replace(line, "took = <t>");
+        line = AttachedKeys()
+            .Replace(line, m =>
+                m.Groups[1].Value + string.Join(' ', m.Groups[2].Value.Split(' ', ',').Order(StringComparer.Ordinal))
+            );
+        return HexIds().Replace(line, "<id>");
+    }
+
+    /// <summary>
+    /// Returns the rows of a table without borders, without the columns that differ between clusters, and with the
+    /// leader only once.
+    /// </summary>
+    private IEnumerable<string> CleanTable(string[] lines)
+    {
+        var rows = lines
+            .Where(IsRow)
+            .Select(l => l.Trim('|', '│').Split('|', '│').Select(c => c.Trim()).ToArray())
+            .ToArray();
+        var header = rows[0];
+        var leader = Array.IndexOf(header, "IS LEADER");
+        yield return string.Join(" | ", header);
+        if (leader >= 0)
+        {
+            yield return $"leaders: {rows.Skip(1).Count(r => r[leader] == "true")}";
+        }
+
+        foreach (var line in lines.Where(l => !IsRow(l) && !IsBorder(l)))
+        {
+            yield return CleanLine(line);
+        }
+
+        foreach (var row in rows.Skip(1))
+        {
+            yield return string.Join(
+                " | ",
+                row.Select((cell, i) => i == leader || OwnColumns.Contains(header[i]) ? "" : CleanLine(cell))
+            );
+        }
+    }
+
+    private static bool IsRow(string line) => line[0] is '|' or '│';
+
+    private static bool IsBorder(string line) => line[0] is '+' or '┌' or '├' or '└';
+
+    /// <summary>A log line of etcd's own code inside the tools.</summary>
+    [GeneratedRegex("^(?:\\{\"level\":\"info\"|[0-9T:-]+Z\\tinfo\\t)")]
+    private static partial Regex InfoLine();
+
+    [GeneratedRegex(@"lease ([0-9a-f]+) granted")]
+    private static partial Regex GrantedLease();
+
+    [GeneratedRegex(@"^\{""level"":.*""error"":""(.*)""\}")]
+    private static partial Regex LoggedError();
+
+    /// <summary>The border between elements of a list in one line, as JSON or as a message.</summary>
+    [GeneratedRegex(@"\[\{|\},\{|\}\]|\} \d:\{|\}$")]
+    private static partial Regex ListBorder();
+
+    /// <summary>A backup's hash, revision, number of entries (not only keys) and size.</summary>
+    [GeneratedRegex(@"^[0-9a-f]+, (\d+), \d+, [\d.]+ [kM]?B$")]
+    private static partial Regex BackupLine();
+
+    [GeneratedRegex(@"(""(?:key|value|range_end)"":"")([A-Za-z0-9+/=]+)")]
+    private static partial Regex EncodedText();
+
+    /// <summary>A reply's header: cluster, member, revision if there is one, and ballot round.</summary>
+    [GeneratedRegex(@"(1:<id> 2:<id>(?: 3:\d+)?) 4:\d+")]
+    private static partial Regex MessageHeader();
+
+    [GeneratedRegex(
+        @"((?:memberID|cluster_id|member_id|raft_term):|""(?:cluster_id|member_id|raft_term|lease|id|ttl|ID)"":|""(?:ClusterID|MemberID|RaftTerm|Lease)"" : )\d+"
+    )]
+    private static partial Regex OwnNumbers();
+
+    /// <summary>Fields that describe the answering member, in the formats json and fields.</summary>
+    [GeneratedRegex(
+        @"(""(?:version|took)"":""|""(?:dbSize|leader|raftIndex|raftTerm|raftAppliedIndex|dbSizeInUse|hash|totalKey|totalSize)"":|""(?:Version|Took)"" : ""?|"
+            + @"""(?:ID|TTL|DBSize|Leader|RaftIndex|RaftAppliedIndex|DBSizeInUse|Hash|Keys|Size)"" : )[\w.]+"
+    )]
+    private static partial Regex OwnFields();
+
+    [GeneratedRegex(
+        @"^(\S*<client \w+>), [0-9a-f]+, [\d.]+, [\d.]+ [kMG]?B, (?:true|false), (true|false), \d+, \d+, \d+,(.*)$"
+    )]
+    private static partial Regex StatusLine();
+
+    [GeneratedRegex(@"^(\S*<client \w+>), \d+$")]
+    private static partial Regex HashLine();
+
+    /// <summary>The list of members, whose order depends on their ids.</summary>
+    [GeneratedRegex("(ETCD_INITIAL_CLUSTER=\")([^\"]*)")]
+    private static partial Regex InitialCluster();
+
+    /// <summary>The padding before an id; the tools print a space for a leading zero.</summary>
+    [GeneratedRegex("(^Member|cluster) +(?=[0-9a-f]+)")]
+    private static partial Regex PaddedId();
+
+    [GeneratedRegex(@"remaining\(\d+s\)")]
+    private static partial Regex Remaining();
+
+    /// <summary>The keys of a lease, which etcd lists in random order.</summary>
+    [GeneratedRegex(@"(attached keys\(\[|""keys"":\[)([^\]]*)")]
+    private static partial Regex AttachedKeys();
+
+    [GeneratedRegex(@"took = [\d.]+[µnm]?s")]
+    private static partial Regex Took();
+
+    [GeneratedRegex(@"\b[0-9a-f]{11,16}\b")]
+    private static partial Regex HexIds();
+}

@@ -1,0 +1,28 @@
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>Starts nodes that die, as by kill -9, at their Nth call that writes or flushes a file.</summary>
+internal sealed class KillAtCall : IDisposable
+{
+    private readonly string _library;
+
+    private KillAtCall(string library) => _library = library;
+
+    /// <summary>Compiles the library that is preloaded into the nodes. Skips the test if there is no gcc.</summary>
+    public static async Task<KillAtCall> PrepareAsync()
+    {
+        Programs.Require("gcc");
+        var source = Path.Combine(AppContext.BaseDirectory, "Processes", "kill-at-call.c");
+        var library = Path.Combine(Directory.CreateTempSubdirectory("kill-at-call-").FullName, "kill-at-call.so");
+        var result = await Programs.RunAsync(
+            "gcc",
+            ["-shared", "-fPIC", "-nostdlib", "-O1", "-Wall", "-Werror", "-o", library, source]
+        );
+        Assert.True(result.ExitCode == 0, result.ToString());
+        return new KillAtCall(library);
+    }
+
+    /// <summary>The command through which a node starts that dies at call number <paramref name="call"/>.</summary>
+    public IReadOnlyList<string> Wrapper(int call) => ["env", $"LD_PRELOAD={_library}", $"PAXOSSTORE_KILL_AT={call}"];
+
+    public void Dispose() => Directory.Delete(Path.GetDirectoryName(_library)!, recursive: true);
+}

@@ -1,0 +1,166 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Http.Headers;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>A real kube-apiserver on a cluster, with one user who may do everything.</summary>
+internal sealed class KubeApiServer : IDisposable
+{
+    private const string Token = "secret";
+    private readonly Process _process;
+    private readonly HttpClient _client;
+    private readonly TestCertificates _certificates;
+
+    private KubeApiServer(Process process, int port, string logFile, TestCertificates certificates)
+    {
+        _process = process;
+        LogFile = logFile;
+        _certificates = certificates;
+        _client = new HttpClient(new SocketsHttpHandler { SslOptions = certificates.Client })
+        {
+            BaseAddress = new Uri($"https://127.0.0.1:{port}"),
+            Timeout = TimeSpan.FromSeconds(60),
+        };
+        _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Token);
+    }
+
+    /// <summary>Path of the kube-apiserver, from PAXOSSTORE_KUBE_APISERVER; null if that is not set.</summary>
+    public static string? Program { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_KUBE_APISERVER");
+
+    public string LogFile { get; }
+
+    public static async Task<KubeApiServer> StartAsync(TestCluster cluster, TimeSpan limit)
+    {
+        var folder = Directory.CreateDirectory(Path.Combine(cluster.Directory, "kubernetes")).FullName;
+        string At(string name) => Path.Combine(folder, name);
+        using (var key = RSA.Create(2048))
+        {
+            await File.WriteAllTextAsync(At("accounts.key"), key.ExportRSAPrivateKeyPem());
+            await File.WriteAllTextAsync(At("tokens.csv"), $"{Token},admin,admin,system:masters\n");
+        }
+
+        var certificates = new TestCertificates();
+        var port = FreePorts.One();
+        var start = new ProcessStartInfo("/bin/sh");
+        string[] flags =
+        [
+            "--etcd-servers",
+            string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)),
+            "--bind-address",
+            "127.0.0.1",
+            "--secure-port",
+            $"{port}",
+            "--tls-cert-file",
+            certificates.At("server.crt"),
+            "--tls-private-key-file",
+            certificates.At("server.key"),
+            "--token-auth-file",
+            At("tokens.csv"),
+            "--service-account-issuer",
+            "https://kubernetes.default.svc",
+            "--service-account-signing-key-file",
+            At("accounts.key"),
+            "--service-account-key-file",
+            At("accounts.key"),
+            "--service-cluster-ip-range",
+            "10.0.0.0/24",
+            "--endpoint-reconciler-type",
+            "none",
+            "--disable-admission-plugins",
+            "ServiceAccount",
+            "--max-requests-inflight",
+            "0",
+            "--max-mutating-requests-inflight",
+            "0",
+            "--enable-priority-and-fairness=false",
+        ];
+        foreach (var argument in (string[])["-c", "exec \"$@\" >\"$0\" 2>&1 </dev/null", At("log"), Program!, .. flags])
+        {
+            start.ArgumentList.Add(argument);
+        }
+
+        var server = new KubeApiServer(Process.Start(start)!, port, At("log"), certificates);
+        var watch = Stopwatch.StartNew();
+        while (await server.TryAsync(HttpMethod.Get, "/readyz") is not { Status: HttpStatusCode.OK })
+        {
+            if (watch.Elapsed > limit || server._process.HasExited)
+            {
+                server.Dispose();
+                throw new TimeoutException(
+                    $"kube-apiserver was not ready within {limit.TotalSeconds} s\n"
+                        + $"{string.Join('\n', File.ReadLines(server.LogFile).TakeLast(20))}"
+                );
+            }
+
+            await Task.Delay(100);
+        }
+
+        return server;
+    }
+
+    /// <summary>Sends a request. The status of the reply is 0 if no answer came.</summary>
+    public async Task<KubeReply> TryAsync(
+        HttpMethod method,
+        string path,
+        string? body = null,
+        string type = "application/json"
+    )
+    {
+        using var request = new HttpRequestMessage(method, path);
+        if (body is not null)
+        {
+            request.Content = new StringContent(body, Encoding.UTF8, type);
+        }
+
+        try
+        {
+            using var reply = await _client.SendAsync(request);
+            return new KubeReply(reply.StatusCode, await reply.Content.ReadAsStringAsync());
+        }
+        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+        {
+            return new KubeReply(0, e.Message);
+        }
+    }
+
+    /// <summary>Returns the lines of a watch until the server ends it.</summary>
+    public async IAsyncEnumerable<JsonElement> WatchAsync(
+        string path,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation
+    )
+    {
+        using var reply = await _client.GetAsync(path, HttpCompletionOption.ResponseHeadersRead, cancellation);
+        using var lines = new StreamReader(await reply.Content.ReadAsStreamAsync(cancellation));
+        while (await lines.ReadLineAsync(cancellation) is { } line)
+        {
+            yield return JsonDocument.Parse(line).RootElement;
+        }
+    }
+
+    public void Dispose()
+    {
+        if (!_process.HasExited)
+        {
+            _process.Kill();
+        }
+
+        _process.WaitForExit();
+        _process.Dispose();
+        _client.Dispose();
+        _certificates.Dispose();
+    }
+}
+
+/// <summary>An answer of kube-apiserver.</summary>
+internal sealed record KubeReply(HttpStatusCode Status, string Body)
+{
+    /// <summary>The version of the object in the answer.</summary>
+    public long Version => VersionOf(JsonDocument.Parse(Body).RootElement);
+
+    public static long VersionOf(JsonElement element) =>
+        long.Parse(element.GetProperty("metadata").GetProperty("resourceVersion").GetString()!);
+}

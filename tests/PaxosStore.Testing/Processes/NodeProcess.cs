@@ -1,0 +1,231 @@
+using System.Diagnostics;
+
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>
+/// One node as a real process. Tests can kill, pause, resume and restart it on the same data and ports.
+/// </summary>
+internal sealed class NodeProcess : IDisposable
+{
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(20);
+    private readonly Target _target;
+    private readonly string[] _flags;
+    private readonly string _clientScheme;
+    private readonly string _peerScheme;
+    private readonly int _securePort;
+    private readonly List<Process> _processes = [];
+    private Process? _process;
+    private long _logStart;
+
+    public NodeProcess(ClusterPlan plan, string name, string directory, NodePorts ports, IEnumerable<string> extraFlags)
+    {
+        _target = plan.Target;
+        _clientScheme = plan.ClientScheme;
+        _peerScheme = plan.PeerScheme;
+        _securePort = plan.SecurePort;
+        Name = name;
+        Ports = ports;
+        DataDirectory = Path.Combine(directory, name + ".data");
+        LogFile = Path.Combine(directory, name + ".log");
+        _flags = [.. OwnFlags(), .. extraFlags];
+        AppDomain.CurrentDomain.ProcessExit += OnHarnessExit;
+    }
+
+    public string Name { get; }
+
+    public NodePorts Ports { get; }
+
+    public string DataDirectory { get; }
+
+    public string LogFile { get; }
+
+    /// <summary>
+    /// A command through which the node starts, such as env. It must become the node's process by exec.
+    /// </summary>
+    public IReadOnlyList<string> Wrapper { get; set; } = [];
+
+    public string ClientUrl => $"{_clientScheme}://127.0.0.1:{Ports.Client}";
+
+    /// <summary>The URL by which its peers reach it.</summary>
+    public string PeerUrl => $"{_peerScheme}://127.0.0.1:{Ports.Advertised}";
+
+    public bool IsRunning => _process is { HasExited: false };
+
+    public bool WasStarted => _process is not null;
+
+    public int Pid => _process?.Id ?? throw new InvalidOperationException($"{Name} was never started");
+
+    /// <summary>The exit code of the last process.</summary>
+    public int ExitCode => _process?.ExitCode ?? throw new InvalidOperationException($"{Name} was never started");
+
+    /// <summary>The log since the last start.</summary>
+    public string LogSinceStart
+    {
+        get
+        {
+            if (!File.Exists(LogFile))
+            {
+                return "";
+            }
+
+            using var stream = new FileStream(LogFile, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+            stream.Seek(Math.Min(_logStart, stream.Length), SeekOrigin.Begin);
+            return new StreamReader(stream).ReadToEnd();
+        }
+    }
+
+    /// <summary>The last lines of the log, for failure messages.</summary>
+    public string LogTail => $"--- {LogFile}\n" + string.Join('\n', LogSinceStart.Split('\n').TakeLast(30));
+
+    /// <summary>Size of the data directory, in bytes.</summary>
+    public long DataBytes => DataFiles.Size(DataDirectory);
+
+    /// <summary>Resident memory in megabytes.</summary>
+    public double ResidentMegabytes =>
+        long.Parse(
+            File.ReadLines($"/proc/{Pid}/status")
+                .First(l => l.StartsWith("VmRSS:", StringComparison.Ordinal))
+                .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1]
+        ) / 1024.0;
+
+    /// <summary>Starts the process. It writes directly to its log file, so a busy harness never blocks it.</summary>
+    public void Start()
+    {
+        if (IsRunning)
+        {
+            throw new InvalidOperationException($"{Name} is running already");
+        }
+
+        _logStart = File.Exists(LogFile) ? new FileInfo(LogFile).Length : 0;
+        var start = new ProcessStartInfo("/bin/sh");
+        foreach (
+            var argument in (string[])
+                [
+                    "-c",
+                    "exec \"$@\" >>\"$0\" 2>&1 </dev/null",
+                    LogFile,
+                    .. Wrapper,
+                    _target.Executable,
+                    .. _target.FirstArguments,
+                    .. _flags,
+                ]
+        )
+        {
+            start.ArgumentList.Add(argument);
+        }
+
+        start.Environment["DOTNET_gcServer"] = "0";
+
+        // Another thread may be using the former process object, so only Dispose releases it.
+        _processes.Add(_process = Process.Start(start)!);
+    }
+
+    /// <summary>Waits until the node logs that it serves clients.</summary>
+    public async Task WaitReadyAsync(TimeSpan limit)
+    {
+        var watch = Stopwatch.StartNew();
+        while (!LogSinceStart.Contains("ready to serve client requests", StringComparison.Ordinal))
+        {
+            if (!IsRunning)
+            {
+                throw new InvalidOperationException(
+                    $"{Name} ended with exit code {_process?.ExitCode} before it was ready\n{LogTail}"
+                );
+            }
+
+            if (watch.Elapsed > limit)
+            {
+                throw new TimeoutException($"{Name} was not ready within {limit.TotalSeconds} s\n{LogTail}");
+            }
+
+            await Task.Delay(Poll);
+        }
+    }
+
+    /// <summary>Kills the process (SIGKILL).</summary>
+    public void Kill()
+    {
+        Signals.Send(Pid, Signals.Kill);
+        _process!.WaitForExit();
+    }
+
+    /// <summary>Pauses the process (SIGSTOP). Its connections stay open.</summary>
+    public void Pause() => Signals.Send(Pid, Signals.Stop);
+
+    /// <summary>Resumes the process (SIGCONT).</summary>
+    public void Resume() => Signals.Send(Pid, Signals.Continue);
+
+    /// <summary>
+    /// Stops the process (SIGTERM) and returns its exit code. Throws if it still runs after <paramref name="limit"/>.
+    /// </summary>
+    public async Task<int> StopAsync(TimeSpan limit)
+    {
+        Signals.Send(Pid, Signals.Terminate);
+        return await WaitExitAsync(limit);
+    }
+
+    /// <summary>Waits until the process ends by itself.</summary>
+    public async Task<int> WaitExitAsync(TimeSpan limit)
+    {
+        using var cancellation = new CancellationTokenSource(limit);
+        try
+        {
+            await _process!.WaitForExitAsync(cancellation.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            throw new TimeoutException($"{Name} did not end within {limit.TotalSeconds} s\n{LogTail}");
+        }
+
+        return _process.ExitCode;
+    }
+
+    public void Dispose()
+    {
+        AppDomain.CurrentDomain.ProcessExit -= OnHarnessExit;
+        if (IsRunning)
+        {
+            Kill();
+        }
+
+        _processes.ForEach(p => p.Dispose());
+    }
+
+    private void OnHarnessExit(object? sender, EventArgs e)
+    {
+        if (IsRunning)
+        {
+            Signals.Send(Pid, Signals.Kill);
+        }
+    }
+
+    public override string ToString() => Name;
+
+    private string[] OwnFlags() =>
+        [
+            "--name",
+            Name,
+            "--data-dir",
+            DataDirectory,
+            "--listen-client-urls",
+            _securePort == 0 ? ClientUrl : $"{ClientUrl},https://127.0.0.1:{_securePort}",
+            "--advertise-client-urls",
+            ClientUrl,
+            "--listen-peer-urls",
+            $"{_peerScheme}://127.0.0.1:{Ports.Peer}",
+            "--initial-advertise-peer-urls",
+            PeerUrl,
+        ];
+}
+
+/// <summary>
+/// The ports of one node. The advertised peer port may differ from the one it listens on, so that a proxy between them
+/// can disturb the connections.
+/// </summary>
+internal readonly record struct NodePorts(int Client, int Peer, int Advertised)
+{
+    public NodePorts(int client, int peer)
+        : this(client, peer, peer) { }
+
+    public static NodePorts Free() => new(FreePorts.One(), FreePorts.One());
+}

@@ -1,0 +1,165 @@
+using System.Diagnostics;
+using System.Text;
+
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>Runs other programs that the tests need.</summary>
+internal static class Programs
+{
+    private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// Skips the test if <paramref name="program"/> is not on the path, or fails it with PAXOSSTORE_REQUIRE_ALL=1.
+    /// </summary>
+    public static void Require(string program)
+    {
+        var directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
+        Skip.IfNot(
+            Found(directories.Any(d => File.Exists(Path.Combine(d, program))), program),
+            $"{program} is not installed (scripts/install-test-tools.sh)"
+        );
+    }
+
+    /// <summary>
+    /// Returns <paramref name="found"/>, but throws instead of returning false with PAXOSSTORE_REQUIRE_ALL=1.
+    /// </summary>
+    public static bool Found(bool found, string what) =>
+        found || Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") != "1"
+            ? found
+            : throw new InvalidOperationException($"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1");
+
+    /// <summary>Runs a program to its end. The default encoding of its output is UTF-8.</summary>
+    public static async Task<ProgramResult> RunAsync(
+        string program,
+        IEnumerable<string> arguments,
+        string? input = null,
+        IReadOnlyDictionary<string, string>? environment = null,
+        TimeSpan? timeout = null,
+        Encoding? encoding = null
+    )
+    {
+        using var process = Start(program, arguments, environment, encoding);
+        var output = process.StandardOutput.ReadToEndAsync(CancellationToken.None);
+        var error = process.StandardError.ReadToEndAsync(CancellationToken.None);
+        await process.StandardInput.WriteAsync(input ?? "");
+        process.StandardInput.Close();
+        return await ResultAsync(process, output, error, timeout ?? Limit);
+    }
+
+    /// <summary>
+    /// Runs a program that does not end by itself. Waits until it has printed something and is quiet again, or has
+    /// printed nothing for <paramref name="maxWait"/>. Then closes its input, and terminates it if it still runs. (A
+    /// program that a shell started in the background ignores an interrupt.)
+    /// </summary>
+    public static async Task<ProgramResult> RunUntilQuietAsync(
+        string program,
+        IEnumerable<string> arguments,
+        string input,
+        IReadOnlyDictionary<string, string> environment,
+        TimeSpan maxWait,
+        Encoding? encoding = null
+    )
+    {
+        using var process = Start(program, arguments, environment, encoding);
+        using var quiet = new CancellationTokenSource(maxWait);
+        var output = ReadAsync(process.StandardOutput);
+        var error = ReadAsync(process.StandardError);
+        await process.StandardInput.WriteAsync(input);
+        await process.StandardInput.FlushAsync(CancellationToken.None);
+        if (input.Length == 0)
+        {
+            process.StandardInput.Close();
+        }
+
+        if (!await EndsAsync(process, quiet))
+        {
+            process.StandardInput.Close();
+            if (input.Length == 0 || !await EndsAsync(process, maxWait))
+            {
+                Signals.Send(process.Id, Signals.Terminate);
+            }
+        }
+
+        return await ResultAsync(process, output, error, Limit);
+
+        async Task<string> ReadAsync(StreamReader reader)
+        {
+            var text = new StringBuilder();
+            var buffer = new char[4096];
+            while (await reader.ReadAsync(buffer, CancellationToken.None) is var read and > 0)
+            {
+                text.Append(buffer, 0, read);
+                quiet.CancelAfter(Silence);
+            }
+
+            return text.ToString();
+        }
+    }
+
+    private static Process Start(
+        string program,
+        IEnumerable<string> arguments,
+        IReadOnlyDictionary<string, string>? environment,
+        Encoding? encoding
+    )
+    {
+        var start = new ProcessStartInfo(program, arguments)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            RedirectStandardInput = true,
+            StandardOutputEncoding = encoding,
+        };
+        foreach (var (name, value) in environment ?? new Dictionary<string, string>())
+        {
+            start.Environment[name] = value;
+        }
+
+        return Process.Start(start)!;
+    }
+
+    private static async Task<ProgramResult> ResultAsync(
+        Process process,
+        Task<string> output,
+        Task<string> error,
+        TimeSpan limit
+    )
+    {
+        if (!await EndsAsync(process, limit))
+        {
+            process.Kill();
+            throw new TimeoutException(
+                $"{process.StartInfo.FileName} {string.Join(' ', process.StartInfo.ArgumentList)} did not end "
+                    + $"in time:\n{await output}{await error}"
+            );
+        }
+
+        return new ProgramResult(process.ExitCode, await output, await error);
+    }
+
+    private static async Task<bool> EndsAsync(Process process, TimeSpan limit)
+    {
+        using var cancellation = new CancellationTokenSource(limit);
+        return await EndsAsync(process, cancellation);
+    }
+
+    private static async Task<bool> EndsAsync(Process process, CancellationTokenSource limit)
+    {
+        try
+        {
+            await process.WaitForExitAsync(limit.Token);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+}
+
+/// <summary>The result of a program.</summary>
+internal sealed record ProgramResult(int ExitCode, string Output, string Error)
+{
+    public override string ToString() => $"exit {ExitCode}\n{Output}{Error}";
+}

@@ -1,0 +1,29 @@
+namespace PaxosStore.Testing.Processes;
+
+/// <summary>Directories of the working tree.</summary>
+internal static class Repository
+{
+    /// <summary>The directory that holds <c>global.json</c>.</summary>
+    public static string Root { get; } = FindRoot();
+
+    /// <summary>The directory for figures of test runs, such as recovery times.</summary>
+    public static string Results { get; } =
+        Directory.CreateDirectory(Path.Combine(Root, "artifacts", "cluster-tests")).FullName;
+
+    private static string FindRoot()
+    {
+        for (
+            var directory = new DirectoryInfo(AppContext.BaseDirectory);
+            directory is not null;
+            directory = directory.Parent
+        )
+        {
+            if (File.Exists(Path.Combine(directory.FullName, "global.json")))
+            {
+                return directory.FullName;
+            }
+        }
+
+        throw new InvalidOperationException($"no global.json above {AppContext.BaseDirectory}");
+    }
+}

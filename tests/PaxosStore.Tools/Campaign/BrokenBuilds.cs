@@ -1,0 +1,155 @@
+using PaxosStore.Testing.Processes;
+using System.Diagnostics;
+using PaxosStore.Testing.Blackbox;
+
+namespace PaxosStore.Tools.Campaign;
+
+/// <summary>
+/// Shows that black-box runs notice mistakes. It patches a copy of the sources, builds it, and runs it until a judge
+/// catches the mistake; the product itself has no switches for that. It skips seeds without a fault that can show the
+/// mistake.
+/// </summary>
+internal sealed class BrokenBuilds(Options options)
+{
+    private const int UsualRuns = 20;
+    private string _sound = "";
+
+    /// <summary>Runs all mistakes; returns true if a judge caught each.</summary>
+    public async Task<bool> RunAsync()
+    {
+        var mistakes = Mistake.All.Where(mistake => options.Name is null || mistake.Name == options.Name).ToArray();
+        if (mistakes.Length == 0)
+        {
+            throw new FormatException(
+                $"there is no mistake {options.Name}; choose one of "
+                    + $"{string.Join(", ", Mistake.All.Select(m => m.Name))}"
+            );
+        }
+
+        var survivors = 0;
+        var folder = Directory.CreateTempSubdirectory("broken-").FullName;
+        try
+        {
+            await CopySourcesAsync(folder);
+            _sound = Path.GetDirectoryName(Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL"))
+                ?? throw new FormatException("PAXOSSTORE_SERVER_DLL names no published server");
+            Environment.SetEnvironmentVariable(
+                "PAXOSSTORE_SERVER_DLL",
+                Path.Combine(folder, "out", "PaxosStore.Server.dll")
+            );
+            foreach (var mistake in mistakes)
+            {
+                var result = await CatchAsync(mistake, folder);
+                Results.Add(result);
+                Console.WriteLine(
+                    result.CaughtBy is null
+                        ? $"{result.Name}: SURVIVED {result.Runs} runs"
+                        : $"{result.Name}: caught by {result.CaughtBy} in run {result.Runs}"
+                );
+                survivors += result.CaughtBy is null ? 1 : 0;
+            }
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+
+        return survivors == 0;
+    }
+
+    private async Task<BrokenResult> CatchAsync(Mistake mistake, string folder)
+    {
+        var name = mistake.Name;
+        await BuildAsync(mistake, folder);
+        var runs = options.Runs > 0 ? options.Runs : UsualRuns;
+        var result = new BrokenResult(Results.Stamp(), name, mistake.Description, null, runs);
+        var plans = Enumerable
+            .Range(Math.Max(1, options.Seed), 1_000_000)
+            .Select(BlackboxRun.PlanOf)
+            .Where(p => Fits(p, mistake.Faults));
+        foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
+        {
+            var settings = BlackboxCampaign.Settings(options) with
+            {
+                Failures = Path.Combine(Results.Folder, "broken", name),
+            };
+            var outcome = await BlackboxRun.RunAsync(plan, settings);
+            Console.WriteLine(
+                $"{name}, run {run}, seed {plan.Seed}: {outcome.Verdict} "
+                    + $"{(outcome.Findings.Count > 0 ? outcome.Findings[0].Split('\n')[0] : "")}"
+            );
+            if (outcome.Verdict != RunVerdict.Failed)
+            {
+                continue;
+            }
+
+            result = result with { CaughtBy = Judges(outcome), Runs = run };
+            break;
+        }
+
+        return result;
+    }
+
+    private static bool Fits(RunPlan plan, string wanted) =>
+        wanted == "any"
+        || wanted.Split(", ").Any(w => plan.Faults.Any(f => f.Kind == w || $"{f.Kind} {f.Target}" == w));
+
+    private static string Judges(RunOutcome outcome) =>
+        string.Join(", ", outcome.Findings.Select(f => f[..f.IndexOf(':', StringComparison.Ordinal)]).Distinct());
+
+    /// <summary>Copies the sources that git tracks.</summary>
+    private static Task CopySourcesAsync(string folder) =>
+        ExecuteAsync(
+            "sh",
+            [
+                "-c",
+                $"git ls-files src '*.props' global.json LICENSE scripts/etcd | tar cf - -T - | tar xf - -C '{folder}'",
+            ],
+            Repository.Root
+        );
+
+    /// <summary>Copies the published server and replaces the assemblies that contain the mistake.</summary>
+    private async Task BuildAsync(Mistake mistake, string folder)
+    {
+        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{_sound}' out"], folder);
+        var (file, broken) = mistake.ApplyTo(folder);
+        var original = await File.ReadAllTextAsync(file);
+        await File.WriteAllTextAsync(file, broken);
+        await ExecuteAsync(
+            "dotnet",
+            [
+                "build",
+                "-c",
+                "Release",
+                $"src/{mistake.Project}",
+                "-o",
+                "built",
+                "--nologo",
+                "-v",
+                "q",
+                "-nodeReuse:false",
+                "-p:RunAnalyzers=false",
+            ],
+            folder
+        );
+        var assembly = mistake.Project + ".dll";
+        File.Copy(Path.Combine(folder, "built", assembly), Path.Combine(folder, "out", assembly), overwrite: true);
+        await File.WriteAllTextAsync(file, original);
+    }
+
+    private static async Task ExecuteAsync(string program, string[] arguments, string directory)
+    {
+        var start = new ProcessStartInfo(program, arguments)
+        {
+            WorkingDirectory = directory,
+            RedirectStandardOutput = true,
+        };
+        using var process = Process.Start(start)!;
+        var output = await process.StandardOutput.ReadToEndAsync();
+        await process.WaitForExitAsync();
+        if (process.ExitCode != 0)
+        {
+            throw new InvalidOperationException($"{program} {string.Join(' ', arguments)} failed:\n{output}");
+        }
+    }
+}
