@@ -16,8 +16,8 @@ groups:
         for: 20m
         labels: { severity: warning }
         annotations:
-          summary: Members of the cluster do not answer.
-          description: '{{ $value }} members of {{ $labels.job }} have not answered for 20 minutes. Start them again, or replace them if their machines are lost.'
+          summary: Cluster members are down.
+          description: '{{ $value }} members of {{ $labels.job }} have been down for 20 minutes. Restart them, or replace them if their machines are lost.'
 
       - alert: etcdInsufficientMembers
         expr: |
@@ -26,15 +26,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster has lost its majority.
-          description: 'Only {{ $value }} members of {{ $labels.job }} answer: nothing can be written. Start as many members again as a majority needs.'
+          description: 'Only {{ $value }} members of {{ $labels.job }} are up, so all writes fail. Restart enough members to form a majority.'
 
       - alert: etcdNoLeader
         expr: etcd_server_has_leader{job=~".*(etcd|paxosstore).*"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A member knows no leader.
-          description: '{{ $labels.instance }} of {{ $labels.job }} knows no leader: it can serve neither writes nor linearizable reads. Check that it reaches a majority of the members.'
+          summary: A member has no leader.
+          description: '{{ $labels.instance }} of {{ $labels.job }} has no leader: it can serve neither writes nor linearizable reads. Check that it reaches a majority of the members.'
 
       - alert: etcdHighNumberOfLeaderChanges
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*(etcd|paxosstore).*"}[15m])) >= 4
@@ -42,7 +42,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The leader changes often.
-          description: '{{ $value }} changes of the leader of {{ $labels.job }} in 15 minutes. Look at the disks, the network and the processors of the members.'
+          description: '{{ $value }} leader changes in {{ $labels.job }} in 15 minutes. Check the disks, network and CPU load of the members.'
 
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
@@ -71,7 +71,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Requests are slow.
-          description: 'One request for {{ $labels.grpc_method }} in a hundred takes {{ $value }} s or longer on {{ $labels.instance }} of {{ $labels.job }}.'
+          description: 'The 99th percentile latency of {{ $labels.grpc_method }} is {{ $value }} s on {{ $labels.instance }} of {{ $labels.job }}.'
 
       - alert: etcdMemberCommunicationSlow
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*(etcd|paxosstore).*"}[5m])) > 0.15
@@ -79,7 +79,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The network between two members is slow.
-          description: 'A message from {{ $labels.instance }} of {{ $labels.job }} to member {{ $labels.To }} and its answer take {{ $value }} s.'
+          description: 'The 99th percentile round-trip time from {{ $labels.instance }} of {{ $labels.job }} to member {{ $labels.To }} is {{ $value }} s.'
 
       - alert: etcdHighNumberOfFailedProposals
         expr: rate(etcd_server_proposals_failed_total{job=~".*(etcd|paxosstore).*"}[15m]) > 5
@@ -87,7 +87,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Writes fail.
-          description: '{{ $value }} writes a second get no decision in time on {{ $labels.instance }} of {{ $labels.job }}. Check that a majority runs and that there is a leader.'
+          description: '{{ $value }} writes per second fail on {{ $labels.instance }} of {{ $labels.job }}. Check that a majority runs and that there is a leader.'
 
       - alert: etcdHighFsyncDurations
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*(etcd|paxosstore).*"}[5m])) > 0.5
@@ -95,7 +95,7 @@ groups:
         labels: { severity: warning }
         annotations: &disk
           summary: The disk is slow.
-          description: 'One commit in a hundred takes {{ $value }} s or longer on {{ $labels.instance }} of {{ $labels.job }}. Give the data directory a faster disk, or one of its own.'
+          description: 'The 99th percentile commit latency is {{ $value }} s on {{ $labels.instance }} of {{ $labels.job }}. Give the data directory a faster or dedicated disk.'
 
       - alert: etcdHighFsyncDurations
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*(etcd|paxosstore).*"}[5m])) > 1
@@ -127,4 +127,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The quota will be used up within four hours.
-          description: 'If the data goes on growing as in the last four hours, {{ $labels.instance }} of {{ $labels.job }} refuses writes within the next four. Check which client writes so much, and whether the history is compacted.'
+          description: 'At the current growth rate, {{ $labels.instance }} of {{ $labels.job }} will reject writes within four hours. Check which clients write the most, and whether the history is compacted.'

@@ -179,7 +179,7 @@ public sealed class Acceptor
                 _admission.Admit();
                 break;
             default:
-                throw new ArgumentException($"unknown journal record {record.GetType().Name}", nameof(record));
+                throw new ArgumentException($"Unknown journal record type {record.GetType().Name}.", nameof(record));
         }
     }
 
@@ -645,7 +645,7 @@ public sealed class Acceptor
         {
             ThrowUnless(
                 _log.TryGet(slot, out _, out _),
-                $"{slot} is said to be chosen (≤ {m.Through}) but its value is not here"
+                $"{slot} is marked as chosen (≤ {m.Through}) but its value is missing"
             );
         }
 

@@ -60,17 +60,17 @@ public sealed class Configuration : IEquatable<Configuration>
         Nodes = [.. Members.Select(m => m.Id)];
         if (Voters.Length is 0 or > 63)
         {
-            throw new ArgumentException($"a configuration needs 1 to 63 voters, not {Voters.Length}", nameof(members));
+            throw new ArgumentException($"A configuration needs 1 to 63 voters, not {Voters.Length}.", nameof(members));
         }
 
         if (Nodes.Distinct().Count() != Nodes.Length)
         {
-            throw new ArgumentException("a node stands twice in the configuration", nameof(members));
+            throw new ArgumentException("A node is listed twice in the configuration.", nameof(members));
         }
 
         if (alpha < 1)
         {
-            throw new ArgumentException("alpha is at least 1", nameof(alpha));
+            throw new ArgumentException("Alpha must be at least 1.", nameof(alpha));
         }
     }
 

@@ -324,8 +324,8 @@ internal sealed class Leadership
             _inFlight.Count <= Math.Max(_options.PipelineWindow, _adopted.Length + 1),
             "more slots in flight than the window"
         );
-        ThrowUnless(_queue.Count <= _options.QueueCommands, "the queue is over its bound");
-        ThrowUnless(_announced <= _chosen, "announced more than is chosen");
+        ThrowUnless(_queue.Count <= _options.QueueCommands, "the command queue exceeds its limit");
+        ThrowUnless(_announced <= _chosen, "the leader announced a slot that is not chosen");
         ThrowUnless(
             _inFlight.Count <= Math.Max(Newest.Alpha, _adopted.Length),
             "a slot is in flight whose voters are not known"

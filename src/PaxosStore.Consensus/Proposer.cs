@@ -476,10 +476,10 @@ public sealed class Proposer
     {
         ThrowUnless(
             _phase == ProposerPhase.Leading == _leadership is not null,
-            "leading and having a leadership are one"
+            "the proposer's phase does not match its leader state"
         );
-        ThrowUnless(_leadership is null || _leadership.Ballot == _ballot, "a leadership is bound to the newest ballot");
-        ThrowUnless(_ballot == Ballot.None || _ballot.Node == _self, "a node uses its own ballots only");
+        ThrowUnless(_leadership is null || _leadership.Ballot == _ballot, "the leader state belongs to an old ballot");
+        ThrowUnless(_ballot == Ballot.None || _ballot.Node == _self, "the proposer uses another node's ballot");
         _leadership?.CheckInvariants();
     }
 }

@@ -216,7 +216,7 @@ public sealed class Replica
             case Role.Learner:
                 return IsTooMuch(from, message) ? ready : Learn(ready, Learner.Step(from, message, now.Elapsed));
             default:
-                throw new ArgumentOutOfRangeException(nameof(role), role, "a replica has no such role");
+                throw new ArgumentOutOfRangeException(nameof(role), role, "A replica does not have this role.");
         }
     }
 

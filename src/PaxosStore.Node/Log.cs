@@ -45,7 +45,7 @@ internal static partial class Log
     [LoggerMessage(
         10,
         LogLevel.Warning,
-        "no snapshot could be made at slot={Slot}; the log keeps growing until the next one succeeds: {Reason}"
+        "failed to write a snapshot at slot={Slot}; the log keeps growing until the next one succeeds: {Reason}"
     )]
     public static partial void SnapshotFailed(this ILogger log, long slot, string reason);
 
@@ -67,7 +67,7 @@ internal static partial class Log
     [LoggerMessage(
         15,
         LogLevel.Warning,
-        "superfluous log could not be deleted; the next truncation tries again: {Reason}"
+        "failed to delete old journal records; the next truncation tries again: {Reason}"
     )]
     public static partial void CutFailed(this ILogger log, string reason);
 
@@ -100,21 +100,16 @@ internal static partial class Log
     [LoggerMessage(23, LogLevel.Information, "connected to peer={Address}")]
     public static partial void PeerConnected(this ILogger log, string address);
 
-    [LoggerMessage(
-        24,
-        LogLevel.Warning,
-        "lost the connection to peer={Address}; the node connects again as soon as the peer answers"
-    )]
+    [LoggerMessage(24, LogLevel.Warning, "lost the connection to peer={Address}; the node will reconnect")]
     public static partial void PeerLost(this ILogger log, string address);
 
-    [LoggerMessage(25, LogLevel.Warning, "no connection to peer={Address}, which is tried again: {Reason}")]
+    [LoggerMessage(25, LogLevel.Warning, "no connection to peer={Address}, retrying: {Reason}")]
     public static partial void PeerUnreachable(this ILogger log, string address, string reason);
 
     [LoggerMessage(
         26,
         LogLevel.Information,
-        "this node serves reads but has no vote yet: it asks the other members whether they know it and what "
-            + "its journal lacks"
+        "this node serves reads but has no vote yet: it is waiting for the other members to admit it"
     )]
     public static partial void WithoutVote(this ILogger log);
 
@@ -124,8 +119,7 @@ internal static partial class Log
     [LoggerMessage(
         40,
         LogLevel.Warning,
-        "users and roles are switched off, as 'paxosctl auth-off' asked: everybody may do everything until "
-            + "'etcdctl auth enable'"
+        "authentication was disabled by 'paxosctl auth-off': all clients have full access until 'etcdctl auth enable'"
     )]
     public static partial void AuthSwitchedOff(this ILogger log);
 
@@ -139,14 +133,14 @@ internal static partial class Log
     [LoggerMessage(
         61,
         LogLevel.Warning,
-        "TLS files have changed but can't be used, the last good ones stay in force: {Reason}"
+        "TLS files have changed but can't be used; keeping the previous ones: {Reason}"
     )]
     public static partial void TlsKept(this ILogger log, string reason);
 
     [LoggerMessage(
         62,
         LogLevel.Warning,
-        "the certificate is not valid now, and others will refuse it: write a new one file={File} "
+        "the certificate is expired or not yet valid and will be rejected: replace it file={File} "
             + "valid-from={From:u} valid-until={Until:u}"
     )]
     public static partial void TlsOutOfTime(this ILogger log, string file, DateTime from, DateTime until);
@@ -154,9 +148,9 @@ internal static partial class Log
     [LoggerMessage(63, LogLevel.Warning, "certificate refused from={Remote} subject={Subject}: {Reason}")]
     public static partial void CertificateRefused(this ILogger log, string remote, string subject, string reason);
 
-    [LoggerMessage(65, LogLevel.Warning, "a handshake on the peers' port failed from={Caller}: {Reason}")]
+    [LoggerMessage(65, LogLevel.Warning, "a handshake on the peer port failed from={Caller}: {Reason}")]
     public static partial void HandshakeFailed(this ILogger log, string caller, string reason);
 
-    [LoggerMessage(66, LogLevel.Warning, "a connection to the peers' port could not be accepted: {Reason}")]
+    [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);
 }

@@ -240,11 +240,11 @@ public sealed record NodeSettings
         {
             (false, false) => null,
             (false, true) => throw new NodeStartupException(
-                "storage-connection is given, but storage is files: set storage to sql or leave the connection out"
+                "storage-connection is given, but storage is files: set storage to sql or remove storage-connection"
             ),
             (true, true) => new SqlStorage(provider, connection),
             (true, false) => throw new NodeStartupException(
-                "storage is sql: say where with storage-connection, such as "
+                "storage is sql: set storage-connection, such as "
                     + "Host=db.example;Database=paxosstore;Username=paxosstore"
             ),
         };
@@ -275,8 +275,7 @@ public sealed record NodeSettings
             }
 
             throw new NodeStartupException(
-                $"initial-cluster: '{name}={Text(url)}' appears twice; every member needs a name and a peer "
-                    + "URL of its own"
+                $"initial-cluster: '{name}={Text(url)}' appears twice; every member needs a unique name and peer URL"
             );
         }
 
@@ -329,8 +328,8 @@ public sealed record NodeSettings
 
         throw new NodeStartupException(
             $"election-timeout ({ElectionTimeout.TotalMilliseconds} ms) must be at least 5 times "
-                + $"heartbeat-interval ({HeartbeatInterval.TotalMilliseconds} ms), or a late heartbeat would cost a "
-                + "leader"
+                + $"heartbeat-interval ({HeartbeatInterval.TotalMilliseconds} ms), or a late heartbeat would "
+                + "trigger an election"
         );
     }
 
@@ -344,7 +343,7 @@ public sealed record NodeSettings
         {
             throw new NodeStartupException(
                 $"listen-peer-urls is {ListenPeerUrl}, but initial-cluster has {other.Key}={other.Value}: "
-                    + "peer URLs are all http or all https"
+                    + "peer URLs must be all http or all https"
             );
         }
 
@@ -357,8 +356,8 @@ public sealed record NodeSettings
         if (PeerTls is { IsSelfSigned: true, IsMutual: true })
         {
             throw new NodeStartupException(
-                "--peer-auto-tls makes certificates that no authority vouches for, but "
-                    + "--peer-trusted-ca-file asks for one: give --peer-cert-file and --peer-key-file"
+                "--peer-auto-tls generates self-signed certificates, but --peer-trusted-ca-file requires "
+                    + "CA-signed ones: set --peer-cert-file and --peer-key-file"
             );
         }
     }

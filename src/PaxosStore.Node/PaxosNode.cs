@@ -190,7 +190,7 @@ public sealed class PaxosNode : IAsyncDisposable
         await system.WhenTerminated.ConfigureAwait(false);
         if (!_ending)
         {
-            Fail("its ActorSystem has ended, though the node was not told to stop; start it again");
+            Fail("its ActorSystem terminated unexpectedly; restart the node");
         }
     }
 

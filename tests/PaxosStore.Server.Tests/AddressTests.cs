@@ -84,8 +84,8 @@ public sealed class AddressTests
         Assert.Equal(peer, Assert.Single(options.Node.InitialCluster).Value);
         Assert.True(options.Node.AdvertisePeerUrlIsGuess);
         Assert.Equal(
-            $"clients are told http://{client.Authority} and members are told http://{peer.Authority}, since "
-                + "nobody can connect to 0.0.0.0 or [::]; if they can't reach this node there, set "
+            $"clients will use http://{client.Authority} and members will use http://{peer.Authority}, "
+                + "because 0.0.0.0 and [::] cannot be advertised; if they can't reach this node there, set "
                 + "--advertise-client-urls and --initial-advertise-peer-urls",
             Assert.Single(options.Notices)
         );
@@ -106,7 +106,7 @@ public sealed class AddressTests
         Assert.Equal(("db1", false), (options.Node.AdvertisePeerUrl.Host, options.Node.AdvertisePeerUrlIsGuess));
         Assert.Equal("db1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
         Assert.StartsWith(
-            "clients are told http://db1:2379, since",
+            "clients will use http://db1:2379, because",
             Assert.Single(options.Notices),
             StringComparison.Ordinal
         );
@@ -128,8 +128,7 @@ public sealed class AddressTests
     [Fact]
     public void A_wildcard_for_another_member_is_rejected() =>
         Assert.Equal(
-            "--initial-cluster: 'n2=http://0.0.0.0:2380' means every interface, which nobody can connect to; "
-                + "write an address that reaches n2",
+            "--initial-cluster: 'n2=http://0.0.0.0:2380' is a wildcard address; specify a reachable address for n2",
             Load.ErrorOf("--name=n1", "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://0.0.0.0:2380")
         );
 
@@ -203,7 +202,7 @@ public sealed class AddressTests
     [Theory]
     [InlineData(
         "--advertise-client-urls=http://localhost:2379",
-        "clients are told http://localhost:2379, where only those on this machine find it"
+        "clients will use http://localhost:2379, which is reachable only from this machine"
     )]
     [InlineData("--advertise-client-urls=http://10.0.0.1:2379", null)]
     public void A_loopback_client_address_in_a_multi_machine_cluster_causes_a_warning(string flag, string? warning)

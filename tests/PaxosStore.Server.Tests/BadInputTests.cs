@@ -54,8 +54,8 @@ public sealed class BadInputTests
         "did you mean TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256?"
     )]
     [InlineData("--force-new-cluster", "true", "paxosctl recover --data-dir ")]
-    [InlineData("--discovery", "http://10.0.0.1/x", "name the members with --initial-cluster")]
-    [InlineData("--proxy", "on", "the v2 proxy does not exist here")]
+    [InlineData("--discovery", "http://10.0.0.1/x", "list the members with --initial-cluster")]
+    [InlineData("--proxy", "on", "the v2 proxy is not supported")]
     [InlineData(
         "--initial-cluster-state",
         "old",
@@ -122,7 +122,7 @@ public sealed class BadInputTests
 
     [Theory]
     [InlineData("paxosstore {\n  nmae = x\n}", "unknown key paxosstore.nmae; did you mean name?")]
-    [InlineData("name = x", "'name' must stand inside paxosstore { ... }")]
+    [InlineData("name = x", "'name' must be inside paxosstore { ... }")]
     [InlineData("raft { }", "unknown section 'raft'")]
     [InlineData("paxosstore = 5", "'paxosstore' must be a section")]
     [InlineData("paxosstore {\n  log-level = loud\n}", "paxosstore.log-level: 'loud' is not usable; expected debug or")]
@@ -134,7 +134,7 @@ public sealed class BadInputTests
     [InlineData("paxosstore {\n  name = \"x\n}", ", line 2: a quotation mark is not closed")]
     [InlineData("paxosstore {\n  name = ${HOSTNAME}\n}", ", line 2: environment variables are not substituted")]
     [InlineData("include \"other.conf\"", ", line 1: 'include' is not supported")]
-    [InlineData("paxosstore {\n  name = x\n}\n}", ", line 4: this closing brace has no opening one")]
+    [InlineData("paxosstore {\n  name = x\n}\n}", ", line 4: this closing brace is unmatched")]
     [InlineData("paxosstore {\n  name = x\n", ": 1 closing brace(s) missing")]
     [InlineData("paxosstore {\n  listen-client-urls = [ \"http://127.0.0.1:1\"\n}", ": 1 closing bracket(s) missing")]
     [InlineData("paxosstore { name = x }, akka { }", ": not valid HOCON: ")]

@@ -27,10 +27,7 @@ public sealed class CertificateTests : IDisposable
         var files = Open();
 
         Assert.Null(Refusal(files, _authority.Issue("alice")));
-        Assert.Equal(
-            "it does not come from an authority in the trusted CA file",
-            Refusal(files, _other.Issue("alice"))
-        );
+        Assert.Equal("it was not issued by a CA in the trusted CA file", Refusal(files, _other.Issue("alice")));
         Assert.Contains(
             "expired or not valid yet",
             Refusal(files, _authority.Issue("alice", fromDay: -9, untilDay: -2)),
@@ -108,7 +105,7 @@ public sealed class CertificateTests : IDisposable
         );
         Assert.Null(Refusal(Open(s => s with { AllowedHosts = ["a.example"] }), alice));
         Assert.Equal(
-            "it does not carry the host name b.example",
+            "it does not match the host name b.example",
             Refusal(Open(s => s with { AllowedHosts = ["b.example"] }), alice)
         );
     }
@@ -127,7 +124,7 @@ public sealed class CertificateTests : IDisposable
         _clock.Advance(TimeSpan.FromSeconds(2));
         Assert.Equal(first, files.Current.Certificate.SerialNumber);
         Assert.Contains(
-            "TLS files have changed but can't be used, the last good ones stay in force: the key in",
+            "TLS files have changed but can't be used; keeping the previous ones: the key in",
             Assert.Single(_log.Written),
             StringComparison.Ordinal
         );
@@ -154,7 +151,7 @@ public sealed class CertificateTests : IDisposable
         Open(server: _authority.Issue("old", fromDay: -9, untilDay: -2));
 
         Assert.Contains(
-            "the certificate is not valid now, and others will refuse it",
+            "the certificate is expired or not yet valid and will be rejected",
             Assert.Single(_log.Written),
             StringComparison.Ordinal
         );
@@ -178,7 +175,7 @@ public sealed class CertificateTests : IDisposable
             StringComparison.Ordinal
         );
         Assert.Contains(
-            "has a passphrase, which a server can't type",
+            "has a passphrase, which is not supported",
             ErrorOf(server with { Key = encrypted }),
             StringComparison.Ordinal
         );

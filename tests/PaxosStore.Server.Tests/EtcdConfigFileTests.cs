@@ -68,7 +68,7 @@ public sealed class EtcdConfigFileTests
         );
         Assert.Equal(["peer"], options.Node.PeerTls.AllowedNames);
         Assert.EndsWith(
-            "line 14: enable-pprof has no effect: it is Go's; use dotnet-counters and dotnet-trace",
+            "line 14: enable-pprof has no effect: pprof is specific to Go; use dotnet-counters and dotnet-trace",
             options.Notices[0],
             StringComparison.Ordinal
         );
@@ -108,7 +108,7 @@ public sealed class EtcdConfigFileTests
         "client-transport-security:\n  cert-fil: x\n",
         ", line 2: unknown key client-transport-security.cert-fil; did you mean cert-file?"
     )]
-    [InlineData("proxy: 'on'\n", ", line 1: proxy: the v2 proxy does not exist here")]
+    [InlineData("proxy: 'on'\n", ", line 1: proxy: the v2 proxy is not supported")]
     public void An_error_in_an_etcd_file_names_the_file_and_the_line(string text, string message)
     {
         using var file = new TemporaryFile(text, ".yml");

@@ -64,7 +64,7 @@ public sealed class EtcdFlagTests
             [
                 "--enable-v2 has no effect: the v2 API is not served",
                 "--log-outputs has no effect: the log goes to standard error; redirect it from there",
-                "--max-wals has no effect: old log and snapshots go by themselves",
+                "--max-wals has no effect: old log files and snapshots are deleted automatically",
             ],
             options.Notices
         );
@@ -74,7 +74,7 @@ public sealed class EtcdFlagTests
     public void Discovery_is_ignored_if_the_members_are_listed()
     {
         Assert.Contains(
-            "name the members with --initial-cluster",
+            "list the members with --initial-cluster",
             Load.ErrorOf("--discovery-srv=example.org"),
             StringComparison.Ordinal
         );
@@ -91,7 +91,7 @@ public sealed class EtcdFlagTests
 
         Assert.Equal(4 << 20, options.Get(OptionTable.MaxRequestBytes));
         Assert.Contains(
-            "refuses writes of more than 4194304 bytes",
+            "rejects writes of more than 4194304 bytes",
             Assert.Single(options.Notices),
             StringComparison.Ordinal
         );
@@ -201,8 +201,8 @@ public sealed class EtcdFlagTests
         Assert.Equal(("x", "/x", 8), (options.Node.Name, options.Node.DataDirectory, options.Node.SnapshotCount));
         Assert.Equal(
             [
-                "environment variables ETCD_DATA_DIR, ETCD_ENABLE_V2, ETCD_NAME have no effect: the command "
-                    + "line has another value and wins; remove one of the two",
+                "environment variables ETCD_DATA_DIR, ETCD_ENABLE_V2, ETCD_NAME have no effect: a flag with "
+                    + "a different value takes precedence; remove one of the two",
             ],
             options.Notices
         );

@@ -86,11 +86,7 @@ public sealed class ServiceManagerTests : IDisposable
         await server.ReadyAsync();
 
         Assert.Equal(0, await server.StopAsync());
-        Assert.Contains(
-            "WRN Server systemd can't be told how this node is doing",
-            server.Log,
-            StringComparison.Ordinal
-        );
+        Assert.Contains("WRN Server failed to notify systemd", server.Log, StringComparison.Ordinal);
     }
 
     [SkippableFact]

@@ -11,21 +11,21 @@ public sealed class TlsOptionTests
 
     [Theory]
     [InlineData(
-        "https://127.0.0.1:2379/ is https: give the certificate with --cert-file and --key-file, or have one "
-            + "made with --auto-tls",
+        "https://127.0.0.1:2379/ is https: specify the certificate with --cert-file and --key-file, or "
+            + "generate one with --auto-tls",
         Clients
     )]
-    [InlineData("--cert-file is given without --key-file: give both", Clients, "--cert-file=c")]
-    [InlineData("--key-file is given without --cert-file: give both", Clients, "--key-file=k", "--auto-tls")]
+    [InlineData("--cert-file is given without --key-file: set both", Clients, "--cert-file=c")]
+    [InlineData("--key-file is given without --cert-file: set both", Clients, "--key-file=k", "--auto-tls")]
     [InlineData(
-        "--client-cert-auth is set: name the authorities",
+        "--client-cert-auth is set: specify the trusted CAs",
         Clients,
         "--cert-file=c",
         "--key-file=k",
         "--client-cert-auth"
     )]
     [InlineData(
-        "require none: add --client-cert-auth and --trusted-ca-file",
+        "do not require a certificate: add --client-cert-auth and --trusted-ca-file",
         Clients,
         "--auto-tls",
         "--client-crl-file=x"
@@ -38,12 +38,12 @@ public sealed class TlsOptionTests
         "--tls-max-version=TLS1.2"
     )]
     [InlineData(
-        "https://127.0.0.1:2380/ is https: give the certificate with --peer-cert-file and --peer-key-file, "
-            + "or have one made with --peer-auto-tls",
+        "https://127.0.0.1:2380/ is https: specify the certificate with --peer-cert-file and "
+            + "--peer-key-file, or generate one with --peer-auto-tls",
         Peers
     )]
     [InlineData(
-        "--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other",
+        "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive",
         Peers,
         "--peer-cert-file=c",
         "--peer-key-file=k",
@@ -52,13 +52,13 @@ public sealed class TlsOptionTests
         "--peer-cert-allowed-hostname=y"
     )]
     [InlineData(
-        "--peer-auto-tls makes certificates that no authority vouches for",
+        "--peer-auto-tls generates self-signed certificates",
         Peers,
         "--peer-auto-tls",
         "--peer-trusted-ca-file=a"
     )]
     [InlineData(
-        "peer URLs are all http or all https",
+        "peer URLs must be all http or all https",
         Peers,
         "--peer-auto-tls",
         "--initial-cluster=default=https://127.0.0.1:2380,n2=http://127.0.0.1:22380"
@@ -126,7 +126,7 @@ public sealed class TlsOptionTests
     public void Options_that_the_peer_port_does_not_support_are_reported(string flag)
     {
         Assert.Contains(
-            "hold for clients only",
+            "apply to clients only",
             Assert.Single(Load.From(Peers, "--peer-auto-tls", flag).Notices),
             StringComparison.Ordinal
         );

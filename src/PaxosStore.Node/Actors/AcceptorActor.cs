@@ -99,15 +99,15 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         _parent.Tell(
             new NodeFailure(
                 $"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is "
-                    + "unknown, so the node stops. Look at the disk or the database, then start the node again"
+                    + "unknown, so the node stops. Check the disk or the database, then start the node again"
             )
         );
 
     protected override void OnPersistRejected(Exception cause, object @event, long sequenceNr) =>
         _parent.Tell(
             new NodeFailure(
-                $"the journal rejected a write ({cause.GetBaseException().Message}), so the node stops. Look "
-                    + "at the database, then start the node again"
+                $"the journal rejected a write ({cause.GetBaseException().Message}), so the node stops. Check "
+                    + "the database, then start the node again"
             )
         );
 
@@ -116,8 +116,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         var cause = reason.GetBaseException();
         _parent.Tell(
             new NodeFailure(
-                $"the journal can't be read ({cause.Message}): look at the disk or the database, then start "
-                    + "the node again"
+                $"the journal can't be read ({cause.Message}): check the disk or the database, then start the "
+                    + "node again"
             )
         );
     }

@@ -53,7 +53,7 @@ internal sealed class NodeSupervisor : UntypedActor
     private static string Describe(Exception failure) =>
         failure switch
         {
-            InvariantViolationException => $"an invariant of the protocol is broken: {failure.Message}",
+            InvariantViolationException => $"a protocol invariant was violated: {failure.Message}",
             NodeStartupException or ApplyFailedException => failure.Message,
 
             // Akka wraps the failure of a constructor, which is where the learner replays the journal.
@@ -94,7 +94,7 @@ internal sealed class NodeSupervisor : UntypedActor
             {
                 NodeStartupException => error.Message,
                 IOException or UnauthorizedAccessException =>
-                    $"the node can't start ({error.Message}): look at the disk, then start the node again",
+                    $"the node can't start ({error.Message}): check the disk, then start the node again",
                 _ => $"the node can't start: {error}",
             }
         );
@@ -161,13 +161,13 @@ internal sealed class NodeSupervisor : UntypedActor
         var member = _node.Newest.Members.FirstOrDefault(m => m.Address == request.PeerUrl);
         if (request.Token != _node.Settings.ClusterToken)
         {
-            refusal = "the cluster has another --initial-cluster-token: give this node the same as the other members";
+            refusal = "the cluster has a different --initial-cluster-token: use the same token as the other members";
         }
         else if (member is null)
         {
             refusal =
-                $"no member of the cluster is reached at {request.PeerUrl}: add it first (etcdctl member add "
-                + $"NAME --peer-urls={request.PeerUrl})";
+                $"no member of the cluster has the peer URL {request.PeerUrl}: add it first (etcdctl member "
+                + $"add NAME --peer-urls={request.PeerUrl})";
         }
         else if (
             _parts.Progress.View.Members.TryGetValue(member.Id.Value, out var known)
@@ -176,8 +176,8 @@ internal sealed class NodeSupervisor : UntypedActor
         )
         {
             refusal =
-                $"member {member.Id} has run before with another data directory: bring that one back, or "
-                + "remove the member and add it anew";
+                $"member {member.Id} has run before with another data directory: restore that directory, or "
+                + "remove the member and add it again";
         }
 
         return refusal is null

@@ -323,7 +323,9 @@ internal sealed class SnapshotIntake(SnapshotFiles files, SnapshotPiece first) :
             var state = _reader.Complete();
             if (state.View.AppliedSlot != first.Base.Through.Number)
             {
-                throw new FormatException($"it is of slot {state.View.AppliedSlot}, not {first.Base.Through}");
+                throw new FormatException(
+                    $"the snapshot is for slot {state.View.AppliedSlot}, not {first.Base.Through}"
+                );
             }
 
             return new WholeSnapshot(_writer.Complete(first.Base, first.Digest), state);

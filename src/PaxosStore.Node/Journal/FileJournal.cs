@@ -48,7 +48,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         long toSequenceNr,
         long max,
         Action<IPersistentRepresentation> recoveryCallback
-    ) => throw new NotSupportedException("The journal of files is not replayed through Akka.Persistence.");
+    ) => throw new NotSupportedException("The file journal is not replayed through Akka.Persistence.");
 
     protected override Task<IImmutableList<Exception>> WriteMessagesAsync(
         IEnumerable<AtomicWrite> messages,

@@ -80,7 +80,7 @@ internal static class JournalCodec
             var wire = Batches.ParseFrom(bytes);
             if (wire.CalculateSize() != bytes.Length)
             {
-                throw new JournalCorruptException("a journal event holds more than its records");
+                throw new JournalCorruptException("a journal event contains unknown fields");
             }
 
             var records = ImmutableArray.CreateBuilder<JournalRecord>(wire.Records.Count);
@@ -130,7 +130,10 @@ internal static class JournalCodec
             BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
             MetRecord r => new WireJournalEntry { Met = ToWire(r) },
             AdmittedRecord => new WireJournalEntry { Admitted = true },
-            _ => throw new ArgumentException($"no form on disk for {record.GetType().Name}", nameof(record)),
+            _ => throw new ArgumentException(
+                $"{record.GetType().Name} cannot be written to the journal.",
+                nameof(record)
+            ),
         };
 
     private static JournalRecord FromWire(WireJournalEntry entry) =>
@@ -160,7 +163,7 @@ internal static class JournalCodec
             ),
             WireJournalEntry.BodyOneofCase.Met => FromWire(entry.Met),
             WireJournalEntry.BodyOneofCase.Admitted => new AdmittedRecord(),
-            _ => throw new JournalCorruptException("a journal record of a kind this version does not know"),
+            _ => throw new JournalCorruptException("a journal record has a type that this version does not support"),
         };
 
     private static WireBaseRecord ToWire(BaseRecord r)

@@ -65,7 +65,7 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
     private void Fail(string cause) =>
         result.TrySetException(
             new NodeStartupException(
-                $"the journal can't be read ({cause}): look at the disk or the database, then start the node again"
+                $"the journal can't be read ({cause}): check the disk or the database, then start the node again"
             )
         );
 }

@@ -13,17 +13,17 @@ public static class NodeOptions
     private const string Tls = "TLS between members";
     private const string Cluster = "Cluster";
     private const string Storage = "Storage and history";
-    private const string Times = "Times and bounds";
+    private const string Times = "Timeouts and limits";
 
     /// <summary>Name of the node.</summary>
     public static readonly ConfigOption<string> Name = Path(
         Node,
         "name",
         "NAME",
-        "Name of this node, unique in the cluster. initial-cluster must contain it."
+        "Unique name of this node. It must appear in --initial-cluster."
     ) with
     {
-        Expected = "a name without blanks, commas and equal signs, such as n1",
+        Expected = "a name without spaces, commas or equal signs, such as n1",
         Read = text => text.IndexOfAny([' ', '\t', ',', '=']) < 0 ? text : null,
     };
 
@@ -32,8 +32,8 @@ public static class NodeOptions
         Node,
         "data-dir",
         "DIR",
-        "Directory of this node's journal and snapshots; one process at a time may use it. Put it on a local "
-            + "disk whose flushes are fast: every write waits for one. Never copy it to a second node."
+        "Directory for this node's journal and snapshots. Use a fast local disk, because every write waits "
+            + "for a flush. Never share it with or copy it to another node."
     ) with
     {
         DerivedDefault = "<name>.paxosstore",
@@ -43,8 +43,9 @@ public static class NodeOptions
         Node,
         "storage",
         "KIND",
-        "Where the journal is: in files in data-dir, or in a database (sql). Then every write waits for the "
-            + "database; config/postgresql.conf shows how. Snapshots are always in data-dir.",
+        "Journal storage: 'files' in the data directory, or 'sql' for a database (see "
+            + "config/postgresql.conf). With 'sql', every write waits for the database. Snapshots always stay in "
+            + "the data directory.",
         ("files", false),
         ("sql", true)
     );
@@ -53,17 +54,17 @@ public static class NodeOptions
         Node,
         "storage-provider",
         "NAME",
-        "Kind of database for storage=sql, as linq2db names it: PostgreSQL.15, SQLite.MS and others."
+        "The linq2db provider name for --storage=sql, such as PostgreSQL.15 or SQLite.MS."
     );
 
     internal static readonly ConfigOption<string> SqlConnection = Text(
         Node,
         "storage-connection",
         "TEXT",
-        "Connection to the database for storage=sql, such as "
-            + "Host=db;Database=paxosstore;Username=paxosstore;Password=...; members may share a database. Give a "
-            + "password in PAXOSSTORE_STORAGE_CONNECTION or in a file, because others can read the command line. "
-            + "Connect to the primary itself, not through a pooler."
+        "Connection string for --storage=sql, such as Host=db;Database=paxosstore;Username=paxosstore. If it "
+            + "contains a password, set it in PAXOSSTORE_STORAGE_CONNECTION or a file, because other users can see "
+            + "the command line. Connect directly to the primary, not through a pooler. Members may share a "
+            + "database."
     ) with
     {
         DerivedDefault = "none",
@@ -74,9 +75,9 @@ public static class NodeOptions
         Clients,
         "listen-client-urls",
         "URLS",
-        "Addresses for clients, separated by commas: gRPC, and over HTTP/1.1 the JSON gateway, /health and "
-            + "/metrics, on one port; https:// uses TLS. http://0.0.0.0:2379 listens on every interface; without "
-            + "TLS do that only where everybody may read and write.",
+        "Comma-separated URLs to listen on for clients. Each serves gRPC, the JSON gateway, /health and "
+            + "/metrics. https:// enables TLS. http://0.0.0.0:2379 listens on all interfaces; use it only on a "
+            + "trusted network.",
         listens: true
     );
 
@@ -85,8 +86,8 @@ public static class NodeOptions
         Clients,
         "advertise-client-urls",
         "URLS",
-        "Addresses of this node in the member list, where clients find it. Set it when clients reach the "
-            + "node by another address than the one it listens on.",
+        "Client URLs to publish in the member list. Set this if clients reach the node at an address other "
+            + "than the one it listens on.",
         listens: false
     ) with
     {
@@ -98,8 +99,8 @@ public static class NodeOptions
         Cluster,
         "listen-peer-urls",
         "URL",
-        "Address where the other members connect. Without https:// and --peer-trusted-ca-file, let only "
-            + "members reach this port: peers trust each other.",
+        "URL to listen on for peers. Peers trust each other, so restrict this port to members unless you use "
+            + "https:// with --peer-trusted-ca-file.",
         listens: true
     );
 
@@ -108,8 +109,8 @@ public static class NodeOptions
         Cluster,
         "initial-advertise-peer-urls",
         "URL",
-        "Address by which the other members find this node. It must equal this node's entry in "
-            + "initial-cluster, which is the default. It is part of the node's identity: don't change it later.",
+        "URL at which peers reach this node. It defaults to, and must match, this node's entry in "
+            + "--initial-cluster. It is part of the node's identity, so do not change it later.",
         listens: false
     );
 
@@ -117,11 +118,11 @@ public static class NodeOptions
     public static readonly ConfigOption<(string Name, Uri Url)[]> InitialCluster = Members(
         Cluster,
         "initial-cluster",
-        "All members with their peer URLs, including this node; the same on every node. Use 3 or 5 members: "
-            + "a majority must run, so 3 survive the loss of one and 5 the loss of two."
+        "Names and peer URLs of all members, including this node. Use the same value on every node. A "
+            + "majority must be running: 3 members tolerate one failure, and 5 tolerate two."
     ) with
     {
-        DerivedDefault = "this node alone",
+        DerivedDefault = "this node only",
     };
 
     /// <summary>Distinguishes clusters that use the same addresses.</summary>
@@ -129,16 +130,15 @@ public static class NodeOptions
         Cluster,
         "initial-cluster-token",
         "TEXT",
-        "Distinguishes clusters that use the same addresses; the same on every node."
+        "Token that distinguishes clusters with the same addresses. Use the same value on every node."
     );
 
     internal static readonly ConfigOption<ClusterState> State = Choice(
         Cluster,
         "initial-cluster-state",
         "STATE",
-        "'new': the members form a new cluster together; 'existing': this node joins a running cluster. Add "
-            + "the member first (paxosctl member add), then start it with 'existing'. The node ignores this option "
-            + "once it has a journal.",
+        "'new' bootstraps a cluster. 'existing' joins a running cluster; run 'paxosctl member add' first. "
+            + "The node ignores this option once it has a journal.",
         ("new", ClusterState.New),
         ("existing", ClusterState.Existing)
     );
@@ -147,27 +147,27 @@ public static class NodeOptions
         Cluster,
         "max-learners",
         "N",
-        "Maximum number of members without a vote at a time. Each uses the leader's network while it catches up."
+        "Maximum number of non-voting members. Each uses the leader's bandwidth while it catches up."
     );
 
     internal static readonly ConfigOption<int> MaxFeatureLevel = Number<int>(
         Cluster,
         "max-feature-level",
         "N",
-        "Highest feature level that this member offers. Set it to the cluster's current level during an "
-            + "upgrade, so that you can still go back to the old version.",
+        "Highest feature level that this member enables. Set it to the cluster's current level during an "
+            + "upgrade to allow a rollback.",
         most: FeatureLevel.Latest
     ) with
     {
-        DerivedDefault = "the latest",
+        DerivedDefault = "latest",
     };
 
     internal static readonly ConfigOption<string> PeerCertFile = Path(
         Tls,
         "peer-cert-file",
         "FILE",
-        "Certificate for connections between peers, in both directions, followed by its intermediates (PEM). "
-            + "The node uses replaced files from the next connection on, without a restart."
+        "Path to the PEM certificate chain for inbound and outbound peer connections. The node reloads "
+            + "changed files without a restart."
     );
 
     internal static readonly ConfigOption<string> PeerKeyFile = Path(
@@ -181,10 +181,10 @@ public static class NodeOptions
         Tls,
         "peer-trusted-ca-file",
         "FILE",
-        "Authorities of peers' certificates (PEM). If you set this, every peer that connects needs a certificate."
+        "Path to the PEM file of CAs trusted for peer certificates. If set, every peer must present a certificate."
     ) with
     {
-        DerivedDefault = "the machine's",
+        DerivedDefault = "system default",
     };
 
     internal static readonly ConfigOption<bool> PeerClientCertAuth = Switch(
@@ -197,28 +197,28 @@ public static class NodeOptions
         Tls,
         "peer-crl-file",
         "FILE",
-        "Revocation lists for peers' certificates (PEM or DER)."
+        "Path to the revocation list for peer certificates (PEM or DER)."
     );
 
     internal static readonly ConfigOption<string[]> PeerAllowedNames = Words(
         Tls,
         "peer-cert-allowed-cn",
         "NAMES",
-        "Common names; a peer's certificate must have one of them."
+        "Comma-separated common names. A peer certificate must have one of them."
     );
 
     internal static readonly ConfigOption<string[]> PeerAllowedHosts = Words(
         Tls,
         "peer-cert-allowed-hostname",
         "NAMES",
-        "Host names; a peer's certificate must contain one of them."
+        "Comma-separated host names. A peer certificate must match one of them."
     );
 
     internal static readonly ConfigOption<bool> PeerAutoTls = Switch(
         Tls,
         "peer-auto-tls",
-        "Make a certificate for peers if none is given: traffic is encrypted, but the node accepts everybody "
-            + "who reaches the port as a peer."
+        "Generate a self-signed peer certificate if none is configured. Traffic is encrypted, but peers are "
+            + "not authenticated."
     );
 
     /// <summary>The validity in years of self-signed peer and client certificates.</summary>
@@ -226,7 +226,7 @@ public static class NodeOptions
         Tls,
         "self-signed-cert-validity",
         "YEARS",
-        "Validity of certificates that the node makes, for peers and for clients.",
+        "Validity period of the certificates generated by --auto-tls and --peer-auto-tls.",
         most: 100
     );
 
@@ -234,9 +234,9 @@ public static class NodeOptions
         Storage,
         "quota-backend-bytes",
         "BYTES",
-        "Bytes of data above which the store refuses new data (alarm NOSPACE); 0 is 2 GiB, negative is no "
-            + "limit. The smallest quota of the members applies. The node holds all data in memory too: keep the "
-            + "quota well below the machine's memory.",
+        "Data size above which the store raises the NOSPACE alarm and rejects new data. 0 means 2 GiB, and a "
+            + "negative value means no limit. The smallest quota of all members applies. All data is also held in "
+            + "memory, so keep the quota well below the available RAM.",
         least: long.MinValue
     ) with
     {
@@ -247,45 +247,46 @@ public static class NodeOptions
         Storage,
         "snapshot-count",
         "N",
-        "Log entries after which the node makes a snapshot, unless the data is much larger than the log. "
-            + "Smaller: shorter restarts. Larger: members that were away longer can still catch up from the log."
+        "Number of log entries between snapshots, unless the data is much larger than the log. A lower value "
+            + "shortens restarts. A higher value lets members catch up from the log after a longer outage."
     );
 
     /// <summary>Interval of the leader's heartbeats.</summary>
     public static readonly ConfigOption<TimeSpan> HeartbeatInterval = Duration(
         Times,
         "heartbeat-interval",
-        "How often a leader sends heartbeats. At least the round trip between the members; the same on every node."
+        "Interval between leader heartbeats. Use at least the round-trip time between members, and the same "
+            + "value on every node."
     );
 
     /// <summary>The time without a heartbeat after which a node may start an election.</summary>
     public static readonly ConfigOption<TimeSpan> ElectionTimeout = Duration(
         Times,
         "election-timeout",
-        "Silence of the leader after which another node tries to lead. At least 5 times heartbeat-interval "
-            + "and 10 round trips. Shorter: faster recovery after a crash. Longer: tolerates slower networks and "
+        "Time without a heartbeat before a node starts an election. Use at least 5 heartbeat intervals and "
+            + "10 round trips. A lower value speeds up failover. A higher value tolerates slower networks and "
             + "disks."
     );
 
     internal static readonly ConfigOption<TimeSpan> RequestTimeout = Duration(
         Times,
         "request-timeout",
-        "How long a request may wait for a decision before the node answers that it is unavailable."
+        "Maximum time that a request waits for consensus before it fails as unavailable."
     );
 
     internal static readonly ConfigOption<int> MaxPendingRequests = Number<int>(
         Times,
         "max-pending-requests",
         "N",
-        "Maximum number of writes, and of reads, that wait on this node. It refuses more as overloaded."
+        "Maximum number of pending requests on this node, counted separately for reads and writes. Further "
+            + "requests fail as overloaded."
     );
 
     internal static readonly ConfigOption<int> PipelineWindow = Number<int>(
         Times,
         "pipeline-window",
         "N",
-        "Maximum number of log slots in flight while this node leads. Raise it when round trips between the "
-            + "members are long."
+        "Maximum number of log entries that the leader has in flight. Increase it on high-latency networks."
     );
 
     /// <summary>Every option of a node.</summary>

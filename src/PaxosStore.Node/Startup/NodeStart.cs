@@ -90,8 +90,8 @@ internal sealed class NodeStart
             snapshots = new SnapshotSurvey(newState, [manifest]);
             var what =
                 plan.Action == StartAction.Import
-                    ? "beginning a new cluster from a backup"
-                    : "this member alone is a new cluster now";
+                    ? "starting a new cluster from a backup"
+                    : "recovered as a new single-member cluster";
             _log.NewCluster(
                 $"{what}: id={Identity.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
             );
@@ -201,8 +201,8 @@ internal sealed class NodeStart
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new NodeStartupException(
-                $"data directory {_directory.Path} can't be read ({e.Message}): look at the disk and the permissions, "
-                    + "or choose another with --data-dir"
+                $"data directory {_directory.Path} can't be read ({e.Message}): check the disk and the "
+                    + "permissions, or choose another with --data-dir"
             );
         }
     }

@@ -43,7 +43,7 @@ public sealed class OfflineLog
         using var directory = DataDirectory.Open(path);
         var identity = directory.ReadIdentity()
             ?? throw new NodeStartupException(
-                $"{path} has no readable identity file: name the data directory of a member that ran"
+                $"{path} has no readable identity file: specify the data directory of an existing member"
             );
         if (identity.Storage != JournalKind.Files)
         {
@@ -66,8 +66,8 @@ public sealed class OfflineLog
         if (log.LacksState)
         {
             throw new NodeStartupException(
-                $"the log begins after slot {log.Base.Through.Number}, and no usable snapshot joins it: "
-                    + "choose a later slot, another member's directory or a backup"
+                $"the log begins after slot {log.Base.Through.Number}, and no usable snapshot reaches that "
+                    + "slot: choose a later slot, another member's directory or a backup"
             );
         }
 

@@ -6,16 +6,16 @@ namespace PaxosStore.Node.Startup;
 internal static class Refusals
 {
     private const string Replace =
-        "If the other members are a majority, remove this one (etcdctl member remove), add it anew "
-        + "(etcdctl member add) and start it on an empty directory with --initial-cluster-state existing.";
+        "If the other members are a majority, remove this one (etcdctl member remove), add it again (etcdctl "
+        + "member add) and start it on an empty directory with --initial-cluster-state existing.";
 
     private const string Restore = "restore a backup into an empty directory (paxosctl snapshot restore)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
     public static StartRefusal NobodyToAsk { get; } =
         new(
-            "initial-cluster-state is 'existing', but initial-cluster names no other member to ask: "
-                + "add name=url of a member that runs"
+            "initial-cluster-state is 'existing', but initial-cluster lists no other member: add name=url of "
+                + "a running member"
         );
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
@@ -26,8 +26,8 @@ internal static class Refusals
 
     public static StartRefusal NotUnderstood(StartFlags flags, string what) =>
         new(
-            $"{flags.Directory} holds data with a right checksum that this program does not understand ({what}): "
-                + "start the version that wrote it, or a newer one. No file was changed"
+            $"{flags.Directory} holds data with a valid checksum that this program does not understand "
+                + $"({what}): start the version that wrote it, or a newer one. No file was changed"
         );
 
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
@@ -56,23 +56,23 @@ internal static class Refusals
     {
         var place = identity.Storage == JournalKind.Sql ? "the database of --storage-connection" : flags.Directory;
         return new StartRefusal(
-            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not hold its journal: "
-                + $"it must not vote again. Bring the journal back if you can. {ReplaceOrRestore}"
+            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not hold its "
+                + $"journal: it must not vote again. Restore the journal if you can. {ReplaceOrRestore}"
         );
     }
 
     public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, NodeIdentity owner) =>
         new(
             $"{flags.Directory} belongs to member {identity.Node.Self} ('{identity.Name}'), but the journal "
-                + $"holds records of another directory (member {owner.Self} of cluster {owner.ClusterId:x}). Bring "
-                + $"the right files back if you can. {ReplaceOrRestore}"
+                + $"holds records of another directory (member {owner.Self} of cluster {owner.ClusterId:x}). "
+                + $"Restore the original files if you can. {ReplaceOrRestore}"
         );
 
     public static StartRefusal JournalDamaged(StartFlags flags, string damage) =>
         new(
-            $"the journal in {flags.Directory} is damaged ({damage}), and the node knows no other member that "
-                + $"holds what is lost: {Restore}. 'paxosctl log export' makes a backup of what precedes the "
-                + $"damage. {Replace}"
+            $"the journal in {flags.Directory} is damaged ({damage}), and no other member is known to have "
+                + $"the lost data: {Restore}. 'paxosctl log export' creates a backup of the data before the damage. "
+                + $"{Replace}"
         );
 
     public static StartRefusal DatabaseDamaged(StartFlags flags, string damage) =>
@@ -81,7 +81,7 @@ internal static class Refusals
     public static StartRefusal DatabaseInUse(StartFlags flags) =>
         new(
             $"the database holds the journal of a member at {flags.PeerUrl}, but {flags.Directory} is not "
-                + "that member's directory: name the right one with --data-dir. A new cluster needs another "
+                + "that member's directory: specify the correct one with --data-dir. A new cluster needs another "
                 + "database or another --initial-cluster-token"
         );
 

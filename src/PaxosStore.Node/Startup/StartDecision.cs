@@ -81,7 +81,7 @@ internal static class StartDecision
         {
             if (disk.Journal.Owners is not [var owner])
             {
-                return Refusals.CannotRecover(flags, "it holds no journal of one member");
+                return Refusals.CannotRecover(flags, "it holds no journal that belongs to exactly one member");
             }
 
             var log = new LogOutline(founder.Start, disk.Journal.Records, disk.Snapshot);
@@ -254,7 +254,7 @@ internal static class StartDecision
             {
                 Identity = identity with { Name = founder.Name },
                 Warning = flagsDiffer
-                    ? "--initial-cluster and --initial-cluster-token count only at the first start"
+                    ? "--initial-cluster and --initial-cluster-token apply only at the first start"
                     : null,
             };
         }

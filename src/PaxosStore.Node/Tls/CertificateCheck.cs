@@ -95,7 +95,7 @@ public static class CertificateCheck
         return
             hosts.Count > 0
             && !hosts.Any(host => certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false))
-            ? $"it does not carry the host name {string.Join(" or ", hosts)}"
+            ? $"it does not match the host name {string.Join(" or ", hosts)}"
             : null;
     }
 
@@ -114,9 +114,9 @@ public static class CertificateCheck
         {
             X509ChainStatusFlags.NotTimeValid => "it is expired or not valid yet (is the clock right?)",
             X509ChainStatusFlags.UntrustedRoot or X509ChainStatusFlags.PartialChain =>
-                "it does not come from an authority in the trusted CA file",
-            X509ChainStatusFlags.NotSignatureValid => "its signature is wrong",
-            X509ChainStatusFlags.NotValidForUsage => "it is not made for this use (extended key usage)",
+                "it was not issued by a CA in the trusted CA file",
+            X509ChainStatusFlags.NotSignatureValid => "its signature is invalid",
+            X509ChainStatusFlags.NotValidForUsage => "it is not valid for this use (extended key usage)",
             var other => other.ToString(),
         };
 }

@@ -89,7 +89,7 @@ internal sealed class PeerTls
         }
 
         var refusal = certificate is null
-            ? "it shows no certificate"
+            ? "the peer sent no certificate"
             : CertificateCheck.Refusal(
                 _files.Settings,
                 _files.Current,
@@ -103,7 +103,7 @@ internal sealed class PeerTls
             && !certificate!.MatchesHostname(peer, allowWildcards: true, allowCommonName: false)
         )
         {
-            refusal = $"it is not made for {peer} (subjectAltName)";
+            refusal = $"it is not valid for {peer} (subjectAltName)";
         }
 
         if (refusal is null)

@@ -31,7 +31,7 @@ internal sealed class RevocationList
             if (lists.Length == 0)
             {
                 throw new NodeStartupException(
-                    $"{flag}: {path} holds no revocation list; one begins with -----BEGIN {Label}-----"
+                    $"{flag}: {path} holds no revocation list; expected -----BEGIN {Label}-----"
                 );
             }
 
@@ -45,8 +45,8 @@ internal sealed class RevocationList
         catch (Exception e) when (e is AsnContentException or CryptographicException or FormatException)
         {
             throw new NodeStartupException(
-                $"{flag}: a revocation list in {path} can't be read ({e.Message}): write it anew, with "
-                    + "openssl ca -gencrl"
+                $"{flag}: a revocation list in {path} can't be read ({e.Message}): regenerate it with openssl "
+                    + "ca -gencrl"
             );
         }
     }

@@ -149,8 +149,7 @@ internal sealed record TlsContents(byte[] Certificate, byte[] Key, byte[] Author
             when (e is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
             throw new NodeStartupException(
-                $"{settings.Flag(name)}: can't read {path} ({e.Message}): name a file that exists and that "
-                    + "this user may read"
+                $"{settings.Flag(name)}: can't read {path} ({e.Message}): check that the file exists and is readable"
             );
         }
     }

@@ -65,14 +65,14 @@ public sealed class TlsMaterial
         catch (CryptographicException e)
         {
             throw new NodeStartupException(
-                $"{flag}: a certificate in {path} can't be read ({e.Message}): write it anew, in PEM form"
+                $"{flag}: a certificate in {path} can't be read ({e.Message}): regenerate it in PEM format"
             );
         }
 
         return certificates.Count > 0
             ? certificates
             : throw new NodeStartupException(
-                $"{flag}: {path} holds no certificate in PEM form; one begins with -----BEGIN CERTIFICATE-----"
+                $"{flag}: {path} holds no certificate in PEM form; expected -----BEGIN CERTIFICATE-----"
             );
     }
 
@@ -83,16 +83,15 @@ public sealed class TlsMaterial
         if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
         {
             throw new NodeStartupException(
-                $"{flag}: the key in {settings.KeyFile} has a passphrase, which a server can't type: openssl "
-                    + $"pkey -in {settings.KeyFile} writes it without"
+                $"{flag}: the key in {settings.KeyFile} has a passphrase, which is not supported: remove it "
+                    + $"with openssl pkey -in {settings.KeyFile}"
             );
         }
 
         if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
         {
             throw new NodeStartupException(
-                $"{flag}: {settings.KeyFile} holds no private key in PEM form; one begins with -----BEGIN "
-                    + "PRIVATE KEY-----"
+                $"{flag}: {settings.KeyFile} holds no private key in PEM form; expected -----BEGIN PRIVATE KEY-----"
             );
         }
 
@@ -105,7 +104,7 @@ public sealed class TlsMaterial
             throw new NodeStartupException(
                 $"the key in {settings.KeyFile} ({flag}) does not belong to the first certificate in "
                     + $"{settings.CertFile} ({settings.Flag("cert-file")}), or is damaged: 'openssl pkey -pubout "
-                    + "-in KEY' and 'openssl x509 -noout -pubkey -in CERTIFICATE' must print the same"
+                    + "-in KEY' and 'openssl x509 -noout -pubkey -in CERTIFICATE' must print the same key"
             );
         }
     }

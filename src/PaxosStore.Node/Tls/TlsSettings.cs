@@ -58,37 +58,36 @@ public sealed record TlsSettings
         if (!HasFiles && !Auto)
         {
             throw new NodeStartupException(
-                $"{url} is https: give the certificate with {Flag("cert-file")} and {Flag("key-file")}, or "
-                    + $"have one made with {Flag("auto-tls")}"
+                $"{url} is https: specify the certificate with {Flag("cert-file")} and {Flag("key-file")}, or "
+                    + $"generate one with {Flag("auto-tls")}"
             );
         }
 
         if (HasFiles && (CertFile.Length == 0 || KeyFile.Length == 0))
         {
             var (given, missing) = CertFile.Length > 0 ? ("cert-file", "key-file") : ("key-file", "cert-file");
-            throw new NodeStartupException($"{Flag(given)} is given without {Flag(missing)}: give both");
+            throw new NodeStartupException($"{Flag(given)} is given without {Flag(missing)}: set both");
         }
 
         if (IsMutual && TrustedCaFile.Length == 0)
         {
             throw new NodeStartupException(
-                $"{Flag("client-cert-auth")} is set: name the authorities whose certificates are accepted "
-                    + $"with {Flag("trusted-ca-file")}"
+                $"{Flag("client-cert-auth")} is set: specify the trusted CAs with {Flag("trusted-ca-file")}"
             );
         }
 
         if (AllowedNames.Count > 0 && AllowedHosts.Count > 0)
         {
             throw new NodeStartupException(
-                $"{Flag("cert-allowed-cn")} and {Flag("cert-allowed-hostname")} exclude each other: give one of them"
+                $"{Flag("cert-allowed-cn")} and {Flag("cert-allowed-hostname")} are mutually exclusive: set only one"
             );
         }
 
         if (!IsMutual && (AllowedNames.Count > 0 || AllowedHosts.Count > 0 || CrlFile.Length > 0))
         {
             throw new NodeStartupException(
-                "the settings restrict which certificates are accepted, but require none: add "
-                    + $"{Flag("client-cert-auth")} and {Flag("trusted-ca-file")}"
+                "the settings restrict which certificates are accepted, but do not require a certificate: "
+                    + $"add {Flag("client-cert-auth")} and {Flag("trusted-ca-file")}"
             );
         }
     }

@@ -218,7 +218,7 @@ internal sealed class PeerConnection : AssociationHandle
             var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[at..]);
             if (length is < 0 or > MaxFrameBytes)
             {
-                throw new IOException($"a frame of {length} bytes");
+                throw new IOException($"The frame length {length} is invalid.");
             }
 
             needed += length;

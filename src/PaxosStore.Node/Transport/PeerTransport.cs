@@ -157,7 +157,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         catch (Exception e)
         {
             socket.Dispose();
-            var reason = e is OperationCanceledException ? "the caller said nothing" : e.GetBaseException().Message;
+            var reason = e is OperationCanceledException ? "the handshake timed out" : e.GetBaseException().Message;
             if (!_closing.IsCancellationRequested && _logThrottle.ShouldLog(reason))
             {
                 _log.HandshakeFailed(caller.ToString(), reason);

@@ -171,7 +171,10 @@ internal static class WireCodec
                 };
                 break;
             default:
-                throw new ArgumentException($"{message.GetType().Name} never leaves its node", nameof(message));
+                throw new ArgumentException(
+                    $"{message.GetType().Name} is a local message and cannot be serialized.",
+                    nameof(message)
+                );
         }
     }
 
@@ -293,7 +296,7 @@ internal static class WireCodec
                 new UInt128(w.StateChecksum.High, w.StateChecksum.Low)
             ),
             _ => throw new InvalidDataException(
-                "a peer message without a body this version knows: is a newer node talking to an older one?"
+                "The peer message has an unknown type: is a newer node talking to an older one?"
             ),
         };
 
@@ -407,7 +410,7 @@ internal static class WireCodec
     public static LogBase FromWire(WireLogBase? b) =>
         b is { Configurations.Count: > 0 }
             ? new LogBase(new Slot(b.Through), new TimeSpan(b.LogTimeTicks), [.. b.Configurations.Select(FromWire)])
-            : throw new InvalidDataException("the base of a log without a configuration");
+            : throw new InvalidDataException("The log base has no configuration.");
 
     private static WireGoverning ToWire(Governing g) =>
         new() { FromSlot = g.From.Number, Configuration = ToWire(g.Configuration) };
@@ -438,7 +441,7 @@ internal static class WireCodec
     {
         if (c is null)
         {
-            throw new InvalidDataException("a change of members without a configuration");
+            throw new InvalidDataException("The membership change has no configuration.");
         }
 
         try
@@ -452,7 +455,7 @@ internal static class WireCodec
         }
         catch (ArgumentException e)
         {
-            throw new InvalidDataException($"not a configuration: {e.Message}", e);
+            throw new InvalidDataException($"The configuration is invalid: {e.Message}", e);
         }
     }
 
@@ -471,14 +474,14 @@ internal static class WireCodec
     private static SnapshotPiece FromWire(WireSnapshotPiece b) =>
         Crc32C.Compute(b.Data.Span) == b.Checksum
             ? new SnapshotPiece(FromWire(b.Base), b.Count, b.Index, b.Digest.Memory, b.Data.Memory)
-            : throw new InvalidDataException("a piece of a snapshot fails its checksum");
+            : throw new InvalidDataException("A snapshot piece has an invalid checksum.");
 
     /// <exception cref="InvalidDataException">The value is missing.</exception>
     public static Value FromWire(WireValue? v)
     {
         if (v is null)
         {
-            throw new InvalidDataException("a vote without a value");
+            throw new InvalidDataException("The vote has no value.");
         }
 
         var commands = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>(v.Commands.Count);

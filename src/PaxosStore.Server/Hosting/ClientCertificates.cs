@@ -119,8 +119,8 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         if (OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
         {
             throw new NodeStartupException(
-                $"--{TlsOptions.CipherSuites}: TLS of this operating system does not let programs choose "
-                    + "cipher suites; leave the flag out and set them in the system"
+                $"--{TlsOptions.CipherSuites}: this operating system does not support selecting cipher "
+                    + "suites; remove the flag and configure them in the system"
             );
         }
 

@@ -60,8 +60,8 @@ internal static class HttpAccessControl
     }
 
     private static string Rebinding(string host) =>
-        $"Host \"{host}\" is not in --host-whitelist. Web pages must not reach a server under a name they "
-        + "chose (CVE-2018-5702): add the name if it is this node's, or use https.\n";
+        $"Host \"{host}\" is not in --host-whitelist. The request was rejected to prevent DNS rebinding "
+        + "(CVE-2018-5702). Add the host name if it belongs to this node, or use https.\n";
 
     private static bool IsGrpc(HttpRequest request) =>
         request.ContentType?.StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase) == true;

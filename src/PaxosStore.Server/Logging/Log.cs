@@ -36,8 +36,8 @@ internal static partial class Log
     [LoggerMessage(
         5,
         LogLevel.Warning,
-        "not ready yet: waiting for a majority of the members; are they running, and do they reach each other? "
-            + "members={Members} waited-s={WaitedSeconds}"
+        "not ready yet: waiting for a majority of the members; check that they are running and can reach "
+            + "each other members={Members} waited-s={WaitedSeconds}"
     )]
     internal static partial void Waiting(this ILogger logger, string members, long waitedSeconds);
 
@@ -53,7 +53,11 @@ internal static partial class Log
     [LoggerMessage(9, LogLevel.Information, "stopped stop-ms={StopMs}")]
     internal static partial void Stopped(this ILogger logger, long stopMs);
 
-    [LoggerMessage(10, LogLevel.Warning, "stopped without waiting longer for open requests stop-ms={StopMs}")]
+    [LoggerMessage(
+        10,
+        LogLevel.Warning,
+        "stopped after the shutdown timeout with requests still open stop-ms={StopMs}"
+    )]
     internal static partial void StoppedHard(this ILogger logger, long stopMs);
 
     [LoggerMessage(11, LogLevel.Critical, "unexpected failure; please report it with the lines below")]
@@ -65,11 +69,11 @@ internal static partial class Log
     [LoggerMessage(
         13,
         LogLevel.Warning,
-        "a TLS handshake on a client port failed from={From}: the greeting is broken ({Reason})"
+        "a TLS handshake on a client port failed from={From}: the ClientHello is malformed ({Reason})"
     )]
     internal static partial void GreetingBroken(this ILogger logger, EndPoint? from, string reason);
 
-    [LoggerMessage(14, LogLevel.Warning, "systemd can't be told how this node is doing: {Reason}")]
+    [LoggerMessage(14, LogLevel.Warning, "failed to notify systemd: {Reason}")]
     internal static partial void ServiceManagerDeaf(this ILogger logger, string reason);
 
     [LoggerMessage(15, LogLevel.Information, "not ready yet: still reading the journal waited-s={WaitedSeconds}")]

@@ -45,7 +45,7 @@ internal sealed record ClientTlsOptions(
         (oldest, newest) switch
         {
             (SslProtocols.Tls13, SslProtocols.Tls12) => throw new NodeStartupException(
-                $"{TlsOptions.MinVersion.Flag} is newer than {TlsOptions.MaxVersion.Flag}: no version is left"
+                $"{TlsOptions.MinVersion.Flag} is newer than {TlsOptions.MaxVersion.Flag}: no TLS version is allowed"
             ),
             (SslProtocols.Tls13, _) => SslProtocols.Tls13,
             (_, SslProtocols.Tls12) => SslProtocols.Tls12,

@@ -27,8 +27,8 @@ internal static class Completion
         if (guesses.Count > 0)
         {
             notices.Add(
-                $"{Join(guesses.Select(guess => $"{guess.Who} are told {guess.Urls}"))}, since nobody can "
-                    + "connect to 0.0.0.0 or [::]; if they can't reach this node there, set "
+                $"{Join(guesses.Select(guess => $"{guess.Who} will use {guess.Urls}"))}, because 0.0.0.0 and "
+                    + "[::] cannot be advertised; if they can't reach this node there, set "
                     + $"{Join(guesses.Select(guess => guess.Option.Flag))}"
             );
         }
@@ -80,7 +80,7 @@ internal static class Completion
         }
 
         notices.Add(
-            $"{OptionTable.MaxRequestBytes.Flag}={largest} is too much: the node refuses writes of more than "
+            $"{OptionTable.MaxRequestBytes.Flag}={largest} is too large: the node rejects writes of more than "
                 + $"{LargestWrite} bytes"
         );
         values.Set(OptionTable.MaxRequestBytes, LargestWrite);
@@ -114,7 +114,7 @@ internal static class Completion
         else if (peer is { IsLoopback: false } && told.All(url => url.IsLoopback))
         {
             notices.Add(
-                $"clients are told {text}, where only those on this machine find it; if there are others, set "
+                $"clients will use {text}, which is reachable only from this machine; for remote clients, set "
                     + $"{NodeOptions.AdvertiseClientUrls.Flag}"
             );
         }

@@ -90,8 +90,8 @@ internal static partial class ConfigFiles
 
             throw new NodeStartupException(
                 OptionTable.Find(key) is null
-                    ? $"{path}: unknown section '{key}'; the options stand in {Root} {{ ... }}"
-                    : $"{path}: '{key}' must stand inside {Root} {{ ... }}"
+                    ? $"{path}: unknown section '{key}'; options belong in {Root} {{ ... }}"
+                    : $"{path}: '{key}' must be inside {Root} {{ ... }}"
             );
         }
     }
@@ -137,7 +137,7 @@ internal static partial class ConfigFiles
             brackets += Balance(line, '[', ']');
             if (braces < 0 || brackets < 0)
             {
-                return $", line {number}: this closing {(braces < 0 ? "brace" : "bracket")} has no opening one";
+                return $", line {number}: this closing {(braces < 0 ? "brace" : "bracket")} is unmatched";
             }
         }
 

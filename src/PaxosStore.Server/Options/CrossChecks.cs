@@ -72,8 +72,8 @@ internal static class CrossChecks
         )
         {
             notices.Add(
-                $"{TlsOptions.CipherSuites.Flag} and {TlsOptions.MinVersion.Flag} hold for clients only: the "
-                    + "peers' port uses the machine's TLS versions and suites"
+                $"{TlsOptions.CipherSuites.Flag} and {TlsOptions.MinVersion.Flag} apply to clients only: the "
+                    + "peer port uses the system's TLS versions and cipher suites"
             );
         }
 
@@ -100,7 +100,7 @@ internal static class CrossChecks
 
                 throw new NodeStartupException(
                     $"{first.Flag} and {second.Flag} both use port {first.Url.Port} ({first.Url.Authority}, "
-                        + $"{second.Url.Authority}): give each its own"
+                        + $"{second.Url.Authority}): use different ports"
                 );
             }
         }

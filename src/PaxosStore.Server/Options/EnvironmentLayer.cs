@@ -11,7 +11,7 @@ internal static class EnvironmentLayer
     {
         ["ETCD_UNSUPPORTED_ARCH"] = "",
         ["ETCD_ROOT_PASSWORD"] =
-            "environment variable ETCD_ROOT_PASSWORD sets no password: everybody who reaches this node may "
+            "environment variable ETCD_ROOT_PASSWORD sets no password: anyone who can reach this node can "
             + "read and write until you run 'etcdctl user add root', 'etcdctl user grant-role root root' and "
             + "'etcdctl auth enable'",
     };

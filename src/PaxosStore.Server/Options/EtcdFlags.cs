@@ -23,19 +23,18 @@ internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> U
 internal static class EtcdFlags
 {
     private const string OwnEngine = "it tunes etcd's storage engine";
-    private const string Always = "it is always done";
+    private const string Always = "this behavior is always enabled";
     private const string NoV2 = "the v2 API is not served";
     private const string LogsToStderr = "the log goes to standard error; redirect it from there";
     private const string TracingByOtel = "set OTEL_EXPORTER_OTLP_ENDPOINT to export traces";
-    private const string Replaced = "old log and snapshots go by themselves";
+    private const string Replaced = "old log files and snapshots are deleted automatically";
     private const string NoDiscovery = "there is no discovery service";
-    private const string Compared = "members compare their states all the time";
-    private const string OneCertificate =
-        "peers show the certificate of --peer-cert-file, whether they call or are called";
+    private const string Compared = "members compare their states continuously";
+    private const string OneCertificate = "--peer-cert-file is used for both inbound and outbound connections";
 
     internal static IReadOnlyList<EtcdFlag> All { get; } =
     [
-        Value("wal-dir", "the journal lies in --data-dir"),
+        Value("wal-dir", "the journal is stored in --data-dir"),
         Value("max-snapshots", Replaced, "5"),
         Value("max-wals", Replaced, "5"),
         Value("snapshot-catchup-entries", Replaced, "5000"),
@@ -47,14 +46,14 @@ internal static class EtcdFlags
         Switch("txn-mode-write-with-shared-buffer", OwnEngine, "true"),
         Value("compaction-batch-limit", "compaction does not stop writes", "1000"),
         Value("compaction-sleep-interval", "compaction does not stop writes", "10ms"),
-        Switch("initial-election-tick-advance", "a node that starts alone leads at once", "true"),
+        Switch("initial-election-tick-advance", "a single node becomes leader immediately", "true"),
         Switch("pre-vote", Always, "true", "false"),
-        Value("raft-read-timeout", "connections of peers are watched by heartbeats", "5s"),
-        Value("raft-write-timeout", "connections of peers are watched by heartbeats", "5s"),
-        Value("grpc-keepalive-min-time", "clients may ask as often as they like", "5s"),
-        Switch("socket-reuse-port", "no two programs can share an address: stop the old one before the new one starts"),
+        Value("raft-read-timeout", "heartbeats monitor peer connections", "5s"),
+        Value("raft-write-timeout", "heartbeats monitor peer connections", "5s"),
+        Value("grpc-keepalive-min-time", "client pings are not rate-limited", "5s"),
+        Switch("socket-reuse-port", "port sharing is not supported: stop the old process first"),
         Switch("socket-reuse-address", Always, "true", "false"),
-        Switch("unsafe-no-fsync", "votes are always flushed before they leave"),
+        Switch("unsafe-no-fsync", "votes are always flushed before they are sent"),
         Switch("strict-reconfig-check", Always, "true", "false"),
         Switch("initial-corrupt-check", Always, "true", "false"),
         Value("corrupt-check-time", Compared, "0s"),
@@ -68,21 +67,21 @@ internal static class EtcdFlags
         Value("wait-cluster-ready-timeout", "clients are served as soon as the node is ready", "5s"),
         Value("downgrade-check-time", "members of one cluster run one version", "5s"),
         Switch("next-cluster-version-compatible", "members of one cluster run one version"),
-        Value("eager-slots", "writes gather as soon as one slot is in flight", "1"),
-        Value("feature-gates", "there are none"),
-        Switch("set-member-localaddr", "peers are called from the address the system chooses"),
+        Value("eager-slots", "writes are batched as soon as one slot is in flight", "1"),
+        Value("feature-gates", "PaxosStore has no feature gates"),
+        Switch("set-member-localaddr", "the operating system chooses the source address"),
         Switch(
             "peer-skip-client-san-verification",
-            "the address of a peer that calls is not compared with its certificate",
+            "the address of a connecting peer is not compared with its certificate",
             "true",
             "false"
         ),
-        Value("client-cert-file", "the server does not call itself"),
-        Value("client-key-file", "the server does not call itself"),
+        Value("client-cert-file", "the server does not connect to itself"),
+        Value("client-key-file", "the server does not connect to itself"),
         Value("peer-client-cert-file", OneCertificate),
         Value("peer-client-key-file", OneCertificate),
         Switch("enable-grpc-gateway", Always, "true"),
-        Switch("enable-pprof", "it is Go's; use dotnet-counters and dotnet-trace"),
+        Switch("enable-pprof", "pprof is specific to Go; use dotnet-counters and dotnet-trace"),
         Value("metrics", "all metrics are served", "basic", "extensive"),
         Value("logger", LogsToStderr, "zap", "capnslog"),
         Value("log-output", LogsToStderr, "default", "stderr"),
@@ -105,7 +104,7 @@ internal static class EtcdFlags
         Value("v2-deprecation", NoV2, "not-yet", "write-only", "write-only-drop-data", "gone"),
         Value("proxy", NoV2, "off") with
         {
-            Instead = "the v2 proxy does not exist here; leave the flag out",
+            Instead = "the v2 proxy is not supported; remove the flag",
         },
         Value("proxy-failure-wait", NoV2, "5000"),
         Value("proxy-refresh-interval", NoV2, "30000"),
@@ -133,8 +132,8 @@ internal static class EtcdFlags
         Switch("force-new-cluster", "it is off") with
         {
             Instead =
-                "a cluster of one is made from what is left by a command of its own, while the node is stopped: "
-                + "paxosctl recover --data-dir {data-dir}; then start the node without the flag",
+                "to create a single-member cluster from this data, stop the node and run: paxosctl recover "
+                + "--data-dir {data-dir}; then start the node without the flag",
         },
     ];
 
@@ -180,7 +179,7 @@ internal static class EtcdFlags
     private static EtcdFlag Discovery(string name) =>
         Value(name, NoDiscovery) with
         {
-            Instead = "there is no discovery service; name the members with --initial-cluster",
+            Instead = "there is no discovery service; list the members with --initial-cluster",
             Replacement = NodeOptions.InitialCluster,
         };
 }

@@ -14,22 +14,22 @@ internal static class HelpText
         var text = new StringBuilder();
         text.Append(
             """
-            PaxosStore: a distributed consensus store for the clients of etcd, Consul and ZooKeeper.
+            PaxosStore: a distributed consensus store for etcd, Consul and ZooKeeper clients.
 
             Usage: PaxosStore.Server [--flag value | --flag=value]...
 
-            Without any flag it runs a cluster of one on this machine:
+            Run a local single-node cluster:
 
               PaxosStore.Server
               ETCDCTL_API=3 etcdctl --endpoints=127.0.0.1:2379 put hello world
 
-            Three nodes; this is the first, the others differ in name and addresses:
+            Run the first node of a three-node cluster (change the name and listen URLs for the others):
 
               PaxosStore.Server --name n1 \
                 --listen-client-urls http://10.0.0.1:2379 --listen-peer-urls http://10.0.0.1:2380 \
                 --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380
 
-            Three nodes on one machine, to try: scripts/cluster.sh up
+            Run a local three-node test cluster: scripts/cluster.sh up
 
 
             """
@@ -53,14 +53,14 @@ internal static class HelpText
               --version
                   Print the version.
 
-            Each option can also be set, from weakest to strongest:
+            Options can be set in three ways, in increasing order of precedence:
               1. in a HOCON file named by --config-file:         paxosstore { name = "n1" } (or etcd's YAML)
               2. by environment variables:                       PAXOSSTORE_NAME=n1 (or etcd's ETCD_NAME)
               3. on the command line:                            --name n1
-            Durations are written 100ms, 2s, 1m30s; a bare number counts milliseconds.
-            Other flags of etcd are accepted; a line in the log says why they have no effect.
+            Durations are written 100ms, 2s, 1m30s; a number without a unit means milliseconds.
+            Most other etcd flags are accepted and ignored; the log explains why.
 
-            Exit codes: 0 stopped on request, 1 could not start or go on, 2 wrong options.
+            Exit codes: 0 stopped on request, 1 startup or runtime failure, 2 invalid options.
             More: docs/configuration.md, config/paxosstore.conf, README.md
 
             """

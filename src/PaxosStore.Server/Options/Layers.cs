@@ -31,7 +31,7 @@ internal sealed record Layers(OptionValues Values, Config File)
                 {
                     notices.Add(
                         $"{string.Join(", ", ignored)} ignored: with a configuration file in etcd's format, "
-                            + $"{path} is all that counts"
+                            + $"only {path} is used"
                     );
                 }
 
@@ -63,8 +63,8 @@ internal sealed record Layers(OptionValues Values, Config File)
             .ToArray();
         if (overruled.Length > 0)
         {
-            yield return $"{EnvironmentLayer.Variables(overruled)} no effect: the command line has another value and "
-                + "wins; remove one of the two";
+            yield return $"{EnvironmentLayer.Variables(overruled)} no effect: a flag with a different value takes "
+                + "precedence; remove one of the two";
         }
     }
 }

@@ -11,7 +11,7 @@ internal static class OptionTable
 {
     private const string Experimental = "experimental-";
     private const string Clients = "Clients";
-    private const string ConsulClients = "Clients of Consul";
+    private const string ConsulClients = "Consul API";
     private const string Users = "Users";
     private const string History = "Storage and history";
 
@@ -19,17 +19,17 @@ internal static class OptionTable
         "Node",
         "config-file",
         "FILE",
-        "HOCON file with the same options below the key 'paxosstore', or etcd's own YAML file. Environment "
-            + "and command line override HOCON; etcd's YAML replaces both, as in etcd. config/paxosstore.conf "
-            + "lists all keys."
+        "Path to a HOCON file with options under the key 'paxosstore' (see config/paxosstore.conf), or to an "
+            + "etcd YAML file. Flags and environment variables override a HOCON file. With a YAML file they are "
+            + "ignored, as in etcd."
     );
 
     internal static readonly ConfigOption<Uri[]> ListenHttpUrls = Urls(
         Clients,
         "listen-http-urls",
         "URLS",
-        "Further addresses for HTTP/1.1 only: the JSON gateway, /health and /metrics. Use them to give "
-            + "probes and scrapers an address of their own. etcd's name --listen-client-http-urls works too.",
+        "Additional URLs that serve HTTP/1.1 only: the JSON gateway, /health and /metrics. Alias: "
+            + "--listen-client-http-urls.",
         listens: true
     ) with
     {
@@ -41,7 +41,7 @@ internal static class OptionTable
         Clients,
         "listen-metrics-urls",
         "URLS",
-        "Further addresses for metrics and health pages only.",
+        "Additional URLs that serve only the metrics and health endpoints.",
         listens: true
     ) with
     {
@@ -52,7 +52,7 @@ internal static class OptionTable
         Clients,
         "cors",
         "ORIGINS",
-        "Origins whose web pages may use the HTTP API; * for all. Only browsers check this."
+        "Comma-separated origins allowed for cross-origin requests (CORS) to the HTTP API; * allows all."
     ) with
     {
         Default = "*",
@@ -62,8 +62,8 @@ internal static class OptionTable
         Clients,
         "host-whitelist",
         "HOSTS",
-        "Host names by which clients may call the HTTP API without TLS; * for all. Protects a node on a "
-            + "developer's machine from web pages that point their own host name at it."
+        "Comma-separated host names accepted in HTTP requests without TLS; * allows all. Protects against "
+            + "DNS rebinding attacks."
     ) with
     {
         Default = "*",
@@ -73,7 +73,7 @@ internal static class OptionTable
         Clients,
         "max-txn-ops",
         "N",
-        "Maximum number of operations in one transaction."
+        "Maximum number of operations per transaction."
     ) with
     {
         Default = "128",
@@ -83,7 +83,8 @@ internal static class OptionTable
         Clients,
         "max-request-bytes",
         "BYTES",
-        "Largest write, at most 4 MiB; the same on every node. A large write delays the small ones behind it."
+        "Maximum size of a write request, up to 4 MiB. Use the same value on every node. Large writes delay "
+            + "other requests."
     ) with
     {
         Default = "1572864",
@@ -93,7 +94,7 @@ internal static class OptionTable
         Clients,
         "max-concurrent-streams",
         "N",
-        "Maximum number of calls in progress on one connection, watches included."
+        "Maximum number of concurrent streams per client connection, including watches."
     ) with
     {
         Default = "4294967295",
@@ -102,7 +103,7 @@ internal static class OptionTable
     internal static readonly ConfigOption<TimeSpan> WatchProgressInterval = Duration(
         Clients,
         "watch-progress-notify-interval",
-        "How often an idle watcher gets the current revision, if it asked for progress notifications."
+        "Interval between progress notifications for idle watches that request them."
     ) with
     {
         Default = "10m",
@@ -111,7 +112,7 @@ internal static class OptionTable
     internal static readonly ConfigOption<TimeSpan> KeepAliveInterval = Duration(
         Clients,
         "grpc-keepalive-interval",
-        "Silence of a client's connection after which the node pings it; 0 = never.",
+        "Idle time after which the node pings a client connection; 0 disables pings.",
         allowsZero: true
     ) with
     {
@@ -121,7 +122,7 @@ internal static class OptionTable
     internal static readonly ConfigOption<TimeSpan> KeepAliveTimeout = Duration(
         Clients,
         "grpc-keepalive-timeout",
-        "How long the node waits for the answer to a ping before it closes the connection.",
+        "Time to wait for a ping reply before closing the connection.",
         allowsZero: true
     ) with
     {
@@ -131,15 +132,14 @@ internal static class OptionTable
     internal static readonly ConfigOption<bool> Consul = Switch(
         ConsulClients,
         "consul",
-        "Serves Consul's HTTP API on port 8500 and its DNS interface on port 8600, at the addresses of "
-            + "--listen-client-urls."
+        "Enable the Consul HTTP API on port 8500 and Consul DNS on port 8600, at the addresses of --listen-client-urls."
     );
 
     internal static readonly ConfigOption<Uri[]> ConsulListenUrls = Urls(
         ConsulClients,
         "consul-listen-urls",
         "URLS",
-        "Where Consul's HTTP API is served instead.",
+        "Enable the Consul HTTP API on these URLs instead of the default port.",
         listens: true
     ) with
     {
@@ -150,7 +150,7 @@ internal static class OptionTable
         ConsulClients,
         "consul-check-networks",
         "NETWORKS",
-        "Networks that health checks may connect to. Link-local addresses and the peers' ports are always refused.",
+        "Networks that health checks may connect to. Link-local addresses and peer ports are always blocked.",
         "networks separated by commas, such as 10.0.0.0/8,fd00::/8",
         Networks
     )
@@ -162,7 +162,7 @@ internal static class OptionTable
         ConsulClients,
         "consul-dns-port",
         "PORT",
-        "Port of Consul's DNS interface, over UDP and TCP, at the addresses of the HTTP API; 0 for none.",
+        "UDP and TCP port for Consul DNS, at the addresses of the Consul HTTP API; 0 disables DNS.",
         least: 0,
         most: 65535
     ) with
@@ -174,10 +174,9 @@ internal static class OptionTable
         Users,
         "auth-token",
         "KIND",
-        "Kind of token that users get when they sign in: simple, or "
-            + "jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m. Simple tokens survive restarts and are "
-            + "valid on every member, so jwt is not needed for that. Signed tokens end with every change of users "
-            + "and roles."
+        "Authentication token type: simple, or jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m. "
+            + "Simple tokens survive restarts and are valid on every member. JWT tokens become invalid whenever a "
+            + "user or role changes."
     ) with
     {
         Default = "simple",
@@ -188,8 +187,8 @@ internal static class OptionTable
         Users,
         "auth-token-ttl",
         "SECONDS",
-        "Time without use after which a simple token ends. Set it the same on every node: the node where a "
-            + "client signs in decides."
+        "Idle time after which a simple token expires. The node that issues the token applies its own value, "
+            + "so use the same value on every node."
     ) with
     {
         Default = "300",
@@ -199,8 +198,7 @@ internal static class OptionTable
         Users,
         "bcrypt-cost",
         "N",
-        "Cost of a password's hash, as a power of two. Each step doubles the time to sign in, and the time "
-            + "to try out stolen hashes.",
+        "Bcrypt cost factor for password hashes. Each increment doubles the time needed to check or guess a password.",
         least: 4,
         most: 31
     ) with
@@ -212,8 +210,9 @@ internal static class OptionTable
         Users,
         "max-unauthenticated-bytes",
         "BYTES",
-        "Memory that all connections share until they sign in, while authentication is enabled. A connection "
-            + "counts 16 KiB plus its unanswered requests. Above the limit the node closes the largest ones.",
+        "Total memory limit for unauthenticated connections when authentication is enabled. Each connection "
+            + "counts as 16 KiB plus its pending requests. Above the limit, the node closes the connections that "
+            + "use the most.",
         least: 1 << 20
     ) with
     {
@@ -236,10 +235,10 @@ internal static class OptionTable
         History,
         "auto-compaction-retention",
         "LENGTH",
-        "How much history of the keys to keep; the store compacts what is older, and more when it nears its "
-            + "quota. 0 keeps all history until a client compacts. Periodic: hours, or a duration such as 30m. "
-            + "Revision: a number of revisions. Leave it at 0 for Kubernetes, which compacts itself. With the "
-            + "Consul or the ZooKeeper API on, the default is 5m, because their clients never compact."
+        "Amount of key history to keep: hours or a duration such as 30m in periodic mode, or a number of "
+            + "revisions in revision mode. The store keeps less when it nears its quota. 0 disables automatic "
+            + "compaction; use 0 for Kubernetes, which runs its own. With the Consul or ZooKeeper API enabled, the "
+            + "default is 5m, because their clients never compact."
     ) with
     {
         Default = "0",
@@ -250,7 +249,7 @@ internal static class OptionTable
         "Logging",
         "log-level",
         "LEVEL",
-        "Lowest level of messages in the log: debug, info, warn or error.",
+        "Minimum log level: debug, info, warn or error.",
         ("debug", LogLevel.Debug),
         ("info", LogLevel.Information),
         ("warn", LogLevel.Warning),

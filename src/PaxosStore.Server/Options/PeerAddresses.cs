@@ -85,7 +85,7 @@ internal static class PeerAddresses
         {
             notices.Add(
                 $"this node listens for peers on {NodeSettings.Text(chosen)} only: members have one address "
-                    + $"each; name only that one in {NodeOptions.ListenPeerUrls.Flag}"
+                    + $"each; list only that address in {NodeOptions.ListenPeerUrls.Flag}"
             );
         }
 
@@ -100,8 +100,9 @@ internal static class PeerAddresses
         }
 
         throw new NodeStartupException(
-            $"peers are told {NodeSettings.Text(address)}, a name: say on which address this node listens for them, "
-                + $"for example {NodeOptions.ListenPeerUrls.Flag} {address.Scheme}://0.0.0.0:{address.Port}"
+            $"the advertised peer URL {NodeSettings.Text(address)} has a host name: specify the IP address to "
+                + $"listen on, for example {NodeOptions.ListenPeerUrls.Flag} "
+                + $"{address.Scheme}://0.0.0.0:{address.Port}"
         );
     }
 
@@ -121,8 +122,8 @@ internal static class PeerAddresses
                         ? address
                         : throw new NodeStartupException(
                             $"{NodeOptions.InitialCluster.Flag}: "
-                                + $"'{urls.Key}={NodeSettings.Text(urls.First())}' means every interface, which "
-                                + $"nobody can connect to; write an address that reaches {urls.Key}"
+                                + $"'{urls.Key}={NodeSettings.Text(urls.First())}' is a wildcard address; specify a "
+                                + $"reachable address for {urls.Key}"
                         )
                 );
             cluster.Add((urls.Key, url));
@@ -130,7 +131,7 @@ internal static class PeerAddresses
             {
                 notices.Add(
                     $"{urls.Key} is reached at {NodeSettings.Text(url)} only: members have one address each; "
-                        + $"name only that one in {NodeOptions.InitialCluster.Flag}, the same on every node"
+                        + $"list only that address in {NodeOptions.InitialCluster.Flag}, the same on every node"
                 );
             }
         }
@@ -141,8 +142,8 @@ internal static class PeerAddresses
         )
         {
             notices.Add(
-                $"members on other machines can't reach {local.Name} at {NodeSettings.Text(local.Url)}: write "
-                    + $"another address of it in {NodeOptions.InitialCluster.Flag}, the same on every node"
+                $"members on other machines can't reach {local.Name} at {NodeSettings.Text(local.Url)}: "
+                    + $"specify a non-loopback address in {NodeOptions.InitialCluster.Flag}, the same on every node"
             );
         }
 

@@ -12,8 +12,7 @@ internal static class TlsOptions
         Tls,
         "cert-file",
         "FILE",
-        "Certificate for clients on https:// addresses, followed by its intermediates (PEM). The node uses "
-            + "replaced files from the next connection on, without a restart."
+        "Path to the PEM certificate chain for https:// client URLs. The node reloads changed files without a restart."
     );
 
     internal static readonly ConfigOption<string> KeyFile = Path(
@@ -27,49 +26,51 @@ internal static class TlsOptions
         Tls,
         "trusted-ca-file",
         "FILE",
-        "Authorities of clients' certificates (PEM). If you set this, every client needs a certificate."
+        "Path to the PEM file of CAs trusted for client certificates. If set, every client must present a certificate."
     );
 
     internal static readonly ConfigOption<bool> ClientCertAuth = Switch(
         Tls,
         "client-cert-auth",
-        "Require a certificate from every client. Its common name is the user if the client sends no token."
+        "Require a certificate from every client. If the client sends no token, the certificate's common "
+            + "name is used as the user name."
     );
 
     internal static readonly ConfigOption<string> CrlFile = Path(
         Tls,
         "client-crl-file",
         "FILE",
-        "Revocation lists for clients' certificates (PEM or DER)."
+        "Path to the revocation list for client certificates (PEM or DER)."
     );
 
     internal static readonly ConfigOption<string[]> AllowedHosts = Words(
         Tls,
         "client-cert-allowed-hostname",
         "NAMES",
-        "Host names; a client's certificate must contain one of them."
+        "Comma-separated host names. A client certificate must match one of them."
     );
 
     internal static readonly ConfigOption<bool> AutoTls = Switch(
         Tls,
         "auto-tls",
-        "Make a certificate for clients if none is given: traffic is encrypted, but clients can't verify the node."
+        "Generate a self-signed certificate for client URLs if none is configured. Traffic is encrypted, but "
+            + "clients cannot verify the node."
     );
 
     internal static readonly ConfigOption<string[]> CipherSuites = Words(
         Tls,
         "cipher-suites",
         "NAMES",
-        "Cipher suites on the client ports before TLS 1.3, by their names in Go or at IANA. The peers' port "
-            + "always uses the machine's."
+        "Comma-separated TLS 1.2 cipher suites for client ports, by Go or IANA name. The peer port always "
+            + "uses the system defaults."
     ) with
     {
-        DerivedDefault = "the machine's",
+        DerivedDefault = "system default",
     };
 
     internal static readonly ConfigOption<SslProtocols> MinVersion = Version(
         "tls-min-version",
-        "Oldest TLS version on the client ports."
+        "Minimum TLS version on client ports: TLS1.2 or TLS1.3."
     ) with
     {
         Default = "TLS1.2",
@@ -77,10 +78,10 @@ internal static class TlsOptions
 
     internal static readonly ConfigOption<SslProtocols> MaxVersion = Version(
         "tls-max-version",
-        "Newest TLS version on the client ports."
+        "Maximum TLS version on client ports: TLS1.2 or TLS1.3."
     ) with
     {
-        DerivedDefault = "the newest",
+        DerivedDefault = "latest",
     };
 
     private static ConfigOption<SslProtocols> Version(string name, string help) =>

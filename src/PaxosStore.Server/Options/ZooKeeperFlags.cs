@@ -6,21 +6,21 @@ namespace PaxosStore.Server.Options;
 /// <summary>The options of the ZooKeeper API.</summary>
 internal static class ZooKeeperFlags
 {
-    private const string Group = "Clients of ZooKeeper";
+    private const string Group = "ZooKeeper API";
 
     internal static readonly ConfigOption<bool> On = Switch(
         Group,
         "zookeeper",
-        "Serves ZooKeeper's protocol on port 2181, at the addresses of --listen-client-urls, with TLS where "
-            + "those are https."
+        "Enable the ZooKeeper API on port 2181, at the addresses of --listen-client-urls. It uses TLS where "
+            + "the client URL is https."
     );
 
     internal static readonly ConfigOption<Uri[]> ListenUrls = new(
         Group,
         "zookeeper-listen-urls",
         "URLS",
-        "Where ZooKeeper's protocol is served instead: tcp://ADDRESS:PORT, or tls://ADDRESS:PORT with the "
-            + "certificates of the client ports.",
+        "Enable the ZooKeeper API on these URLs instead of the default port: tcp://ADDRESS:PORT or "
+            + "tls://ADDRESS:PORT. TLS uses the certificates of the client ports.",
         "URLs with an IP address or localhost, separated by commas, such as tcp://127.0.0.1:2181 or tls://0.0.0.0:2281",
         ReadUrls
     )
@@ -31,8 +31,8 @@ internal static class ZooKeeperFlags
     internal static readonly ConfigOption<TimeSpan> TickTime = Duration(
         Group,
         "zookeeper-tick-time",
-        "ZooKeeper's tickTime. The time-out of a session is 2 to 20 ticks, and a silent session ends at most "
-            + "one tick after it."
+        "ZooKeeper's tickTime. Session timeouts range from 2 to 20 ticks, and a session expires within one "
+            + "tick of its timeout."
     ) with
     {
         Default = "2s",
@@ -42,8 +42,8 @@ internal static class ZooKeeperFlags
         Group,
         "zookeeper-max-request-bytes",
         "BYTES",
-        "ZooKeeper's jute.maxbuffer: the largest request. Raise it in Java clients too, or they can't read "
-            + "large znodes.",
+        "Maximum request size (ZooKeeper's jute.maxbuffer). If you raise it, also raise it in Java clients "
+            + "so that they can read large znodes.",
         least: 1024,
         most: 4 << 20
     ) with
@@ -54,16 +54,15 @@ internal static class ZooKeeperFlags
     internal static readonly ConfigOption<bool> EnforceQuota = Switch(
         Group,
         "zookeeper-enforce-quota",
-        "Refuses writes above the hard limits of ZooKeeper's quotas. Old clients such as kazoo 2.8 do not "
-            + "survive that error."
+        "Reject writes that exceed a hard ZooKeeper quota. Older clients such as kazoo 2.8 cannot handle this error."
     );
 
     internal static readonly ConfigOption<string> SuperDigest = new(
         Group,
         "zookeeper-super-digest",
         "USER:HASH",
-        "The digest identity that passes every ACL. Make HASH with: printf USER:PASSWORD | openssl sha1 "
-            + "-binary | base64",
+        "Digest identity of the superuser, who bypasses all ACLs. Generate HASH with: printf USER:PASSWORD | "
+            + "openssl sha1 -binary | base64",
         "USER:HASH, where HASH is the output of: printf USER:PASSWORD | openssl sha1 -binary | base64",
         text => text.Split(':') is [_, { Length: 28 } hash] && Base64.IsValid(hash) ? text : null
     )

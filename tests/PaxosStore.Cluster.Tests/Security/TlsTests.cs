@@ -85,7 +85,7 @@ public class TlsTests
             await File.WriteAllTextAsync(certificates.At("server.crt"), whole[..(whole.Length / 2)]);
             await WaitAsync(
                 () => ShownAsync(certificates, node),
-                _ => node.LogSinceStart.Contains("last good ones stay in force: --cert-file", StringComparison.Ordinal)
+                _ => node.LogSinceStart.Contains("keeping the previous ones: --cert-file", StringComparison.Ordinal)
             );
             Assert.Equal(before, await ShownAsync(certificates, node));
 
@@ -93,7 +93,7 @@ public class TlsTests
             await WaitAsync(() => ShownAsync(certificates, node), serial => serial == renewed);
             await WriteAsync(cluster.Clients[0]);
             Assert.Single(node.LogSinceStart.Split('\n'), line =>
-                line.Contains("last good ones stay in force", StringComparison.Ordinal)
+                line.Contains("keeping the previous ones", StringComparison.Ordinal)
             );
         });
     }
@@ -185,7 +185,7 @@ public class TlsTests
         if (!Target.UnderTest.IsEtcd)
         {
             Assert.Contains(
-                "client refused subject=CN=stranger: it does not come from an authority",
+                "client refused subject=CN=stranger: it was not issued by a CA",
                 node.LogSinceStart,
                 StringComparison.Ordinal
             );
@@ -232,7 +232,7 @@ public class TlsTests
             () => Task.FromResult(others[0].LogSinceStart + others[1].LogSinceStart),
             log =>
                 log.Contains("certificate refused", StringComparison.Ordinal)
-                && log.Contains("it does not come from an authority", StringComparison.Ordinal)
+                && log.Contains("it was not issued by a CA", StringComparison.Ordinal)
         );
         await WriteAsync(cluster.Clients[0]);
         Assert.DoesNotContain("ready to serve client requests", node.LogSinceStart, StringComparison.Ordinal);

@@ -118,7 +118,7 @@ public sealed class RoleActorTests : PatientTestKit
         Sys.ActorSelection(supervisor.Path / "acceptor")
             .Tell(TestNode.From(_node, new Learned(new Slot(1_000_000), [])));
         Assert.Contains(
-            "an invariant of the protocol is broken",
+            "a protocol invariant was violated",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
             StringComparison.Ordinal
         );

@@ -25,7 +25,7 @@ public sealed class MemberScenarios
 
         var refusal = Assert.Throws<NodeStartupException>(() => fleet.Start("b", ["b"], existing: true));
         Assert.Contains(
-            "names no other member to ask: add name=url of a member that runs",
+            "lists no other member: add name=url of a running member",
             refusal.Message,
             StringComparison.Ordinal
         );

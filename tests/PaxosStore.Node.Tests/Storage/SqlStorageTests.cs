@@ -90,7 +90,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
                 PaxosNode.Start(settings with { AkkaOverrides = impatient }, NullLogger.Instance)
             )
             .Message;
-        Assert.Contains("look at the disk or the database", reason, StringComparison.Ordinal);
+        Assert.Contains("check the disk or the database", reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
     }
 

@@ -17,7 +17,7 @@ public sealed class PeerLinkLogTests : IDisposable
     {
         var log = new Journalist();
         await using var first = PaxosNode.Start(Settings(0), log);
-        await ShowsAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, which is tried again: Connection refused");
+        await ShowsAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, retrying: Connection refused");
         await using (PaxosNode.Start(Settings(1), NullLogger.Instance))
         {
             await ShowsAsync(log, $"connected to peer=127.0.0.1:{_ports[1]}");
