@@ -137,11 +137,11 @@ public sealed class Configuration : IEquatable<Configuration>
     public override int GetHashCode() => unchecked(((int)Version * 397) ^ Members.Length);
 
     /// <inheritdoc/>
-    public override string ToString() =>
-        $"v{Version}"
-        + "["
-        + $"{string.Join(' ', Members.Select(m => m.Kind == MemberKind.Voter ? $"{m.Id}" : $"{m.Id}({m.Kind})"))}"
-        + "]";
+    public override string ToString()
+    {
+        var members = Members.Select(m => m.Kind == MemberKind.Voter ? $"{m.Id}" : $"{m.Id}({m.Kind})");
+        return $"v{Version}[{string.Join(' ', members)}]";
+    }
 
     /// <summary>Position of <paramref name="node"/> among the voters, or −1.</summary>
     internal int IndexOf(NodeId node) => Voters.IndexOf(node);

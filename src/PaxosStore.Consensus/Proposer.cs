@@ -98,9 +98,12 @@ public sealed class Proposer
 
     /// <summary>Gets the presumed leader, or null if no live leader is known.</summary>
     public NodeId? Leader =>
-        _phase == ProposerPhase.Leading ? _self
-        : _leaderAlive ? _leaderBallot.Node
-        : null;
+        _phase switch
+        {
+            ProposerPhase.Leading => _self,
+            _ when _leaderAlive => _leaderBallot.Node,
+            _ => null,
+        };
 
     /// <summary>Returns the current log time, or null if this node is not the leader.</summary>
     public TimeSpan? LogTime(Instant now) => _leadership?.LogTime(now);
@@ -289,7 +292,7 @@ public sealed class Proposer
         var everybody = !_rules.OwnPromiseFirst || (_preparation.HasPromised(_self) && _preparation.KnowsVoters);
         foreach (var voter in _preparation.Voters.Add(_self).Distinct())
         {
-            if (voter == _self ? !_preparation.HasPromised(_self) : everybody && !_preparation.HasPromised(voter))
+            if ((voter == _self || everybody) && !_preparation.HasPromised(voter))
             {
                 // The local acceptor promises first and reports its chosen watermark. The other acceptors then omit the
                 // slots through that watermark.
@@ -338,7 +341,8 @@ public sealed class Proposer
     /// </summary>
     private void Yield(TimeSpan now)
     {
-        (_phase, _deadline) = (ProposerPhase.Idle, now + RandomTimeout());
+        _phase = ProposerPhase.Idle;
+        _deadline = now + RandomTimeout();
         foreach (var successor in _preparation.Successors.Take(1))
         {
             _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
@@ -475,7 +479,7 @@ public sealed class Proposer
     private void CheckInvariants()
     {
         ThrowUnless(
-            _phase == ProposerPhase.Leading == _leadership is not null,
+            (_phase == ProposerPhase.Leading) == (_leadership is not null),
             "the proposer's phase does not match its leader state"
         );
         ThrowUnless(_leadership is null || _leadership.Ballot == _ballot, "the leader state belongs to an old ballot");

@@ -88,14 +88,15 @@ public sealed class Replica
             _cut.Written(write.Number, write.Records);
         }
 
-        var isNew = start.Journal.Count == 0;
-        var snapshot = start.Snapshot;
-        var log = isNew && snapshot is not null ? snapshot : start.Log;
-        JournalRecord[] records = [.. start.Journal.SelectMany(w => w.Records)];
-        var joinedAt = records.OfType<BaseRecord>().LastOrDefault() is { } last ? last.JoinedAt : start.JoinedAt;
+        var isNewJournal = start.Journal.Count == 0;
+        var logBase = isNewJournal ? start.Snapshot ?? start.Log : start.Log;
+        JournalRecord[] records = [.. start.Journal.SelectMany(write => write.Records)];
+        var lastBase = records.OfType<BaseRecord>().LastOrDefault();
+        var joinedAt = lastBase is null ? start.JoinedAt : lastBase.JoinedAt;
+
         Acceptor = new Acceptor(
             _self,
-            log,
+            logBase,
             options,
             start.Incarnation,
             start.IsForgetful,
@@ -104,42 +105,21 @@ public sealed class Replica
             rules
         );
         Acceptor.Recover(records);
-        if (isNew)
-        {
-            _journal.Add([new BaseRecord(log, Ballot.None, log.Through, [], joinedAt)], []);
-        }
+        QueueStartupRecords(start, logBase, joinedAt, rules);
 
-        if (start.FoundsAlone)
-        {
-            Acceptor.Recover([new AdmittedRecord()]);
-            _journal.Add([new AdmittedRecord()], []);
-        }
-
-        // The node crashed after it saved the snapshot but before the journal recorded it.
-        if (snapshot is not null && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
-        {
-            _journal.Add(Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero).Records, []);
-        }
-
-        var hasState = snapshot is not null && snapshot.Through >= Acceptor.Base;
-        LacksState = !hasState && Acceptor.Base > Slot.Zero;
+        var snapshotSlot = start.Snapshot?.Through ?? Slot.Zero;
+        LacksState = snapshotSlot < Acceptor.Base;
+        var learnerBase = start.Snapshot ?? logBase;
         if (LacksState)
         {
+            learnerBase = new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations);
             _stateNeeded = Acceptor.Chosen;
         }
 
-        Learner = new Learner(
-            _self,
-            hasState ? snapshot!
-                : LacksState ? new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations)
-                : log,
-            options,
-            joinedAt ?? 0,
-            rules
-        );
+        Learner = new Learner(_self, learnerBase, options, memberSince: joinedAt ?? 0, rules);
         _recovered = [.. Acceptor.RecoveredLog(Learner.Delivered)];
-        var used = start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;
-        Proposer = new Proposer(_self, Acceptor.Configurations, options, used, start.Seed, rules);
+
+        Proposer = new Proposer(_self, Acceptor.Configurations, options, HighestUsedBallot(start), start.Seed, rules);
     }
 
     /// <summary>Gets the role that runs for leader and proposes values.</summary>
@@ -264,6 +244,31 @@ public sealed class Replica
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
     public void Abandon() => Learner.Abandon();
+
+    /// <summary>Queues the records that the journal lacks at startup, and updates the acceptor to match.</summary>
+    private void QueueStartupRecords(ReplicaStart start, LogBase logBase, long? joinedAt, SafetyRules rules)
+    {
+        if (start.Journal.Count == 0)
+        {
+            _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through, [], joinedAt)], messages: []);
+        }
+
+        if (start.FoundsAlone)
+        {
+            Acceptor.Recover([new AdmittedRecord()]);
+            _journal.Add([new AdmittedRecord()], messages: []);
+        }
+
+        // The node crashed after it saved the snapshot but before the journal recorded it.
+        if (start.Snapshot is { } snapshot && rules.IsNewToJournal(snapshot.Through, Acceptor.Chosen))
+        {
+            var effects = Acceptor.Step(_self, new Installed(snapshot), TimeSpan.Zero);
+            _journal.Add(effects.Records, messages: []);
+        }
+    }
+
+    private Ballot HighestUsedBallot(ReplicaStart start) =>
+        start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;
 
     private Ready Clear(Role role)
     {

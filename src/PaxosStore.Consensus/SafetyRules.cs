@@ -180,10 +180,21 @@ internal class SafetyRules
     /// minority lost theirs. A node that lost records needs all, because a single proposer may hold one of its lost
     /// promises. A sole voter is admitted only as a founder; otherwise it must have voted before.
     /// </summary>
-    public virtual bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) =>
-        others == 0 ? !forgetful && founds
-        : forgetful ? welcomes >= others
-        : welcomes >= (founds ? (others + (others / 2) + 1) / 2 : (others / 2) + 1);
+    public virtual bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds)
+    {
+        if (others == 0)
+        {
+            return !forgetful && founds;
+        }
+
+        if (forgetful)
+        {
+            return welcomes >= others;
+        }
+
+        var required = founds ? (others + (others / 2) + 1) / 2 : (others / 2) + 1;
+        return welcomes >= required;
+    }
 
     /// <summary>
     /// A node vouches for a peer only if having no record of the peer proves that the peer is new. This is true for a

@@ -37,14 +37,13 @@ public sealed record Value(
             return true;
         }
 
-        if (
-            other is null
-            || Round != other.Round
-            || LogTime != other.LogTime
-            || WallClock != other.WallClock
-            || Commands.Length != other.Commands.Length
-            || !Equals(Next, other.Next)
-        )
+        if (other is null)
+        {
+            return false;
+        }
+
+        var sameStamps = Round == other.Round && LogTime == other.LogTime && WallClock == other.WallClock;
+        if (!sameStamps || Commands.Length != other.Commands.Length || !Equals(Next, other.Next))
         {
             return false;
         }
@@ -65,7 +64,10 @@ public sealed record Value(
 
     /// <inheritdoc/>
     public override string ToString() =>
-        IsNoOp ? $"NoOp@{Round}"
-        : Next is null ? $"Commands({Commands.Length})@{Round}"
-        : $"{Next}@{Round}";
+        Next switch
+        {
+            null when IsNoOp => $"NoOp@{Round}",
+            null => $"Commands({Commands.Length})@{Round}",
+            _ => $"{Next}@{Round}",
+        };
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Net.Sockets;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
@@ -21,6 +22,7 @@ namespace PaxosStore.Node;
 public sealed class PaxosNode : IAsyncDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan HandOverPollInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly NodeSettings _settings;
     private readonly ILogger _log;
@@ -40,17 +42,20 @@ public sealed class PaxosNode : IAsyncDisposable
 
     private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
-        var settings = start.Settings;
-        _settings = settings;
+        _settings = start.Settings;
         _log = log;
         _directory = directory;
         _throttler = throttler;
-        _context = new NodeContext(settings, TimeProvider.System, meters);
+
+        _context = new NodeContext(_settings, TimeProvider.System, meters);
         _context.Become(start.Identity);
         _progress = new NodeProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
-        _system = Run(start);
+
+        _system = CreateSystem();
+        _ = WatchAsync(_system);
+        StartActors(_system, start);
         _serving = ServeAsync();
     }
 
@@ -68,6 +73,8 @@ public sealed class PaxosNode : IAsyncDisposable
 
     /// <summary>Completes, with the reason, when the node must stop.</summary>
     public Task<string> Failed => _failed.Task;
+
+    private bool IsLeader => _progress.Leader == _context.Self.Value;
 
     /// <summary>
     /// Reads the data directory and starts a node. It serves once enough members of its cluster run; see
@@ -100,22 +107,19 @@ public sealed class PaxosNode : IAsyncDisposable
     /// </summary>
     public async Task HandOverAsync()
     {
-        if (_progress.Leader != _context.Self.Value || _context.Newest.Voters is [_])
+        if (!IsLeader || _context.Newest.Voters.Length == 1)
         {
             return;
         }
 
         _context.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
-        for (
-            var waited = TimeSpan.Zero;
-            waited < _settings.ElectionTimeout && _progress.Leader == _context.Self.Value;
-            waited += TimeSpan.FromMilliseconds(10)
-        )
+        for (var waited = TimeSpan.Zero; IsLeader && waited < _settings.ElectionTimeout; waited += HandOverPollInterval)
         {
-            await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
+            await Task.Delay(HandOverPollInterval).ConfigureAwait(false);
         }
 
-        if (_progress.Leader is not 0 and var leader && leader != _context.Self.Value)
+        var leader = _progress.Leader;
+        if (leader != 0 && leader != _context.Self.Value)
         {
             _log.HandedOver(new NodeId(leader).ToString());
         }
@@ -139,47 +143,29 @@ public sealed class PaxosNode : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private ActorSystem Run(NodeStart start)
+    private void StartActors(ActorSystem system, NodeStart start)
     {
-        var system = CreateSystem();
-        _ = WatchAsync(system);
         _context.Connect(system);
         var parts = new NodeParts(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, parts)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
-        return system;
     }
 
     private ActorSystem CreateSystem()
     {
         try
         {
-            return AkkaConfig.Start(
-                _settings,
-                _log,
-                PeerTls.Open(_settings, _log, TimeProvider.System),
-                _throttler,
-                _directory,
-                _context.Metrics
-            );
+            var tls = PeerTls.Open(_settings, _log, TimeProvider.System);
+            return AkkaConfig.Start(_settings, _log, tls, _throttler, _directory, _context.Metrics);
         }
-        catch (Exception e)
-            when (e is not NodeStartupException
-                && e.GetBaseException() is global::System.Net.Sockets.SocketException socket
-            )
+        catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)
         {
             throw new NodeStartupException(
                 $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another node "
                     + "running there? Choose another port with --listen-peer-urls"
             );
         }
-    }
-
-    private Task EndAsync()
-    {
-        _ending = true;
-        return _system.Terminate();
     }
 
     /// <summary>
@@ -196,10 +182,9 @@ public sealed class PaxosNode : IAsyncDisposable
 
     private async Task TerminateAsync()
     {
-        if (
-            await Task.WhenAny(EndAsync(), Task.Delay(StopTimeout)).ConfigureAwait(false) is var first
-            && !System.WhenTerminated.IsCompleted
-        )
+        _ending = true;
+        var first = await Task.WhenAny(_system.Terminate(), Task.Delay(StopTimeout)).ConfigureAwait(false);
+        if (!_system.WhenTerminated.IsCompleted)
         {
             _log.StopTimedOut(StopTimeout.TotalSeconds, first.Status.ToString());
         }

@@ -142,10 +142,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             _parent.Tell(NodeFailures.Removed(_node));
         }
 
-        if (ready.Serve is var (to, request))
+        if (ready.Serve is { } serve)
         {
-            _trigger.Serving(request);
-            _snapshots.Tell(new ServePiece(to, request));
+            _trigger.Serving(serve.Request);
+            _snapshots.Tell(new ServePiece(serve.To, serve.Request));
         }
 
         if (ready.Store is { } piece)

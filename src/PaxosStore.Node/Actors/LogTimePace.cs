@@ -31,7 +31,8 @@ internal sealed class LogTimePace
         }
 
         var isUnderWay = applied.LogTime < _said && now - _said < LongestQuiet;
-        if (isUnderWay || (now >= deadline ? applied.LogTime >= now : now - applied.LogTime < LongestQuiet))
+        var isUpToDate = now >= deadline ? applied.LogTime >= now : now - applied.LogTime < LongestQuiet;
+        if (isUnderWay || isUpToDate)
         {
             return false;
         }

@@ -225,10 +225,17 @@ internal sealed class NodeContext
 
     private PeerMessage Wrap(Message message) => new(ClusterId, Self, message);
 
-    private IActorRef? Target(Outgoing message) =>
-        message.To == Self ? _local[(int)message.Role]
-        : Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var roles) ? roles[(int)message.Role]
-        : null;
+    private IActorRef? Target(Outgoing message)
+    {
+        if (message.To == Self)
+        {
+            return _local[(int)message.Role];
+        }
+
+        return Volatile.Read(ref _members).Routes.TryGetValue(message.To, out var roles)
+            ? roles[(int)message.Role]
+            : null;
+    }
 
     private IEnumerable<IActorRef> RolesAt(Uri url) =>
         Enum.GetValues<Role>().Select(role => _provider!.ResolveActorRef((Root(url) / ActorName(role)).ToString()));

@@ -160,7 +160,9 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
                 continue;
             }
 
-            (change.SentAt, change.Number, change.Attempts) = (now, ++_lastNumber, change.Attempts + 1);
+            change.SentAt = now;
+            change.Number = ++_lastNumber;
+            change.Attempts++;
             Outbox.Add(new Outgoing(leader, Role.Proposer, new Reconfigure(change.Number, change.Next)));
         }
     }

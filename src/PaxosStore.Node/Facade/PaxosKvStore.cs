@@ -76,17 +76,17 @@ internal sealed class PaxosKvStore : IKvStore
             var configuration = _node.Newest;
             var isVoter = configuration.IsVoter(_node.Self);
             return new StoreStatus(
-                _node.ClusterId,
-                _node.Self.Value,
-                _progress.Leader,
-                view.Term,
-                _progress.ChosenSlot,
-                view.AppliedSlot,
-                _storageBytes(),
-                view.UsedBytes,
-                !isVoter,
-                isVoter && !_node.TakesPart,
-                [.. configuration.Members.Select(m => Member(m, view))]
+                ClusterId: _node.ClusterId,
+                MemberId: _node.Self.Value,
+                LeaderId: _progress.Leader,
+                Term: view.Term,
+                ChosenSlot: _progress.ChosenSlot,
+                AppliedSlot: view.AppliedSlot,
+                StorageBytes: _storageBytes(),
+                StorageBytesInUse: view.UsedBytes,
+                IsNonVoting: !isVoter,
+                LacksVote: isVoter && !_node.TakesPart,
+                Members: [.. configuration.Members.Select(m => Member(m, view))]
             )
             {
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_node.Elapsed),

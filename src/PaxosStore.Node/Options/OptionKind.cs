@@ -91,11 +91,11 @@ public static class OptionKind
         var expected = listens
             ? "URLs with an IP address or localhost, separated by commas, such as http://127.0.0.1:2379"
             : "URLs separated by commas, such as http://10.0.0.1:2379";
-        return new(group, name, placeholder, help, expected, text =>
-            List(text, part =>
-                Url(part, expected) is var url && (!listens || HasAddress(url)) ? url : throw Unusable(part, expected)
-            )
-        );
+        return new(group, name, placeholder, help, expected, text => List(text, part =>
+            {
+                var url = Url(part, expected);
+                return !listens || HasAddress(url) ? url : throw Unusable(part, expected);
+            }));
     }
 
     /// <summary>Creates an option that takes members as <c>name=url,name=url</c>.</summary>
@@ -116,8 +116,11 @@ public static class OptionKind
     internal static FormatException Unusable(string text, string expected) =>
         new($"'{text}' is not usable; expected {expected}");
 
-    private static T[]? List<T>(string text, Func<string, T> read) =>
-        OptionValue.Split(text) is var parts && (parts.Length > 0 || text.Length == 0) ? [.. parts.Select(read)] : null;
+    private static T[]? List<T>(string text, Func<string, T> read)
+    {
+        var parts = OptionValue.Split(text);
+        return parts.Length > 0 || text.Length == 0 ? [.. parts.Select(read)] : null;
+    }
 
     /// <summary>Whether a server can listen on the URL without looking up a name.</summary>
     public static bool HasAddress(Uri url) =>

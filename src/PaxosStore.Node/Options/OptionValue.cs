@@ -72,7 +72,9 @@ public static partial class OptionValue
         };
 
     [GeneratedRegex(
-        @"^(?:(?<number>\d{1,12}(?:\.\d{1,9})?)\s*(?<unit>ns|us|µs|ms|milli(?:s|seconds?)?|s|seconds?|m|min|minutes?|h|hours?))+$|^(?<number>\d{1,12}(?:\.\d{1,6})?)$"
+        @"^(?:(?<number>\d{1,12}(?:\.\d{1,9})?)\s*"
+            + @"(?<unit>ns|us|µs|ms|milli(?:s|seconds?)?|s|seconds?|m|min|minutes?|h|hours?))+$"
+            + @"|^(?<number>\d{1,12}(?:\.\d{1,6})?)$"
     )]
     private static partial Regex DurationPattern();
 

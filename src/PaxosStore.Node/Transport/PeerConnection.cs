@@ -166,7 +166,9 @@ internal sealed class PeerConnection : AssociationHandle
                 _written = [];
             }
 
-            (_waiting, _written, _length, _writing) = (_written, _waiting, 0, length > 0);
+            (_waiting, _written) = (_written, _waiting);
+            _length = 0;
+            _writing = length > 0;
             return _written.AsMemory(0, length);
         }
     }

@@ -353,13 +353,13 @@ internal static class WireCodec
 
     private static Promise FromWire(WirePromise p) =>
         new(
-            FromWire(p.Ballot),
-            new Slot(p.Chosen),
-            new TimeSpan(p.LogTimeTicks),
-            new Slot(p.First),
-            new Slot(p.Last),
-            [.. p.Entries.Select(FromWire)],
-            [.. p.Governing.Select(FromWire)]
+            Ballot: FromWire(p.Ballot),
+            Chosen: new Slot(p.Chosen),
+            LogTime: new TimeSpan(p.LogTimeTicks),
+            First: new Slot(p.First),
+            Last: new Slot(p.Last),
+            Entries: [.. p.Entries.Select(FromWire)],
+            Governing: [.. p.Governing.Select(FromWire)]
         );
 
     private static WireWelcome ToWire(Welcome w) =>

@@ -221,16 +221,7 @@ internal static class Lifecycle
         var sinceStart =
             TimeProvider.System.GetUtcNow()
             - new DateTimeOffset(Process.GetCurrentProcess().StartTime.ToUniversalTime());
-        logger.Ready(
-            node.Name,
-            Join(node.ListenClientUrls),
-            Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
-            Join([node.ListenPeerUrl]),
-            LineFormatter.Quoted(node.DataDirectory),
-            status.MemberId.ToString("x"),
-            status.ClusterId.ToString("x"),
-            (long)sinceStart.TotalMilliseconds
-        );
+        logger.Ready(name: node.Name, client: Join(node.ListenClientUrls), http: Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]), peer: Join([node.ListenPeerUrl]), dataDir: LineFormatter.Quoted(node.DataDirectory), member: status.MemberId.ToString("x"), cluster: status.ClusterId.ToString("x"), startMs: (long)sinceStart.TotalMilliseconds);
         logger.Hint($"etcdctl --endpoints={Reachable(node.ListenClientUrls[0])} put hello world");
         if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
         {

@@ -166,10 +166,12 @@ internal static class ServerApp
     private static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
     {
         // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
-        var others =
-            level == LogLevel.Debug ? LogLevel.Information
-            : level > LogLevel.Warning ? level
-            : LogLevel.Warning;
+        var others = level switch
+        {
+            LogLevel.Debug => LogLevel.Information,
+            > LogLevel.Warning => level,
+            _ => LogLevel.Warning,
+        };
         logging.SetMinimumLevel(others);
         logging.AddFilter("PaxosStore", level);
 

@@ -55,10 +55,12 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
 
     private static (string Name, string? Value) SplitFlag(string argument)
     {
-        var name =
-            argument.StartsWith("--", StringComparison.Ordinal) ? argument[2..]
-            : argument.StartsWith('-') ? argument[1..]
-            : null;
+        var name = argument switch
+        {
+            ['-', '-', ..] => argument[2..],
+            ['-', ..] => argument[1..],
+            _ => null,
+        };
         if (string.IsNullOrEmpty(name))
         {
             throw new NodeStartupException(

@@ -74,7 +74,8 @@ internal static class Completion
             values.Set(NodeOptions.ElectionTimeout, least);
         }
 
-        if (values.Get(OptionTable.MaxRequestBytes) is not (> LargestWrite and var largest))
+        var largest = values.Get(OptionTable.MaxRequestBytes);
+        if (largest <= LargestWrite)
         {
             return;
         }

@@ -169,11 +169,12 @@ internal static class EtcdFlags
             IsSwitch = true,
             Expected = "true or false",
             Read = text =>
-                OptionValue.Switch(text) is { } on
-                    ? on
-                        ? "true"
-                        : "false"
-                    : null,
+                OptionValue.Switch(text) switch
+                {
+                    true => "true",
+                    false => "false",
+                    null => null,
+                },
         };
 
     private static EtcdFlag Discovery(string name) =>

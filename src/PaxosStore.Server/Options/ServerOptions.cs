@@ -81,16 +81,22 @@ internal sealed record ServerOptions
         return options with { Node = node with { Retention = new Retention(TimeSpan.FromMinutes(5)) } };
     }
 
-    private Uri[] ApiUrls(ConfigOption<Uri[]> urls, ConfigOption<bool> on, int usualPort) =>
-        Get(urls) is { Length: > 0 } given ? given
-        : Get(on)
-            ?
-            [
-                .. Node
-                    .ListenClientUrls.Select(url => new UriBuilder(url) { Port = usualPort }.Uri)
-                    .DistinctBy(url => url.Host),
-            ]
-        : [];
+    private Uri[] ApiUrls(ConfigOption<Uri[]> urls, ConfigOption<bool> enabled, int defaultPort)
+    {
+        var configured = Get(urls);
+        if (configured.Length > 0)
+        {
+            return configured;
+        }
+
+        if (!Get(enabled))
+        {
+            return [];
+        }
+
+        var atDefaultPort = Node.ListenClientUrls.Select(url => new UriBuilder(url) { Port = defaultPort }.Uri);
+        return [.. atDefaultPort.DistinctBy(url => url.Host)];
+    }
 
     private static Retention Compaction(string mode, string retention)
     {
