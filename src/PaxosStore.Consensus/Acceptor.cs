@@ -28,7 +28,7 @@ public sealed class Acceptor
     // The log time last reported by the newest known leader. It replaces an older leader's time even if it is lower,
     // which happens when a quorum lost the older time in a crash. A later leader that resumed from the older time would
     // shorten every key lease renewed since the crash.
-    private (Ballot Leader, TimeSpan Time) _told;
+    private (Ballot Leader, TimeSpan Time) _leaderTime;
 
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
@@ -41,7 +41,7 @@ public sealed class Acceptor
     /// <param name="start">The log base to use if the journal contains none.</param>
     /// <param name="options">The timeouts and limits.</param>
     /// <param name="incarnation">A random number generated when the journal was created.</param>
-    /// <param name="forgetful">
+    /// <param name="hasLostRecords">
     /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their
     /// state.
     /// </param>
@@ -57,18 +57,18 @@ public sealed class Acceptor
         LogBase start,
         PaxosOptions options,
         ulong incarnation,
-        bool forgetful = false,
+        bool hasLostRecords = false,
         long? joinedAt = null,
         ulong nonce = 0
     )
-        : this(self, start, options, incarnation, forgetful, joinedAt, nonce, SafetyRules.Paxos) { }
+        : this(self, start, options, incarnation, hasLostRecords, joinedAt, nonce, SafetyRules.Paxos) { }
 
     internal Acceptor(
         NodeId self,
         LogBase start,
         PaxosOptions options,
         ulong incarnation,
-        bool forgetful,
+        bool hasLostRecords,
         long? joinedAt,
         ulong nonce,
         SafetyRules rules
@@ -81,11 +81,11 @@ public sealed class Acceptor
         _admission = new Admission(
             self,
             incarnation,
-            forgetful,
+            hasLostRecords,
             joinedAt is not null,
             start.Founders,
             nonce,
-            options.Listening,
+            options.BootstrapListenTime,
             rules
         );
         _log = new AcceptorLog(start, options, rules);
@@ -113,7 +113,7 @@ public sealed class Acceptor
     public ImmutableArray<Governing> Configurations => _log.Configurations;
 
     /// <summary>Gets the latest known log time. Promises report it so that a new leader can resume from it.</summary>
-    public TimeSpan LogTime => _told.Time > _log.LogTime ? _told.Time : _log.LogTime;
+    public TimeSpan LogTime => _leaderTime.Time > _log.LogTime ? _leaderTime.Time : _log.LogTime;
 
     /// <summary>Replays the records of the journal, in the order written.</summary>
     public void Recover(IReadOnlyList<JournalRecord> records)
@@ -166,13 +166,13 @@ public sealed class Acceptor
                 _promised = Max(_promised, r.Promised);
                 _log.MoveChosen(r.Chosen);
                 _chosenRecorded = _log.Chosen;
-                foreach (var met in r.Met)
+                foreach (var peer in r.Peers)
                 {
-                    _admission.Recover(met);
+                    _admission.Recover(peer);
                 }
 
                 break;
-            case MetRecord r:
+            case PeerIncarnationRecord r:
                 _admission.Recover(r);
                 break;
             case AdmittedRecord:
@@ -204,14 +204,14 @@ public sealed class Acceptor
 
                 break;
             case Prepare m:
-                if (_rules.TakesPart(Admitted))
+                if (_rules.MayVote(Admitted))
                 {
                     OnPrepare(from, m);
                 }
 
                 break;
             case Accept m:
-                if (_rules.TakesPart(Admitted))
+                if (_rules.MayVote(Admitted))
                 {
                     OnAccept(from, m, now);
                 }
@@ -221,7 +221,7 @@ public sealed class Acceptor
                 OnConfirm(from, m, now);
                 break;
             case Fetch m when from == _self:
-                RepeatVotes(m.From);
+                ResendVotes(m.From);
                 break;
             case Fetch m:
                 OnFetch(from, m.From);
@@ -278,7 +278,7 @@ public sealed class Acceptor
     /// retries. Also records the highest slot that the local proposer proposed: other nodes may vote in those slots, so
     /// they must be reported to a node that has lost its votes.
     /// </summary>
-    internal bool DropsWhileBehind(NodeId from, Message message)
+    internal bool ShouldDropWhileDiskIsBehind(NodeId from, Message message)
     {
         if (from == _self && message is Accept own)
         {
@@ -303,7 +303,7 @@ public sealed class Acceptor
         }
 
         _admission.Tick(Configurations.Voters(), now, _options.HeartbeatInterval, _effects);
-        if (_admission.HasWaitedInVain(now, _options.ElectionTimeout))
+        if (_admission.RecognitionTimedOut(now, _options.ElectionTimeout))
         {
             _effects.Stop = StopReason.JournalLost;
         }
@@ -317,7 +317,7 @@ public sealed class Acceptor
 
     private void AdmitIfReady()
     {
-        _admission.AskAgain(Configurations);
+        _admission.StartSecondRoundIfReady(Configurations);
         if (!_admission.MayAdmit(Configurations, _log.Chosen))
         {
             if (_admission.HasLostItsVotes(Configurations))
@@ -348,15 +348,15 @@ public sealed class Acceptor
     }
 
     /// <summary>Truncates the part of the log that a local snapshot covers.</summary>
-    private void OnTruncate(LogBase cut)
+    private void OnTruncate(LogBase newBase)
     {
-        if (cut.Through <= _log.Base || !_rules.MayTruncate(cut.Through, _log.Chosen))
+        if (newBase.Through <= _log.Base || !_rules.MayTruncate(newBase.Through, _log.Chosen))
         {
             return;
         }
 
-        _log.Rebase(cut);
-        RecordBase(cut);
+        _log.Rebase(newBase);
+        RecordBase(newBase);
     }
 
     /// <summary>Moves the log base to a snapshot that is ahead of the local log.</summary>
@@ -371,7 +371,7 @@ public sealed class Acceptor
         RecordBase(installed);
     }
 
-    private void RecordBase(LogBase cut)
+    private void RecordBase(LogBase newBase)
     {
         // Write the admission record both before and after the base. A crash or a split write may separate the three
         // records, and one copy must survive when the records before the base are deleted.
@@ -381,7 +381,7 @@ public sealed class Acceptor
             _effects.Records.Add(new AdmittedRecord());
         }
 
-        _effects.Records.Add(new BaseRecord(cut, _promised, _log.Chosen, _admission.Met, _joinedAt));
+        _effects.Records.Add(new BaseRecord(newBase, _promised, _log.Chosen, _admission.Peers, _joinedAt));
         if (_admission.Recorded)
         {
             _effects.Records.Add(new AdmittedRecord());
@@ -484,9 +484,9 @@ public sealed class Acceptor
         var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.Now;
         var accepted = new Accepted(m.Ballot, m.First, m.Values.Length);
         outbox.Add(new Outgoing(from, Role.Proposer, accepted));
-        if (m.TellsLearners)
+        if (m.NotifyLearners)
         {
-            TellLearners(from, accepted, outbox);
+            SendVoteToLearners(from, accepted, outbox);
         }
 
         _effects.Send(_self, Role.Learner, new LocallyAccepted(m.Ballot, m.First, m.Values, m.Chosen));
@@ -496,7 +496,7 @@ public sealed class Acceptor
     /// <summary>
     /// Sends a vote to the learners that count it. Each needs the leader's vote and its own node's vote.
     /// </summary>
-    private void TellLearners(NodeId leader, Accepted accepted, List<Outgoing> outbox)
+    private void SendVoteToLearners(NodeId leader, Accepted accepted, List<Outgoing> outbox)
     {
         if (leader != _self)
         {
@@ -554,7 +554,7 @@ public sealed class Acceptor
 
     private void OnConfirm(NodeId from, Confirm m, TimeSpan now)
     {
-        if (!_rules.TakesPart(Admitted))
+        if (!_rules.MayVote(Admitted))
         {
             if (m.Chosen > _log.Chosen)
             {
@@ -571,9 +571,9 @@ public sealed class Acceptor
             return;
         }
 
-        if (m.Ballot > _told.Leader || m.LogTime > _told.Time)
+        if (m.Ballot > _leaderTime.Leader || m.LogTime > _leaderTime.Time)
         {
-            _told = (m.Ballot, m.LogTime);
+            _leaderTime = (m.Ballot, m.LogTime);
         }
 
         _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen));
@@ -613,7 +613,7 @@ public sealed class Acceptor
     /// <summary>
     /// Resends consecutive votes of one ballot to the local learner, which drops votes beyond its window.
     /// </summary>
-    private void RepeatVotes(Slot from)
+    private void ResendVotes(Slot from)
     {
         if (!_log.TryGet(from, out var ballot, out _))
         {

@@ -100,7 +100,7 @@ internal sealed class AcceptorLog
         }
 
         Chosen = Slot.Max(Chosen, chosen);
-        _configurations.ForgetBefore(Chosen.Next);
+        _configurations.RemoveBefore(Chosen.Next);
     }
 
     /// <summary>Returns as many values of consecutive slots as fit in one message.</summary>

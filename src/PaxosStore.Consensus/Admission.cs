@@ -35,11 +35,11 @@ namespace PaxosStore.Consensus;
 internal sealed class Admission(
     NodeId self,
     ulong incarnation,
-    bool forgetful,
+    bool hasLostRecords,
     bool joined,
     ImmutableArray<NodeId> founders,
     ulong nonce,
-    TimeSpan listening,
+    TimeSpan listenTime,
     SafetyRules rules
 )
 {
@@ -48,7 +48,7 @@ internal sealed class Admission(
     private const int TimeoutInElections = 10;
 
     // Invariant: an entry never changes.
-    private readonly SortedDictionary<NodeId, MetRecord> _met = [];
+    private readonly SortedDictionary<NodeId, PeerIncarnationRecord> _peers = [];
 
     // The peers that replied in the current round, and the configuration version that each vouched for.
     private readonly Dictionary<NodeId, long> _welcomes = [];
@@ -58,15 +58,15 @@ internal sealed class Admission(
 
     // Whether another founder recognizes this node from the first configuration and has an intact journal, which it
     // shows by having promised a ballot.
-    private bool _remembered;
+    private bool _isRecognized;
 
     // When this founder started to listen for an existing cluster, whether that period has ended, and when it first
     // received a message from a member that is not a founder.
     private TimeSpan? _listenedSince;
-    private bool _listened = listening <= TimeSpan.Zero;
+    private bool _listened = listenTime <= TimeSpan.Zero;
     private TimeSpan? _missedSince;
     private ulong _round;
-    private Ballot _void;
+    private Ballot _fencingBallot;
     private Slot _last;
     private TimeSpan _helloAt = TimeSpan.MinValue;
 
@@ -78,9 +78,9 @@ internal sealed class Admission(
     /// <summary>Gets the highest promise reported by any peer.</summary>
     public Ballot Promised { get; private set; }
 
-    public ImmutableArray<MetRecord> Met => [.. _met.Values];
+    public ImmutableArray<PeerIncarnationRecord> Peers => [.. _peers.Values];
 
-    public void Recover(MetRecord record) => _met.TryAdd(record.Node, record);
+    public void Recover(PeerIncarnationRecord record) => _peers.TryAdd(record.Node, record);
 
     public void Admit() => Admitted = Recorded = true;
 
@@ -99,7 +99,7 @@ internal sealed class Admission(
     public void Tick(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
     {
         _listenedSince ??= now;
-        _listened |= now - _listenedSince >= listening;
+        _listened |= now - _listenedSince >= listenTime;
         if (Admitted || (_helloAt != TimeSpan.MinValue && now - _helloAt < interval))
         {
             return;
@@ -110,7 +110,7 @@ internal sealed class Admission(
         {
             if (voter != self)
             {
-                effects.Send(voter, Role.Acceptor, new Hello(incarnation, forgetful, Nonce, _void));
+                effects.Send(voter, Role.Acceptor, new Hello(incarnation, hasLostRecords, Nonce, _fencingBallot));
             }
         }
     }
@@ -119,22 +119,25 @@ internal sealed class Admission(
     private ulong Nonce => unchecked(nonce + (_round << 32));
 
     /// <summary>Starts the second round for a node that lost records, once all other voters have replied.</summary>
-    public void AskAgain(ImmutableArray<Governing> governing)
+    public void StartSecondRoundIfReady(ImmutableArray<Governing> governing)
     {
         var voters = governing.Voters();
-        if (
-            !forgetful
-            || Recorded
-            || Enough(_answered, voters, founds: false)
-            || !Enough(_welcomes.Keys, voters, founds: false)
-        )
+        if (!hasLostRecords || Recorded)
+        {
+            return;
+        }
+
+        var isSecondRound = HasEnoughReplies(_answered, voters, isFounder: false);
+        if (isSecondRound || !HasEnoughReplies(_welcomes.Keys, voters, isFounder: false))
         {
             return;
         }
 
         _answered.UnionWith(_welcomes.Keys);
         _welcomes.Clear();
-        _void = rules.VoidsBefore(Promised.Node == self ? new Ballot(Promised.Round + 1, default) : Promised);
+        _fencingBallot = rules.FencingBallot(
+            Promised.Node == self ? new Ballot(Promised.Round + 1, default) : Promised
+        );
         _round++;
         _helloAt = TimeSpan.MinValue;
     }
@@ -148,21 +151,28 @@ internal sealed class Admission(
         }
 
         var newest = governing[^1].Configuration;
-        if (forgetful)
+        if (hasLostRecords)
         {
             var voters = governing.Voters();
-            return Enough(_answered, voters, founds: false)
-                && Enough(_welcomes.Keys, voters, founds: false)
-                && rules.NothingForgotten(chosen, _last);
+            return HasEnoughReplies(_answered, voters, isFounder: false)
+                && HasEnoughReplies(_welcomes.Keys, voters, isFounder: false)
+                && rules.LostVotesAreDecided(chosen, _last);
         }
 
-        if (founders.Contains(self) && Enough(VouchedFor(given => given == 0), founders, founds: !joined))
+        if (
+            founders.Contains(self)
+            && HasEnoughReplies(VouchedFor(vouchedVersion => vouchedVersion == 0), founders, isFounder: !joined)
+        )
         {
-            return _listened && !MayHaveForgotten && !HasLostItsVotes(governing);
+            return _listened && !MayHaveLostJournal && !HasLostItsVotes(governing);
         }
 
         return !governing.IsVoter(self)
-            && Enough(VouchedFor(given => rules.StandsFor(newest.Version, given)), newest.Voters, founds: false);
+            && HasEnoughReplies(
+                VouchedFor(vouchedVersion => rules.VouchIsValid(newest.Version, vouchedVersion)),
+                newest.Voters,
+                isFounder: false
+            );
     }
 
     /// <summary>
@@ -171,7 +181,7 @@ internal sealed class Admission(
     /// </summary>
     public bool HasLostItsVotes(ImmutableArray<Governing> governing) =>
         !Recorded
-        && !forgetful
+        && !hasLostRecords
         && governing[^1].Configuration is { Version: > 0 } newest
         && newest.IsVoter(self)
         && (!founders.Contains(self) || governing.Voters() is [_]);
@@ -186,7 +196,7 @@ internal sealed class Admission(
     /// </summary>
     /// <param name="changeAccepted">Whether the log contains a membership change not yet known to be chosen.</param>
     public bool HasMissedHistory(bool changeAccepted) =>
-        !forgetful && (founders is [_] ? !changeAccepted : !Recorded && !_remembered);
+        !hasLostRecords && (founders is [_] ? !changeAccepted : !Recorded && !_isRecognized);
 
     /// <summary>
     /// Records that this founder missed a membership change. Returns true if that proves the journal was lost.
@@ -202,16 +212,21 @@ internal sealed class Admission(
     /// have lost their journals too, since no quorum depends on them. Without this check, they and this node could
     /// vouch for each other and form a second cluster.
     /// </summary>
-    private bool MayHaveForgotten => _missedSince is not null && !_remembered;
+    private bool MayHaveLostJournal => _missedSince is not null && !_isRecognized;
 
     /// <summary>
     /// Returns whether this founder timed out waiting to be recognized, so its journal counts as lost.
     /// </summary>
-    public bool HasWaitedInVain(TimeSpan now, TimeSpan electionTimeout) =>
-        !Recorded && MayHaveForgotten && now - _missedSince >= TimeoutInElections * electionTimeout;
+    public bool RecognitionTimedOut(TimeSpan now, TimeSpan electionTimeout) =>
+        !Recorded && MayHaveLostJournal && now - _missedSince >= TimeoutInElections * electionTimeout;
 
-    private bool Enough(IEnumerable<NodeId> heard, ImmutableArray<NodeId> voters, bool founds) =>
-        rules.EnoughVouch(heard.Count(h => voters.Contains(h)), voters.Count(v => v != self), forgetful, founds);
+    private bool HasEnoughReplies(IEnumerable<NodeId> responders, ImmutableArray<NodeId> voters, bool isFounder) =>
+        rules.HasEnoughWelcomes(
+            responders.Count(h => voters.Contains(h)),
+            voters.Count(v => v != self),
+            hasLostRecords,
+            isFounder
+        );
 
     private IEnumerable<NodeId> VouchedFor(Func<long, bool> counts) =>
         _welcomes.Where(w => counts(w.Value)).Select(w => w.Key);
@@ -232,24 +247,28 @@ internal sealed class Admission(
     {
         // A node that is not admitted may have lost its records of peers. It may vouch only during cluster bootstrap,
         // and only after it has listened for an existing cluster.
-        if (!Admitted && (forgetful || m.Forgetful || !_listened || MayHaveForgotten))
+        if (!Admitted && (hasLostRecords || m.HasLostRecords || !_listened || MayHaveLostJournal))
         {
             return;
         }
 
         var newest = governing[^1].Configuration.Version;
         var isMember = governing.Nodes().Contains(from);
-        var isNewcomer = Admitted && isMember && !governing.IsVoter(from) && !rules.MayHaveGotVote(changeAccepted);
-        var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), forgetful);
-        if (!_met.TryGetValue(from, out var known))
+        var isNewcomer = Admitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
+        var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), hasLostRecords);
+        if (!_peers.TryGetValue(from, out var known))
         {
             // A member that lost records needs a reply from every voter, even one that has no record of it.
-            if (!vouches && !(isMember && m.Forgetful))
+            if (!vouches && !(isMember && m.HasLostRecords))
             {
                 return;
             }
 
-            _met[from] = known = new MetRecord(from, m.Incarnation, vouches ? newest : Welcome.OfNone);
+            _peers[from] = known = new PeerIncarnationRecord(
+                from,
+                m.Incarnation,
+                vouches ? newest : Welcome.NotVouched
+            );
             effects.Records.Add(known);
         }
 
@@ -269,14 +288,14 @@ internal sealed class Admission(
             return;
         }
 
-        if (!rules.IsSame(m.Incarnation, incarnation))
+        if (!rules.IsSameIncarnation(m.Incarnation, incarnation))
         {
             effects.Stop = StopReason.JournalLost;
             return;
         }
 
         _welcomes[from] = m.Configuration;
-        _remembered |= m.Configuration == 0 && m.Promised > Ballot.None;
+        _isRecognized |= m.Configuration == 0 && m.Promised > Ballot.None;
         if (m.Promised > Promised)
         {
             Promised = m.Promised;

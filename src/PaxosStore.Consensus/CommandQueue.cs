@@ -14,8 +14,8 @@ internal sealed class CommandQueue(PaxosOptions options)
     private int _bytes;
 
     // The next batch is ready when the queue reaches this count or this deadline passes.
-    private int _complete;
-    private TimeSpan _completeAt;
+    private int _targetCount;
+    private TimeSpan _deadline;
 
     public int Count => _waiting.Count;
 
@@ -23,8 +23,8 @@ internal sealed class CommandQueue(PaxosOptions options)
     public bool HasFullBatch => _bytes >= options.BatchBytes;
 
     /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
-    public TimeSpan? GathersUntil(TimeSpan now) =>
-        _waiting.Count > 0 && _waiting.Count < _complete && now < _completeAt ? _completeAt : null;
+    public TimeSpan? BatchDeadline(TimeSpan now) =>
+        _waiting.Count > 0 && _waiting.Count < _targetCount && now < _deadline ? _deadline : null;
 
     /// <summary>Adds all of the commands, or adds none and returns false if they do not fit.</summary>
     public bool TryAdd(ImmutableArray<ReadOnlyMemory<byte>> commands)
@@ -48,10 +48,10 @@ internal sealed class CommandQueue(PaxosOptions options)
     }
 
     /// <summary>Sets the next batch's target size and deadline after the last slots in flight were chosen.</summary>
-    public void Answered(int commands, TimeSpan took, TimeSpan now)
+    public void Answered(int commands, TimeSpan latency, TimeSpan now)
     {
-        _complete = _waiting.Count + commands;
-        _completeAt = now + TimeSpan.FromTicks(Math.Min(took.Ticks / 2, options.Gathering.Ticks));
+        _targetCount = _waiting.Count + commands;
+        _deadline = now + TimeSpan.FromTicks(Math.Min(latency.Ticks / 2, options.MaxBatchDelay.Ticks));
     }
 
     /// <summary>Removes and returns the next batch, which may be empty.</summary>
@@ -66,7 +66,7 @@ internal sealed class CommandQueue(PaxosOptions options)
         }
 
         _bytes -= bytes;
-        _complete = 0;
+        _targetCount = 0;
         return commands.ToImmutable();
     }
 }

@@ -29,13 +29,13 @@ public sealed record Member(NodeId Id, MemberKind Kind, string Address = "");
 public sealed class Configuration : IEquatable<Configuration>
 {
     /// <summary>The default number of slots after which a chosen configuration takes effect.</summary>
-    public const int UsualAlpha = 64;
+    public const int DefaultAlpha = 64;
 
     /// <summary>Creates an initial configuration whose members have no addresses.</summary>
     public Configuration(IEnumerable<NodeId> voters, IEnumerable<NodeId>? nonVoting = null)
         : this(
             0,
-            UsualAlpha,
+            DefaultAlpha,
             [
                 .. voters.Select(v => new Member(v, MemberKind.Voter)),
                 .. (nonVoting ?? []).Select(o => new Member(o, MemberKind.NonVoting)),

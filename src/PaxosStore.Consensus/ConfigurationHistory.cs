@@ -91,7 +91,7 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
     /// Drops the configurations that govern only slots before <paramref name="slot"/>. Returns true when it dropped
     /// any.
     /// </summary>
-    public bool ForgetBefore(Slot slot)
+    public bool RemoveBefore(Slot slot)
     {
         var stale = 0;
         while (stale + 1 < _entries.Count && _entries[stale + 1].From <= slot)
@@ -124,6 +124,6 @@ public static class GoverningExtensions
         governing.Any(g => g.Configuration.IsVoter(node));
 
     /// <summary>Returns whether the node is a voter in all of the configurations.</summary>
-    public static bool VotesEverywhere(this ImmutableArray<Governing> governing, NodeId node) =>
+    public static bool IsVoterInAll(this ImmutableArray<Governing> governing, NodeId node) =>
         governing.All(g => g.Configuration.IsVoter(node));
 }

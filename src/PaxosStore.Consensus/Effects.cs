@@ -64,7 +64,7 @@ public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 /// <param name="Base">The new log base.</param>
 /// <param name="Promised">The highest promised ballot.</param>
 /// <param name="Chosen">The chosen watermark.</param>
-/// <param name="Met">The incarnations of all known peers.</param>
+/// <param name="Peers">The incarnations of all known peers.</param>
 /// <param name="JoinedAt">
 /// The configuration version at which this node joined, or null for a founder. A snapshot may predate it.
 /// </param>
@@ -72,7 +72,7 @@ public sealed record BaseRecord(
     LogBase Base,
     Ballot Promised,
     Slot Chosen,
-    ImmutableArray<MetRecord> Met,
+    ImmutableArray<PeerIncarnationRecord> Peers,
     long? JoinedAt = null
 ) : JournalRecord
 {
@@ -83,7 +83,7 @@ public sealed record BaseRecord(
         && Promised == other.Promised
         && Chosen == other.Chosen
         && JoinedAt == other.JoinedAt
-        && Met.AsSpan().SequenceEqual(other.Met.AsSpan());
+        && Peers.AsSpan().SequenceEqual(other.Peers.AsSpan());
 
     /// <inheritdoc/>
     public override int GetHashCode() => Base.GetHashCode();
@@ -98,7 +98,7 @@ public sealed record BaseRecord(
 /// <param name="Configuration">
 /// The configuration version in which this node vouched for the peer; see <see cref="Welcome"/>.
 /// </param>
-public sealed record MetRecord(NodeId Node, ulong Incarnation, long Configuration = 0) : JournalRecord;
+public sealed record PeerIncarnationRecord(NodeId Node, ulong Incarnation, long Configuration = 0) : JournalRecord;
 
 /// <summary>
 /// Records that this node may vote: enough peers know its incarnation, and every slot in which it may have lost a vote

@@ -13,7 +13,7 @@ internal sealed class Followers(int window)
     private readonly Queue<(long Number, Slot Chosen)> _heartbeats = new();
 
     /// <summary>Records a sent heartbeat and the leader's chosen watermark at that time.</summary>
-    public void Asked(long number, Slot chosen)
+    public void RecordHeartbeat(long number, Slot chosen)
     {
         if (_heartbeats.Count == window)
         {
@@ -23,7 +23,7 @@ internal sealed class Followers(int window)
         _heartbeats.Enqueue((number, chosen));
     }
 
-    public void Heard(NodeId node, Slot chosen, long number) =>
+    public void Acknowledge(NodeId node, Slot chosen, long number) =>
         _members[node] = _members.TryGetValue(node, out var member)
             ? (Slot.Max(chosen, member.Chosen), Math.Max(number, member.Number))
             : (chosen, number);
@@ -32,13 +32,13 @@ internal sealed class Followers(int window)
     public Slot Chosen(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;
 
     /// <summary>Whether the member has answered one of the last heartbeats.</summary>
-    public bool IsAlive(NodeId node) => Behind(node) is not null;
+    public bool IsAlive(NodeId node) => Lag(node) is not null;
 
     /// <summary>
     /// Returns the member's lag in slots as of the latest heartbeat that it answered, or null if it answered no recent
     /// heartbeat. Slots chosen since then are ignored; otherwise no member would ever catch up with a busy leader.
     /// </summary>
-    public long? Behind(NodeId node)
+    public long? Lag(NodeId node)
     {
         if (!_members.TryGetValue(node, out var member))
         {

@@ -9,7 +9,7 @@ namespace PaxosStore.Consensus;
 internal sealed class JournalQueue(SafetyRules rules)
 {
     // Keeps a write within the statement size limits of databases.
-    private const int WriteBytes = 2 << 20;
+    private const int MaxWriteBytes = 2 << 20;
 
     private readonly Queue<JournalRecord> _records = new();
     private readonly Queue<(long After, Outgoing Message)> _messages = new();
@@ -17,7 +17,7 @@ internal sealed class JournalQueue(SafetyRules rules)
     // Record counts since startup. Invariant: _durable ≤ _added.
     private long _added;
     private long _durable;
-    private ImmutableArray<JournalRecord> _underWay = [];
+    private ImmutableArray<JournalRecord> _inProgress = [];
 
     /// <summary>
     /// Approximate size in bytes of the records that are not durable and of the messages that wait for them.
@@ -44,25 +44,25 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// <summary>Returns the records of the next write, or an empty array while a write is in progress.</summary>
     public ImmutableArray<JournalRecord> Next()
     {
-        if (_underWay.Length > 0 || _records.Count == 0)
+        if (_inProgress.Length > 0 || _records.Count == 0)
         {
             return [];
         }
 
         var write = ImmutableArray.CreateBuilder<JournalRecord>();
-        for (var bytes = 0; bytes < WriteBytes && _records.TryDequeue(out var record); bytes += record.Size)
+        for (var bytes = 0; bytes < MaxWriteBytes && _records.TryDequeue(out var record); bytes += record.Size)
         {
             write.Add(record);
         }
 
-        return _underWay = write.ToImmutable();
+        return _inProgress = write.ToImmutable();
     }
 
     /// <summary>Marks the current write as durable and returns its records.</summary>
     public ImmutableArray<JournalRecord> Written()
     {
-        var written = _underWay;
-        _underWay = [];
+        var written = _inProgress;
+        _inProgress = [];
         _durable += written.Length;
         foreach (var record in written)
         {
@@ -75,7 +75,7 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// <summary>Moves the messages whose records are durable to <paramref name="into"/>.</summary>
     public void Release(List<Outgoing> into)
     {
-        while (_messages.TryPeek(out var next) && rules.IsDurable(next.After, _durable, _underWay.Length))
+        while (_messages.TryPeek(out var next) && rules.IsDurable(next.After, _durable, _inProgress.Length))
         {
             Bytes -= next.Message.WaitingSize;
             into.Add(_messages.Dequeue().Message);

@@ -10,44 +10,44 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
 {
     // The confirmation requests that no quorum has answered, oldest first. The queue is bounded because a leader
     // without a quorum steps down.
-    private readonly Queue<(long Number, TimeSpan Time, TimeSpan Elapsed)> _told = new();
+    private readonly Queue<(long Number, TimeSpan Time, TimeSpan Elapsed)> _unacknowledged = new();
     private TimeSpan _offset = start - now;
 
     // The latest log time that a quorum acknowledged, and the local time at which it was sent.
-    private TimeSpan _heard = start;
-    private TimeSpan _heardFrom = now;
+    private TimeSpan _acknowledgedTime = start;
+    private TimeSpan _acknowledgedSentAt = now;
 
     /// <summary>
     /// Returns whether the clock is paused because no quorum has replied within the limit. A value proposed now could
     /// carry a stale time, and if a successor adopted it, the key leases that it renews would expire early. Replies to
     /// requests sent before a process suspension do not resume the clock.
     /// </summary>
-    public bool StandsStill(TimeSpan elapsed) => elapsed - _heardFrom >= limit;
+    public bool IsPaused(TimeSpan elapsed) => elapsed - _acknowledgedSentAt >= limit;
 
     /// <summary>
     /// The log time to stamp on a value proposed now. Never decreases as long as <paramref name="elapsed"/> does not.
     /// </summary>
     public TimeSpan Read(TimeSpan elapsed)
     {
-        var reading = rules.LogTime(_offset + elapsed, _heard + limit);
+        var reading = rules.LogTime(_offset + elapsed, _acknowledgedTime + limit);
         _offset = reading - elapsed;
         return reading;
     }
 
     /// <summary>Returns and records the log time to send with confirmation request <paramref name="number"/>.</summary>
-    public TimeSpan Tell(long number, TimeSpan elapsed)
+    public TimeSpan RecordRequest(long number, TimeSpan elapsed)
     {
         var reading = Read(elapsed);
-        _told.Enqueue((number, reading, elapsed));
+        _unacknowledged.Enqueue((number, reading, elapsed));
         return reading;
     }
 
     /// <summary>Records that a quorum has answered all requests through <paramref name="number"/>.</summary>
-    public void Heard(long number)
+    public void Acknowledge(long number)
     {
-        while (_told.TryPeek(out var told) && told.Number <= number)
+        while (_unacknowledged.TryPeek(out var request) && request.Number <= number)
         {
-            (_, _heard, _heardFrom) = _told.Dequeue();
+            (_, _acknowledgedTime, _acknowledgedSentAt) = _unacknowledged.Dequeue();
         }
     }
 }

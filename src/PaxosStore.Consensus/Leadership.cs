@@ -9,7 +9,7 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class Leadership
 {
-    private const int MaxVotesLate = 3;
+    private const int MaxVoteLag = 3;
 
     private readonly NodeId _self;
     private readonly PaxosOptions _options;
@@ -19,10 +19,10 @@ internal sealed class Leadership
     private readonly Followers _followers;
 
     // _configurations includes all changes proposed under this ballot. _governing holds those that govern the slots
-    // after _chosen, and _audience holds their members.
+    // after _chosen, and _recipients holds their members.
     private readonly ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _governing;
-    private ImmutableArray<NodeId> _audience;
+    private ImmutableArray<NodeId> _recipients;
 
     // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
     private Slot _fillThrough;
@@ -34,13 +34,13 @@ internal sealed class Leadership
     private Slot _announced;
 
     // The last slot whose votes are also sent to the learners.
-    private Slot _told;
+    private Slot _lastSentToLearners;
 
     // Highest slot that each node has voted in under this ballot.
     private readonly Dictionary<NodeId, Slot> _voted = [];
 
     private readonly CommandQueue _queue;
-    private bool _tickWanted;
+    private bool _noOpRequested;
 
     private readonly LeaderClock _clock;
 
@@ -71,11 +71,11 @@ internal sealed class Leadership
         _queue = new CommandQueue(options);
         _chosen = _announced = preparation.Held;
         _adopted = [.. preparation.Adopted(ballot, now.WallClock)];
-        OwnFirst = _chosen + _adopted.Length + 1;
+        FirstOwnSlot = _chosen + _adopted.Length + 1;
         _configurations = new ConfigurationHistory(preparation.GoverningFromHeld);
         FillUntilNewestGoverns();
         _reads = new ReadRounds(options, rules, ballot);
-        Regovern();
+        RefreshConfigurations();
     }
 
     public Ballot Ballot { get; }
@@ -86,7 +86,7 @@ internal sealed class Leadership
     /// <summary>
     /// Gets the first slot after the adopted values. The leader serves reads once this slot is chosen.
     /// </summary>
-    public Slot OwnFirst { get; }
+    public Slot FirstOwnSlot { get; }
 
     /// <summary>
     /// Whether no quorum has replied for an election timeout. The time is measured in heartbeats sent, so a process
@@ -120,7 +120,7 @@ internal sealed class Leadership
     }
 
     /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
-    public TimeSpan? GathersUntil(Instant now) => _queue.GathersUntil(now.Elapsed);
+    public TimeSpan? BatchDeadline(Instant now) => _queue.BatchDeadline(now.Elapsed);
 
     public TimeSpan LogTime(Instant now) => _clock.Read(now.Elapsed);
 
@@ -131,8 +131,8 @@ internal sealed class Leadership
             Track(value, now);
         }
 
-        SendInPieces(_audience, _chosen.Next, _adopted, effects);
-        _tickWanted = true;
+        SendInPieces(_recipients, _chosen.Next, _adopted, effects);
+        _noOpRequested = true;
         Flush(now, effects);
         Heartbeat(now, effects);
     }
@@ -141,13 +141,13 @@ internal sealed class Leadership
     {
         if (!_queue.TryAdd(m.Commands))
         {
-            effects.Send(from, Role.Client, new ProposeRejected(m.Batch, Rejection.Overloaded));
+            effects.Send(from, Role.Facade, new ProposeRejected(m.Batch, Rejection.Overloaded));
             return;
         }
 
         if (m.Commands.IsEmpty)
         {
-            _tickWanted = true;
+            _noOpRequested = true;
         }
 
         Flush(now, effects);
@@ -157,7 +157,7 @@ internal sealed class Leadership
     {
         if (!_reads.TryAdd(from, m.Number))
         {
-            effects.Send(from, Role.Client, new ReadBarrierRejected(m.Number, Rejection.Overloaded));
+            effects.Send(from, Role.Facade, new ReadBarrierRejected(m.Number, Rejection.Overloaded));
         }
         else
         {
@@ -185,16 +185,16 @@ internal sealed class Leadership
             slot.Messages += voter.Count;
         }
 
-        var audience = _audience;
+        var recipients = _recipients;
         AdvanceWatermark(now.Elapsed);
         if (_chosen == _announced)
         {
             return;
         }
 
-        if (audience != _audience)
+        if (recipients != _recipients)
         {
-            TellFormerMembers(audience, effects);
+            NotifyRemovedMembers(recipients, effects);
         }
 
         Flush(now, effects);
@@ -213,9 +213,14 @@ internal sealed class Leadership
     {
         _announced = _chosen;
         var chosen = new ChosenUpTo(Ballot, _chosen);
-        foreach (var node in _audience)
+        foreach (var node in _recipients)
         {
-            if (node == _self || _chosen != _told || !HasVoted(_self, _chosen) || !HasVoted(node, _chosen))
+            if (
+                node == _self
+                || _chosen != _lastSentToLearners
+                || !HasVoted(_self, _chosen)
+                || !HasVoted(node, _chosen)
+            )
             {
                 effects.Send(node, Role.Learner, chosen);
             }
@@ -231,9 +236,9 @@ internal sealed class Leadership
             return;
         }
 
-        _followers.Heard(from, m.Chosen, m.Number);
+        _followers.Acknowledge(from, m.Chosen, m.Number);
         var quorumNumber = _reads.Confirm(from, m.Number, _governing, effects);
-        _clock.Heard(quorumNumber);
+        _clock.Acknowledge(quorumNumber);
         if (quorumNumber > _quorumNumberSeen)
         {
             _quorumNumberSeen = quorumNumber;
@@ -270,7 +275,7 @@ internal sealed class Leadership
             !_rules.MayReconfigure(
                 next.Version == Newest.Version + 1,
                 _configurations.NewestFrom <= _chosen.Next,
-                _chosen >= OwnFirst
+                _chosen >= FirstOwnSlot
             )
         )
         {
@@ -311,7 +316,7 @@ internal sealed class Leadership
         }
     }
 
-    private bool HasCaughtUp(NodeId node) => _rules.HasCaughtUp(_followers.Behind(node));
+    private bool HasCaughtUp(NodeId node) => _rules.HasCaughtUp(_followers.Lag(node));
 
     /// <summary>
     /// Rejects the pending reads. Queued and in-flight commands have an unknown outcome, and their senders retry.
@@ -358,9 +363,9 @@ internal sealed class Leadership
             _queue.Answered(answered, now - sentAt, now);
         }
 
-        if (done > 0 && _configurations.ForgetBefore(_chosen.Next))
+        if (done > 0 && _configurations.RemoveBefore(_chosen.Next))
         {
-            Regovern();
+            RefreshConfigurations();
         }
     }
 
@@ -368,11 +373,11 @@ internal sealed class Leadership
         _rules.IsQuorum(_rules.CountVoters(slot.Votes, slot.Messages), slot.Configuration);
 
     /// <summary>Sends removed members a final message with the watermark that ends their membership.</summary>
-    private void TellFormerMembers(ImmutableArray<NodeId> before, Effects effects)
+    private void NotifyRemovedMembers(ImmutableArray<NodeId> before, Effects effects)
     {
         foreach (var node in before)
         {
-            if (!_audience.Contains(node))
+            if (!_recipients.Contains(node))
             {
                 effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosen));
             }
@@ -385,15 +390,15 @@ internal sealed class Leadership
     /// </summary>
     private void FillUntilNewestGoverns() => _fillThrough = _configurations.NewestFrom + -1;
 
-    private void Regovern()
+    private void RefreshConfigurations()
     {
         _governing = _configurations.From(_chosen.Next);
-        _audience = _governing.Nodes();
+        _recipients = _governing.Nodes();
     }
 
     private Slot NextSlot => _chosen + _inFlight.Count + 1;
 
-    private bool MayPropose(Instant now) => HasRoom && _rules.MayStamp(_clock.StandsStill(now.Elapsed));
+    private bool MayPropose(Instant now) => HasRoom && _rules.MayStamp(_clock.IsPaused(now.Elapsed));
 
     private bool HasRoom =>
         _inFlight.Count < _options.PipelineWindow
@@ -406,45 +411,45 @@ internal sealed class Leadership
     /// </summary>
     private void Flush(Instant now, Effects effects)
     {
-        while (MayPropose(now) && (NextSlot <= _fillThrough || (SomethingWaits && MayGoOn(now.Elapsed))))
+        while (MayPropose(now) && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
         {
-            _tickWanted = false;
+            _noOpRequested = false;
             Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, _queue.Take()), now, effects);
         }
     }
 
-    private bool SomethingWaits => _queue.Count > 0 || _tickWanted;
+    private bool HasPendingWork => _queue.Count > 0 || _noOpRequested;
 
     /// <summary>Returns whether to propose the next batch now. The ballot's first new slot is never delayed.</summary>
-    private bool MayGoOn(TimeSpan now) =>
-        NextSlot == OwnFirst
+    private bool IsBatchReady(TimeSpan now) =>
+        NextSlot == FirstOwnSlot
         || _queue.HasFullBatch
-        || (_inFlight.Count < _options.EagerSlots && (_tickWanted || _queue.GathersUntil(now) is null));
+        || (_inFlight.Count < _options.EagerSlots && (_noOpRequested || _queue.BatchDeadline(now) is null));
 
     private void Propose(Value value, Instant now, Effects effects)
     {
         var slot = NextSlot;
         _announced = _chosen;
         Track(value, now);
-        var tellsLearners =
+        var notifyLearners =
             value.Next is null
-            && value.Commands.Length < _options.TellsLearnersBelow
+            && value.Commands.Length < _options.NotifyLearnersBelow
             && _inFlight is [{ Configuration: { QuorumSize: 2 } voters }]
-            && AllVote(voters);
-        if (tellsLearners)
+            && AllVotersAreCurrent(voters);
+        if (notifyLearners)
         {
-            _told = slot;
+            _lastSentToLearners = slot;
         }
 
-        effects.SendTo(_audience, Role.Acceptor, new Accept(Ballot, slot, [value], _chosen, tellsLearners));
+        effects.SendTo(_recipients, Role.Acceptor, new Accept(Ballot, slot, [value], _chosen, notifyLearners));
     }
 
     /// <summary>
     /// Returns whether all voters have voted recently. Only then are votes sent to learners: reads must wait for such
     /// slots, and would block on one that cannot reach a quorum, for example because a disk is full.
     /// </summary>
-    private bool AllVote(Configuration configuration) =>
-        configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVotesLate));
+    private bool AllVotersAreCurrent(Configuration configuration) =>
+        configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVoteLag));
 
     private void Track(Value value, Instant now)
     {
@@ -457,7 +462,7 @@ internal sealed class Leadership
         }
 
         FillUntilNewestGoverns();
-        Regovern();
+        RefreshConfigurations();
     }
 
     private void Heartbeat(Instant now, Effects effects)
@@ -465,16 +470,16 @@ internal sealed class Leadership
         _heartbeatAt = now.Elapsed;
         _heartbeatsWithoutQuorum++;
         var number = _reads.NextNumber();
-        _followers.Asked(number, _chosen);
-        effects.SendTo(_audience, Role.Acceptor, NewConfirm(number, now));
+        _followers.RecordHeartbeat(number, _chosen);
+        effects.SendTo(_recipients, Role.Acceptor, NewConfirm(number, now));
     }
 
     private Confirm NewConfirm(long number, Instant now) =>
-        new(Ballot, number, _chosen, _clock.Tell(number, now.Elapsed));
+        new(Ballot, number, _chosen, _clock.RecordRequest(number, now.Elapsed));
 
     private void StartReadRound(Instant now, Effects effects)
     {
-        if (!_rules.ReadsOpen(_chosen, OwnFirst) || !_reads.TryBegin(Barrier, out var number))
+        if (!_rules.ReadsOpen(_chosen, FirstOwnSlot) || !_reads.TryBegin(Barrier, out var number))
         {
             return;
         }
@@ -487,7 +492,8 @@ internal sealed class Leadership
     /// Gets the slot that a new read must wait for. It includes a slot whose votes go to the learners as soon as the
     /// local acceptor has voted. This proposer receives that vote before any learner can count it.
     /// </summary>
-    private Slot Barrier => HasVoted(_self, _told) ? _rules.ReadsSee(_chosen, _told) : _chosen;
+    private Slot Barrier =>
+        HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosen, _lastSentToLearners) : _chosen;
 
     /// <summary>Resends the values that a voter has not acknowledged within two heartbeat intervals.</summary>
     private void Resend(Instant now, Effects effects)

@@ -28,7 +28,7 @@ public sealed class Learner
     // Invariant: never decreases; _delivered ≤ _known once a watermark has been received.
     private Slot _delivered;
     private Slot _known;
-    private (Ballot Ballot, Slot Chosen) _claim;
+    private (Ballot Ballot, Slot Chosen) _watermark;
     private NodeId? _leader;
 
     // The latest votes received from the local acceptor and from the leader's acceptor.
@@ -43,9 +43,9 @@ public sealed class Learner
 
     // Whether this node has been removed. It keeps running until a quorum of the new configuration releases it.
     private bool _leaving;
-    private readonly HashSet<NodeId> _dismissedBy = [];
+    private readonly HashSet<NodeId> _releasedBy = [];
     private TimeSpan _askedToLeave;
-    private TimeSpan _askedAround;
+    private TimeSpan _polledAt;
 
     /// <summary>Creates a learner that delivers the slots after <paramref name="start"/>.</summary>
     /// <param name="self">This node.</param>
@@ -68,7 +68,7 @@ public sealed class Learner
         _configurations = new ConfigurationHistory(start.Configurations);
         _delivered = start.Through;
         LogTime = start.LogTime;
-        Regovern();
+        RefreshConfigurations();
     }
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Delivered"/>.</summary>
@@ -95,8 +95,8 @@ public sealed class Learner
         {
             case LocallyAccepted m:
                 var before = _delivered;
-                Remember(m);
-                Claim(m.Ballot, m.Chosen);
+                StoreVotes(m);
+                OnWatermark(m.Ballot, m.Chosen);
                 if (_rereading && _delivered > before && _known > _delivered)
                 {
                     Reread();
@@ -111,7 +111,7 @@ public sealed class Learner
                 break;
             case ChosenUpTo m:
                 _leader = m.Ballot.Node;
-                Claim(m.Ballot, m.Chosen);
+                OnWatermark(m.Ballot, m.Chosen);
                 break;
             case Entries m:
                 OnEntries(from, m, now);
@@ -128,7 +128,7 @@ public sealed class Learner
                 _snapshot.OnGone(from, m.Slot);
                 break;
             case NotMember m when _leaving && m.Version >= _configurations.Newest.Version:
-                OnDismissed(from);
+                OnReleased(from);
                 break;
         }
 
@@ -151,9 +151,9 @@ public sealed class Learner
             AskToLeave(now);
         }
 
-        if (now - _askedAround >= _options.ElectionTimeout * 4)
+        if (now - _polledAt >= _options.ElectionTimeout * 4)
         {
-            AskAround(now);
+            PollPeer(now);
         }
 
         if (_fetching && now >= _fetchUntil)
@@ -172,8 +172,8 @@ public sealed class Learner
     /// <summary>
     /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls <see cref="Stored"/>.
     /// </summary>
-    public bool Awaits(NodeId from, SnapshotPiece piece) =>
-        piece.Base.Through > _delivered && _snapshot.Awaits(from, piece);
+    public bool Expects(NodeId from, SnapshotPiece piece) =>
+        piece.Base.Through > _delivered && _snapshot.Expects(from, piece);
 
     /// <summary>Records that the caller has started to store the expected piece.</summary>
     public void Storing() => _snapshot.Storing();
@@ -207,9 +207,9 @@ public sealed class Learner
 
             _configurations = new ConfigurationHistory(snapshot.Configurations);
             _fetching = false;
-            Regovern();
+            RefreshConfigurations();
             _effects.Send(_self, Role.Acceptor, new Installed(snapshot));
-            DeliverVotes(_claim.Ballot, _claim.Chosen);
+            DeliverVotes(_watermark.Ballot, _watermark.Chosen);
         }
 
         End(now);
@@ -219,14 +219,14 @@ public sealed class Learner
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
     public void Abandon() => _snapshot.End();
 
-    private void Regovern()
+    private void RefreshConfigurations()
     {
         _governing = _configurations.From(_delivered.Next);
         _effects.Send(_self, Role.Proposer, new Configured(_governing));
         var leaving = _configurations.Newest.Version >= _memberSince && !_governing.Nodes().Contains(_self);
         if (leaving)
         {
-            _dismissedBy.Clear();
+            _releasedBy.Clear();
         }
 
         if (leaving && _rules.MayLeave(dismissedByQuorum: false))
@@ -254,10 +254,10 @@ public sealed class Learner
     }
 
     /// <summary>Polls a peer after a long idle period, in case the cluster has stopped sending to this node.</summary>
-    private void AskAround(TimeSpan now)
+    private void PollPeer(TimeSpan now)
     {
-        _askedAround = now;
-        if (_fetching || _snapshot.IsUnderWay)
+        _polledAt = now;
+        if (_fetching || _snapshot.IsInProgress)
         {
             return;
         }
@@ -266,11 +266,11 @@ public sealed class Learner
         AskNextPeer();
     }
 
-    private void OnDismissed(NodeId from)
+    private void OnReleased(NodeId from)
     {
-        _dismissedBy.Add(from);
+        _releasedBy.Add(from);
         var newest = _configurations.Newest;
-        if (_rules.MayLeave(newest.SetOf(_dismissedBy).Count >= newest.QuorumSize))
+        if (_rules.MayLeave(newest.SetOf(_releasedBy).Count >= newest.QuorumSize))
         {
             _effects.Stop = StopReason.Removed;
         }
@@ -286,7 +286,7 @@ public sealed class Learner
     {
         if (_effects.Deliver.Count > 0)
         {
-            _behindSince = _askedAround = now;
+            _behindSince = _polledAt = now;
             _effects.Send(_self, Role.Acceptor, new Learned(_delivered, _missing.ToImmutable()));
         }
 
@@ -298,7 +298,7 @@ public sealed class Learner
         }
 
         var maxWait = _known - _delivered > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
-        if (!_fetching && !_snapshot.IsUnderWay && now - _behindSince >= maxWait)
+        if (!_fetching && !_snapshot.IsInProgress && now - _behindSince >= maxWait)
         {
             Fetch(now);
         }
@@ -306,7 +306,7 @@ public sealed class Learner
         ThrowUnless(_votes.Count <= _options.LearnerWindow, "a learner holds more slots than its window");
     }
 
-    private void Remember(LocallyAccepted m)
+    private void StoreVotes(LocallyAccepted m)
     {
         var slot = m.First;
         foreach (var value in m.Values)
@@ -340,28 +340,31 @@ public sealed class Learner
         var configuration = _configurations.At(slot);
         if (configuration.QuorumSize <= 2 && configuration.IsVoter(_self) && configuration.IsVoter(ballot.Node))
         {
-            Claim(ballot, slot);
+            OnWatermark(ballot, slot);
         }
     }
 
-    private void Claim(Ballot ballot, Slot chosen)
+    private void OnWatermark(Ballot ballot, Slot chosen)
     {
         _known = Slot.Max(_known, chosen);
-        if (chosen > _delivered && (ballot > _claim.Ballot || (ballot == _claim.Ballot && chosen > _claim.Chosen)))
+        if (
+            chosen > _delivered
+            && (ballot > _watermark.Ballot || (ballot == _watermark.Ballot && chosen > _watermark.Chosen))
+        )
         {
-            _claim = (ballot, chosen);
+            _watermark = (ballot, chosen);
         }
 
         DeliverVotes(ballot, chosen);
-        DeliverVotes(_claim.Ballot, _claim.Chosen);
+        DeliverVotes(_watermark.Ballot, _watermark.Chosen);
     }
 
-    private void DeliverVotes(Ballot claim, Slot chosen)
+    private void DeliverVotes(Ballot leaderBallot, Slot chosen)
     {
         while (
             _delivered < chosen
             && _votes.TryGetValue(_delivered.Number + 1, out var vote)
-            && _rules.LocalVoteIsChosen(vote.Ballot, claim)
+            && _rules.LocalVoteIsChosen(vote.Ballot, leaderBallot)
         )
         {
             Deliver(_delivered.Next, vote.Value);
@@ -384,7 +387,7 @@ public sealed class Learner
             slot = slot.Next;
         }
 
-        DeliverVotes(_claim.Ballot, _claim.Chosen);
+        DeliverVotes(_watermark.Ballot, _watermark.Chosen);
         // Without progress, let the fetch time out. Retrying immediately would spin if the peers lack the slot too.
         if (_delivered == before)
         {
@@ -412,9 +415,9 @@ public sealed class Learner
 
         var isNext = value.Next is { } next && _configurations.Add(slot, next, _rules);
         _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null));
-        if (_configurations.ForgetBefore(_delivered.Next) || isNext)
+        if (_configurations.RemoveBefore(_delivered.Next) || isNext)
         {
-            Regovern();
+            RefreshConfigurations();
         }
     }
 

@@ -15,7 +15,7 @@ public enum Role
     Learner,
 
     /// <summary>The client-facing side of a node, which submits commands and requests read barriers.</summary>
-    Client,
+    Facade,
 }
 
 /// <summary>
@@ -69,7 +69,7 @@ public sealed record PrepareRejected(Ballot Ballot, Ballot Promised) : Message;
 /// <param name="First">Slot of the first value.</param>
 /// <param name="Values">One value per slot.</param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
-/// <param name="TellsLearners">
+/// <param name="NotifyLearners">
 /// Whether the acceptors also send their votes to the learners, so that a follower can apply the value before the
 /// leader announces it. Set only when nothing else is in flight and two votes are a quorum.
 /// </param>
@@ -78,7 +78,7 @@ public sealed record Accept(
     Slot First,
     ImmutableArray<Value> Values,
     Slot Chosen,
-    bool TellsLearners = false
+    bool NotifyLearners = false
 ) : Message;
 
 /// <summary>
@@ -159,7 +159,7 @@ public sealed record SnapshotGone(Slot Slot) : Message;
 
 /// <summary>Requests admission for a node that may not vote yet.</summary>
 /// <param name="Incarnation">A random number generated when the node's journal was created.</param>
-/// <param name="Forgetful">
+/// <param name="HasLostRecords">
 /// True when the node kept its identity but lost records of its journal. Only admitted nodes answer it.
 /// </param>
 /// <param name="Nonce">Identifies the process run and the round of requests. The reply echoes it.</param>
@@ -167,7 +167,7 @@ public sealed record SnapshotGone(Slot Slot) : Message;
 /// The receiver must reject ballots lower than this one, because the sender may have led under one of them and lost its
 /// own votes.
 /// </param>
-public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Nonce = 0, Ballot Void = default) : Message;
+public sealed record Hello(ulong Incarnation, bool HasLostRecords, ulong Nonce = 0, Ballot Void = default) : Message;
 
 /// <summary>Reply to <see cref="Hello"/>, sent after the requester's incarnation is durable.</summary>
 /// <param name="Incarnation">The first incarnation that the sender recorded for the requester.</param>
@@ -175,14 +175,14 @@ public sealed record Hello(ulong Incarnation, bool Forgetful, ulong Nonce = 0, B
 /// <param name="Last">Highest slot that the sender has voted in or proposed.</param>
 /// <param name="Configuration">
 /// Version of the configuration in which the sender vouches that the asking node has no earlier votes; or
-/// <see cref="OfNone"/>.
+/// <see cref="NotVouched"/>.
 /// </param>
 /// <param name="Nonce">Repeated from the <see cref="Hello"/> that this answers.</param>
 public sealed record Welcome(ulong Incarnation, Ballot Promised, Slot Last, long Configuration, ulong Nonce = 0)
     : Message
 {
     /// <summary>The configuration version in a reply that reports the sender's state without vouching.</summary>
-    public const long OfNone = -1;
+    public const long NotVouched = -1;
 }
 
 /// <summary>

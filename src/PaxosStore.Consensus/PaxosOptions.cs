@@ -2,7 +2,7 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// The timeouts and limits of the protocol. None affects safety unless a founder loses its journal (see
-/// <see cref="Listening"/>).
+/// <see cref="BootstrapListenTime"/>).
 /// </summary>
 public sealed record PaxosOptions
 {
@@ -19,7 +19,7 @@ public sealed record PaxosOptions
     /// How long a new founder listens for an existing cluster before it first votes. Must exceed the time that members
     /// need to reach a restarted node: their reconnect interval plus the maximum time between two probes.
     /// </summary>
-    public TimeSpan Listening { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan BootstrapListenTime { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>Maximum number of slots in flight.</summary>
     public int PipelineWindow { get; init; } = 64;
@@ -36,13 +36,13 @@ public sealed record PaxosOptions
     /// Votes for a value with fewer commands than this also go to the learners if nothing else is in flight, so
     /// followers reply to their clients sooner. For larger batches the extra messages cost more than they save.
     /// </summary>
-    public int TellsLearnersBelow { get; init; } = 5;
+    public int NotifyLearnersBelow { get; init; } = 5;
 
     /// <summary>
     /// Maximum time that a batch waits for more commands while nothing is in flight. Within this limit, it waits for
     /// half the latency of the last slot.
     /// </summary>
-    public TimeSpan Gathering { get; init; } = TimeSpan.FromMilliseconds(5);
+    public TimeSpan MaxBatchDelay { get; init; } = TimeSpan.FromMilliseconds(5);
 
     /// <summary>A batch this large is proposed without waiting for the slots in flight.</summary>
     public int BatchBytes { get; init; } = 256 << 10;

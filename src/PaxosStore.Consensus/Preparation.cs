@@ -36,10 +36,10 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
     /// </summary>
-    public bool MayLead => rules.MayLead(_governing.VotesEverywhere(self));
+    public bool MayLead => rules.MayLead(_governing.IsVoterInAll(self));
 
     /// <summary>The nodes that promised and may lead in place of this one.</summary>
-    public IEnumerable<NodeId> Successors => _promised.Where(voter => _governing.VotesEverywhere(voter)).Order();
+    public IEnumerable<NodeId> Successors => _promised.Where(voter => _governing.IsVoterInAll(voter)).Order();
 
     /// <summary>The nodes whose promises count.</summary>
     public ImmutableArray<NodeId> Voters => _governing.Voters();
@@ -69,7 +69,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
         }
 
         covered[m.First.Number] = Math.Max(m.Last.Number, covered.GetValueOrDefault(m.First.Number));
-        Raise(m.LogTime);
+        RaiseLogTime(m.LogTime);
         foreach (var vote in m.Entries)
         {
             if (!_votes.TryGetValue(vote.Slot.Number, out var best) || rules.Supersedes(vote.Ballot, best.Ballot))
@@ -78,7 +78,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
             }
 
             _reportsNext |= vote.Value.Next is not null;
-            Raise(vote.Value.LogTime);
+            RaiseLogTime(vote.Value.LogTime);
         }
 
         FindGoverning();
@@ -166,7 +166,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
         }
     }
 
-    private void Raise(TimeSpan logTime)
+    private void RaiseLogTime(TimeSpan logTime)
     {
         if (logTime > HighestLogTime)
         {

@@ -112,7 +112,7 @@ public sealed class Proposer
     public Slot? Chosen => _leadership?.Chosen;
 
     /// <summary>Returns when the current batch needs a <see cref="Tick"/>, or null if no batch is waiting.</summary>
-    public TimeSpan? GathersUntil(Instant now) => _leadership?.GathersUntil(now);
+    public TimeSpan? BatchDeadline(Instant now) => _leadership?.BatchDeadline(now);
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
@@ -191,13 +191,13 @@ public sealed class Proposer
                 _leaderAlive = false;
             }
 
-            if (_rules.MayLead(_governing.VotesEverywhere(_self)))
+            if (_rules.MayLead(_governing.IsVoterInAll(_self)))
             {
                 TickElection(now.Elapsed);
             }
             else
             {
-                GiveUpElection();
+                CancelElection();
             }
         }
 
@@ -210,7 +210,7 @@ public sealed class Proposer
     /// <summary>
     /// Cancels the election when this node is no longer a voter, so that it follows a leader even with a lower ballot.
     /// </summary>
-    private void GiveUpElection()
+    private void CancelElection()
     {
         _phase = ProposerPhase.Idle;
         _deadline = null;
@@ -289,10 +289,10 @@ public sealed class Proposer
     private void SendPrepare(TimeSpan now)
     {
         _resendAt = now + _options.HeartbeatInterval;
-        var everybody = !_rules.OwnPromiseFirst || (_preparation.HasPromised(_self) && _preparation.KnowsVoters);
+        var includePeers = !_rules.OwnPromiseFirst || (_preparation.HasPromised(_self) && _preparation.KnowsVoters);
         foreach (var voter in _preparation.Voters.Add(_self).Distinct())
         {
-            if ((voter == _self || everybody) && !_preparation.HasPromised(voter))
+            if ((voter == _self || includePeers) && !_preparation.HasPromised(voter))
             {
                 // The local acceptor promises first and reports its chosen watermark. The other acceptors then omit the
                 // slots through that watermark.
@@ -415,7 +415,7 @@ public sealed class Proposer
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
         var isAhead = _phase == ProposerPhase.Leading || (_phase == ProposerPhase.Preparing && _ballot > ballot);
-        if (isAhead || ballot < _leaderBallot || !_rules.MayLead(_governing.VotesEverywhere(_self)))
+        if (isAhead || ballot < _leaderBallot || !_rules.MayLead(_governing.IsVoterInAll(_self)))
         {
             return;
         }
@@ -438,7 +438,7 @@ public sealed class Proposer
     {
         if (_leadership is not { } leadership)
         {
-            _effects.Send(from, Role.Client, new ProposeRejected(m.Batch, Rejection.NotLeader));
+            _effects.Send(from, Role.Facade, new ProposeRejected(m.Batch, Rejection.NotLeader));
         }
         else
         {
@@ -450,7 +450,7 @@ public sealed class Proposer
     {
         if (_leadership is not { } leadership)
         {
-            _effects.Send(from, Role.Client, new ReadBarrierRejected(m.Number, Rejection.NotLeader));
+            _effects.Send(from, Role.Facade, new ReadBarrierRejected(m.Number, Rejection.NotLeader));
         }
         else
         {
@@ -473,7 +473,7 @@ public sealed class Proposer
             HandOver(null);
         }
 
-        _effects.Send(from, Role.Client, new ReconfigureRejected(m.Number, reason));
+        _effects.Send(from, Role.Facade, new ReconfigureRejected(m.Number, reason));
     }
 
     private void CheckInvariants()

@@ -64,7 +64,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
             _count -= round.Reads.Count;
             foreach (var (from, number) in round.Reads)
             {
-                effects.Send(from, Role.Client, new ReadBarrier(number, round.Barrier));
+                effects.Send(from, Role.Facade, new ReadBarrier(number, round.Barrier));
             }
         }
     }
@@ -73,7 +73,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     {
         foreach (var (from, number) in _rounds.SelectMany(r => r.Reads).Concat(_waiting))
         {
-            effects.Send(from, Role.Client, new ReadBarrierRejected(number, Rejection.NotLeader));
+            effects.Send(from, Role.Facade, new ReadBarrierRejected(number, Rejection.NotLeader));
         }
     }
 
@@ -83,7 +83,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     /// </summary>
     private long QuorumNumber(ImmutableArray<Governing> governing)
     {
-        var least = long.MaxValue;
+        var min = long.MaxValue;
         Span<long> numbers = stackalloc long[64];
         foreach (var (_, configuration) in governing)
         {
@@ -94,10 +94,10 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
             }
 
             sorted.Sort();
-            least = Math.Min(least, sorted[^configuration.QuorumSize]);
+            min = Math.Min(min, sorted[^configuration.QuorumSize]);
         }
 
-        return least;
+        return min;
     }
 
     private readonly record struct Round(long Number, Slot Barrier, List<(NodeId From, long Number)> Reads);

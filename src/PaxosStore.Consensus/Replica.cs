@@ -29,7 +29,7 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their
     /// state.
     /// </summary>
-    public bool IsForgetful { get; init; }
+    public bool HasLostRecords { get; init; }
 
     /// <summary>
     /// The configuration version at which this node joined, or null for a founder. A base record in the journal
@@ -38,7 +38,7 @@ public sealed record ReplicaStart(NodeId Self, LogBase Log, ulong Incarnation)
     public long? JoinedAt { get; init; }
 
     /// <summary>Whether the node starts a single-member cluster from existing data and may vote immediately.</summary>
-    public bool FoundsAlone { get; init; }
+    public bool IsSoleFounder { get; init; }
 
     /// <summary>A random number generated at each start, used to ignore replies meant for an earlier run.</summary>
     public ulong Nonce { get; init; }
@@ -58,10 +58,10 @@ public sealed class Replica
     private readonly NodeId _self;
     private readonly PaxosOptions _options;
     private readonly JournalQueue _journal;
-    private readonly JournalCut _cut;
+    private readonly JournalTruncation _truncation;
     private readonly Ready[] _ready = [new(), new(), new()];
     private readonly List<Outgoing> _released = [];
-    private readonly Slot _stateNeeded;
+    private readonly Slot _minSlotToLead;
     private ImmutableArray<Message> _recovered;
 
     // Written by one role, read by others.
@@ -82,10 +82,10 @@ public sealed class Replica
         _self = start.Self;
         _options = options;
         _journal = new JournalQueue(rules);
-        _cut = new JournalCut(rules);
+        _truncation = new JournalTruncation(rules);
         foreach (var write in start.Journal)
         {
-            _cut.Written(write.Number, write.Records);
+            _truncation.Written(write.Number, write.Records);
         }
 
         var isNewJournal = start.Journal.Count == 0;
@@ -99,7 +99,7 @@ public sealed class Replica
             logBase,
             options,
             start.Incarnation,
-            start.IsForgetful,
+            start.HasLostRecords,
             joinedAt,
             start.Nonce,
             rules
@@ -113,7 +113,7 @@ public sealed class Replica
         if (LacksState)
         {
             learnerBase = new LogBase(Slot.Zero, TimeSpan.Zero, Acceptor.Configurations);
-            _stateNeeded = Acceptor.Chosen;
+            _minSlotToLead = Acceptor.Chosen;
         }
 
         Learner = new Learner(_self, learnerBase, options, memberSince: joinedAt ?? 0, rules);
@@ -178,14 +178,14 @@ public sealed class Replica
             case Role.Proposer:
                 return Dispatch(ready, Proposer.Step(from, message, now));
             case Role.Acceptor:
-                return _diskIsBehind && Acceptor.DropsWhileBehind(from, message)
+                return _diskIsBehind && Acceptor.ShouldDropWhileDiskIsBehind(from, message)
                     ? ready
                     : Persist(ready, Acceptor.Step(from, message, now.Elapsed));
             case Role.Learner when message is SnapshotRequest request:
                 ready.Serve = (from, request);
                 return ready;
             case Role.Learner when message is SnapshotPiece piece:
-                if (!Learner.Awaits(from, piece))
+                if (!Learner.Expects(from, piece))
                 {
                     return ready;
                 }
@@ -194,7 +194,9 @@ public sealed class Replica
                 ready.Store = piece;
                 return ready;
             case Role.Learner:
-                return IsTooMuch(from, message) ? ready : Learn(ready, Learner.Step(from, message, now.Elapsed));
+                return ShouldDropCatchUp(from, message)
+                    ? ready
+                    : Learn(ready, Learner.Step(from, message, now.Elapsed));
             default:
                 throw new ArgumentOutOfRangeException(nameof(role), role, "A replica does not have this role.");
         }
@@ -212,7 +214,7 @@ public sealed class Replica
 
         return role switch
         {
-            Role.Proposer => Volatile.Read(ref _applied) < _stateNeeded.Number
+            Role.Proposer => Volatile.Read(ref _applied) < _minSlotToLead.Number
                 ? ready
                 : Dispatch(ready, Proposer.Tick(now)),
             Role.Acceptor => Persist(ready, Acceptor.Tick(now.Elapsed)),
@@ -224,7 +226,7 @@ public sealed class Replica
     public Ready Written()
     {
         var ready = Clear(Role.Acceptor);
-        _cut.Written(_journal.Written());
+        _truncation.Written(_journal.Written());
         if (_stopped)
         {
             return ready;
@@ -232,8 +234,8 @@ public sealed class Replica
 
         _released.Clear();
         ready.Send = _released;
-        ready.Delete = _cut.Next();
-        return GoOn(ready, _released);
+        ready.Delete = _truncation.Next();
+        return AdvanceJournal(ready, _released);
     }
 
     /// <summary>Reports that a snapshot piece has been stored.</summary>
@@ -253,7 +255,7 @@ public sealed class Replica
             _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through, [], joinedAt)], messages: []);
         }
 
-        if (start.FoundsAlone)
+        if (start.IsSoleFounder)
         {
             Acceptor.Recover([new AdmittedRecord()]);
             _journal.Add([new AdmittedRecord()], messages: []);
@@ -303,10 +305,10 @@ public sealed class Replica
         }
 
         _journal.Add(effects.Records, effects.AfterDurable);
-        return GoOn(ready, effects.Now);
+        return AdvanceJournal(ready, effects.Now);
     }
 
-    private Ready GoOn(Ready ready, List<Outgoing> released)
+    private Ready AdvanceJournal(Ready ready, List<Outgoing> released)
     {
         ready.Write = _journal.Next();
         _journal.Release(released);
@@ -319,7 +321,7 @@ public sealed class Replica
         Volatile.Write(ref _applied, Learner.Delivered.Number);
         if (_diskIsBehind)
         {
-            effects.Now.RemoveAll(o => IsTooMuch(o.To, o.Message));
+            effects.Now.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));
         }
 
         return Dispatch(ready, effects);
@@ -329,6 +331,6 @@ public sealed class Replica
     /// Returns whether to drop a catch-up message because the disk is behind. Fetched entries would add to the backlog.
     /// The learner retries later.
     /// </summary>
-    private bool IsTooMuch(NodeId peer, Message message) =>
+    private bool ShouldDropCatchUp(NodeId peer, Message message) =>
         _diskIsBehind && peer != _self && message is Fetch or Entries;
 }

@@ -56,7 +56,7 @@ internal class SafetyRules
     /// A node leads only after its own acceptor has promised. Peers may still reply to a request that the node sent
     /// before it lost records, and those replies alone would let it lead twice with the same ballot.
     /// </summary>
-    public virtual bool LeadsOnPromises(bool ownIsOneOfThem) => ownIsOneOfThem;
+    public virtual bool LeadsOnPromises(bool includesOwnPromise) => includesOwnPromise;
 
     /// <summary>Only a promise for the ballot being prepared counts, and only while it is being prepared.</summary>
     public virtual bool PromiseCounts(Ballot current, bool preparing, Ballot promised) =>
@@ -93,7 +93,7 @@ internal class SafetyRules
     /// A read barrier includes slots whose votes were sent to the learners. A learner may acknowledge such a write to a
     /// client before the leader knows that it is chosen.
     /// </summary>
-    public virtual Slot ReadsSee(Slot chosen, Slot told) => Slot.Max(chosen, told);
+    public virtual Slot ReadBarrierSlot(Slot chosen, Slot sentToLearners) => Slot.Max(chosen, sentToLearners);
 
     /// <summary>
     /// A read barrier holds only once a quorum has confirmed the leader in a round that began after the read arrived.
@@ -111,10 +111,10 @@ internal class SafetyRules
     /// proposals may still be chosen. If its time were ahead of its successor's, key leases renewed by the successor
     /// would expire early.
     /// </summary>
-    public virtual TimeSpan LogTime(TimeSpan clock, TimeSpan most) => clock < most ? clock : most;
+    public virtual TimeSpan LogTime(TimeSpan clock, TimeSpan max) => clock < max ? clock : max;
 
     /// <summary>A leader stamps values only while its clock runs.</summary>
-    public virtual bool MayStamp(bool standsStill) => !standsStill;
+    public virtual bool MayStamp(bool isPaused) => !isPaused;
 
     // Configurations.
 
@@ -150,7 +150,7 @@ internal class SafetyRules
     /// A member is promoted only if its lag is small. <paramref name="behind"/> is the lag in slots at the last
     /// heartbeat, or null if the member has not replied recently.
     /// </summary>
-    public virtual bool HasCaughtUp(long? behind) => behind <= Configuration.UsualAlpha;
+    public virtual bool HasCaughtUp(long? behind) => behind <= Configuration.DefaultAlpha;
 
     /// <summary>No slot is proposed more than α after the last chosen one: its voters would not be known.</summary>
     public virtual bool KnowsVoters(Slot slot, Slot chosen, int alpha) => slot - chosen <= alpha;
@@ -169,10 +169,10 @@ internal class SafetyRules
     /// <summary>
     /// A promise must report all requested slots. An acceptor that has truncated any of them rejects the request.
     /// </summary>
-    public virtual bool ReportsAll(Slot held, Slot cut) => held >= cut;
+    public virtual bool ReportsAll(Slot held, Slot truncatedThrough) => held >= truncatedThrough;
 
     /// <summary>A node does not promise or vote until it is admitted, because it may have lost votes.</summary>
-    public virtual bool TakesPart(bool admitted) => admitted;
+    public virtual bool MayVote(bool admitted) => admitted;
 
     /// <summary>
     /// Enough of the <paramref name="others"/> must vouch for a node. An added node needs a majority, which overlaps
@@ -180,19 +180,19 @@ internal class SafetyRules
     /// minority lost theirs. A node that lost records needs all, because a single proposer may hold one of its lost
     /// promises. A sole voter is admitted only as a founder; otherwise it must have voted before.
     /// </summary>
-    public virtual bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds)
+    public virtual bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder)
     {
         if (others == 0)
         {
-            return !forgetful && founds;
+            return !hasLostRecords && isFounder;
         }
 
-        if (forgetful)
+        if (hasLostRecords)
         {
             return welcomes >= others;
         }
 
-        var required = founds ? (others + (others / 2) + 1) / 2 : (others / 2) + 1;
+        var required = isFounder ? (others + (others / 2) + 1) / 2 : (others / 2) + 1;
         return welcomes >= required;
     }
 
@@ -201,16 +201,16 @@ internal class SafetyRules
     /// non-voting member. For a voter it is true only among founders, and only if this node has lost no records. Any
     /// other voter may have been admitted in this node's absence.
     /// </summary>
-    public virtual bool MayVouch(bool isNewcomer, bool isFounder, bool forgetful) =>
-        isNewcomer || (isFounder && !forgetful);
+    public virtual bool MayVouch(bool isNewcomer, bool isFounder, bool hasLostRecords) =>
+        isNewcomer || (isFounder && !hasLostRecords);
 
     /// <summary>
     /// While an accepted membership change is undecided, any non-voting member may have been promoted.
     /// </summary>
-    public virtual bool MayHaveGotVote(bool changeAccepted) => changeAccepted;
+    public virtual bool MayHaveBeenPromoted(bool changeAccepted) => changeAccepted;
 
     /// <summary>Vouching is valid for one configuration only, because a later one has different voters.</summary>
-    public virtual bool StandsFor(long newest, long given) => given == newest;
+    public virtual bool VouchIsValid(long newest, long given) => given == newest;
 
     /// <summary>
     /// A node that is not admitted may have lost a newer vote for a chosen value. It therefore records the value as
@@ -224,18 +224,18 @@ internal class SafetyRules
     public virtual bool IsAnswer(ulong nonce, ulong answered) => answered == nonce;
 
     /// <summary>Another incarnation under this node's id means that this node has lost its journal.</summary>
-    public virtual bool IsSame(ulong known, ulong own) => known == own;
+    public virtual bool IsSameIncarnation(ulong known, ulong own) => known == own;
 
     /// <summary>
     /// Learners may still count votes that this node has lost. Before it votes again, its peers promise to reject the
     /// ballots of those votes.
     /// </summary>
-    public virtual Ballot VoidsBefore(Ballot newest) => newest;
+    public virtual Ballot FencingBallot(Ballot newest) => newest;
 
     /// <summary>
     /// A node votes again only after every slot in which it may have lost a vote is chosen and stored locally.
     /// </summary>
-    public virtual bool NothingForgotten(Slot chosen, Slot lastElsewhere) => chosen >= lastElsewhere;
+    public virtual bool LostVotesAreDecided(Slot chosen, Slot lastElsewhere) => chosen >= lastElsewhere;
 
     // Journal.
 
@@ -245,11 +245,11 @@ internal class SafetyRules
     /// </summary>
     /// <param name="needed">Records that must be durable, counted since the start.</param>
     /// <param name="durable">Records that are durable.</param>
-    /// <param name="underWay">Records in the write in progress.</param>
-    public virtual bool IsDurable(long needed, long durable, int underWay) => needed <= durable;
+    /// <param name="inProgress">Records in the write in progress.</param>
+    public virtual bool IsDurable(long needed, long durable, int inProgress) => needed <= durable;
 
     /// <summary>The journal may delete a write only if a base covers every vote in it.</summary>
-    public virtual bool MayDelete(Slot highest, Slot standsFor) => highest <= standsFor;
+    public virtual bool MayDelete(Slot highest, Slot baseSlot) => highest <= baseSlot;
 
     // Recovery.
 

@@ -5,18 +5,18 @@ internal sealed class SlotLog
 {
     private readonly List<(Ballot Ballot, Value? Value)> _entries = [];
 
-    private int _dead;
+    private int _droppedCount;
 
     /// <summary>Gets the first slot that has not been dropped.</summary>
     public Slot First { get; private set; } = new(1);
 
     /// <summary>Highest slot that may hold a vote; the slot before <see cref="First"/> when empty.</summary>
-    public Slot Last => First + (_entries.Count - _dead - 1);
+    public Slot Last => First + (_entries.Count - _droppedCount - 1);
 
     public bool TryGet(Slot slot, out Ballot ballot, out Value value)
     {
-        var index = slot - First + _dead;
-        if (index >= _dead && index < _entries.Count && _entries[(int)index] is { Value: { } held } entry)
+        var index = slot - First + _droppedCount;
+        if (index >= _droppedCount && index < _entries.Count && _entries[(int)index] is { Value: { } held } entry)
         {
             ballot = entry.Ballot;
             value = held;
@@ -44,7 +44,7 @@ internal sealed class SlotLog
 
     public void Set(Slot slot, Ballot ballot, Value value)
     {
-        var index = (int)(slot - First) + _dead;
+        var index = (int)(slot - First) + _droppedCount;
         while (_entries.Count <= index)
         {
             _entries.Add(default);
@@ -63,21 +63,21 @@ internal sealed class SlotLog
             return;
         }
 
-        var gone = (int)Math.Min(slot - First + 1, _entries.Count - _dead);
-        for (var i = 0; i < gone; i++)
+        var count = (int)Math.Min(slot - First + 1, _entries.Count - _droppedCount);
+        for (var i = 0; i < count; i++)
         {
-            _entries[_dead + i] = default;
+            _entries[_droppedCount + i] = default;
         }
 
-        _dead += gone;
+        _droppedCount += count;
         First = slot.Next;
-        if (_dead * 2 < _entries.Count)
+        if (_droppedCount * 2 < _entries.Count)
         {
             return;
         }
 
-        _entries.RemoveRange(0, _dead);
+        _entries.RemoveRange(0, _droppedCount);
         _entries.TrimExcess();
-        _dead = 0;
+        _droppedCount = 0;
     }
 }

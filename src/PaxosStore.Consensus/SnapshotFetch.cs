@@ -7,38 +7,38 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
-    private const int MaxTimeout = 16;
+    private const int MaxTimeoutFactor = 16;
 
     private NodeId _from;
     private Slot _above;
     private SnapshotPiece? _first;
     private int _next;
-    private bool _asked;
+    private bool _requested;
     private bool _storing;
     private TimeSpan _dueAt;
     private TimeSpan _maxWait = options.ElectionTimeout;
 
     /// <summary>Whether a transfer from a peer is in progress.</summary>
-    public bool IsUnderWay { get; private set; }
+    public bool IsInProgress { get; private set; }
 
     /// <summary>Gets the number of pieces stored.</summary>
     public int Pieces => _next;
 
     public void Begin(NodeId from, Slot above, TimeSpan now, Effects effects)
     {
-        if (IsUnderWay)
+        if (IsInProgress)
         {
             return;
         }
 
         _from = from;
         _above = above;
-        Ask(now, effects);
+        RequestPiece(now, effects);
     }
 
-    public bool Awaits(NodeId from, SnapshotPiece piece)
+    public bool Expects(NodeId from, SnapshotPiece piece)
     {
-        if (!IsUnderWay || from != _from || !_asked)
+        if (!IsInProgress || from != _from || !_requested)
         {
             return false;
         }
@@ -52,11 +52,11 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     }
 
     /// <summary>Suspends the peer's timeout while the received piece is being stored.</summary>
-    public void Storing() => _storing = _asked;
+    public void Storing() => _storing = _requested;
 
     public void Stored(SnapshotPiece piece, TimeSpan now, Effects effects)
     {
-        if (!IsUnderWay)
+        if (!IsInProgress)
         {
             return;
         }
@@ -67,19 +67,19 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         }
 
         _next = piece.Index + 1;
-        _asked = false;
+        _requested = false;
         _storing = false;
         _dueAt = now + options.SnapshotPause;
         if (_dueAt <= now && _next < piece.Count)
         {
-            Ask(now, effects);
+            RequestPiece(now, effects);
         }
     }
 
     /// <summary>Ends the transfer if the peer no longer has the snapshot, so that a new transfer can start.</summary>
     public void OnGone(NodeId from, Slot slot)
     {
-        if (!IsUnderWay || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through))
+        if (!IsInProgress || from != _from || (slot != Slot.Zero && slot != _first?.Base.Through))
         {
             return;
         }
@@ -90,21 +90,21 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     /// <summary>Requests the next piece when it is due. Returns true if the peer timed out.</summary>
     public bool Tick(TimeSpan now, Effects effects)
     {
-        if (!IsUnderWay || now < _dueAt || _storing || (!_asked && _next == _first?.Count))
+        if (!IsInProgress || now < _dueAt || _storing || (!_requested && _next == _first?.Count))
         {
             return false;
         }
 
-        if (_asked)
+        if (_requested)
         {
             // Keep the stored pieces, so that a peer with the same snapshot can resume the transfer.
-            IsUnderWay = false;
-            _asked = false;
-            _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeout);
+            IsInProgress = false;
+            _requested = false;
+            _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
             return true;
         }
 
-        Ask(now, effects);
+        RequestPiece(now, effects);
         return false;
     }
 
@@ -118,10 +118,10 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     /// <summary>Ends the transfer and resets its progress.</summary>
     public void End()
     {
-        IsUnderWay = false;
+        IsInProgress = false;
         _first = null;
         _next = 0;
-        _asked = false;
+        _requested = false;
         _storing = false;
     }
 
@@ -130,10 +130,10 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 
-    private void Ask(TimeSpan now, Effects effects)
+    private void RequestPiece(TimeSpan now, Effects effects)
     {
-        IsUnderWay = true;
-        _asked = true;
+        IsInProgress = true;
+        _requested = true;
         _dueAt = now + _maxWait;
         effects.Send(_from, Role.Learner, new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, _next));
     }

@@ -62,17 +62,17 @@ internal static partial class Log
     public static partial void SlowApply(this ILogger log, long slot, string commands, long milliseconds);
 
     [LoggerMessage(14, LogLevel.Warning, "a snapshot from a peer is unusable: {Reason}")]
-    public static partial void SnapshotUseless(this ILogger log, string reason);
+    public static partial void SnapshotRejected(this ILogger log, string reason);
 
     [LoggerMessage(
         15,
         LogLevel.Warning,
         "failed to delete old journal records; the next truncation tries again: {Reason}"
     )]
-    public static partial void CutFailed(this ILogger log, string reason);
+    public static partial void JournalTruncationFailed(this ILogger log, string reason);
 
     [LoggerMessage(16, LogLevel.Warning, "disk full={Full}: while it is full, the node serves reads but does not vote")]
-    public static partial void DiskRoom(this ILogger log, bool full);
+    public static partial void DiskFullChanged(this ILogger log, bool full);
 
     [LoggerMessage(17, LogLevel.Information, "snapshot loaded slot={Slot} bytes={Bytes} took={Milliseconds}ms")]
     public static partial void SnapshotLoaded(this ILogger log, long slot, long bytes, long milliseconds);
@@ -111,7 +111,7 @@ internal static partial class Log
         LogLevel.Information,
         "this node serves reads but has no vote yet: it is waiting for the other members to admit it"
     )]
-    public static partial void WithoutVote(this ILogger log);
+    public static partial void AwaitingAdmission(this ILogger log);
 
     [LoggerMessage(27, LogLevel.Information, "this node votes from now on")]
     public static partial void Votes(this ILogger log);
@@ -135,7 +135,7 @@ internal static partial class Log
         LogLevel.Warning,
         "TLS files have changed but can't be used; keeping the previous ones: {Reason}"
     )]
-    public static partial void TlsKept(this ILogger log, string reason);
+    public static partial void TlsReloadFailed(this ILogger log, string reason);
 
     [LoggerMessage(
         62,
@@ -143,7 +143,7 @@ internal static partial class Log
         "the certificate is expired or not yet valid and will be rejected: replace it file={File} "
             + "valid-from={From:u} valid-until={Until:u}"
     )]
-    public static partial void TlsOutOfTime(this ILogger log, string file, DateTime from, DateTime until);
+    public static partial void CertificateNotValidNow(this ILogger log, string file, DateTime from, DateTime until);
 
     [LoggerMessage(63, LogLevel.Warning, "certificate refused from={Remote} subject={Subject}: {Reason}")]
     public static partial void CertificateRefused(this ILogger log, string remote, string subject, string reason);

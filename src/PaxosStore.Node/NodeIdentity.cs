@@ -8,7 +8,7 @@ namespace PaxosStore.Node;
 /// <param name="ClusterId">The id of the cluster.</param>
 /// <param name="Self">The id of the member.</param>
 /// <param name="Incarnation">A random number generated at the directory's first start.</param>
-/// <param name="Forgetful">
+/// <param name="HasLostRecords">
 /// Whether the journal has lost records. If so, the node votes only after all other voters have reported their state.
 /// </param>
 /// <param name="JournalId">Distinguishes the journal from other journals of the same member.</param>
@@ -16,31 +16,32 @@ internal sealed record NodeIdentity(
     ulong ClusterId,
     NodeId Self,
     ulong Incarnation,
-    bool Forgetful = false,
+    bool HasLostRecords = false,
     ulong JournalId = 0
 )
 {
     /// <summary>The journal's name in a database, which members may share.</summary>
     public string PersistenceId => $"acceptor-{JournalId:x}";
 
-    public IdentityRecord ToRecord(string name) => new(ClusterId, Self.Value, name, Incarnation, Forgetful, JournalId);
+    public IdentityRecord ToRecord(string name) =>
+        new(ClusterId, Self.Value, name, Incarnation, HasLostRecords, JournalId);
 
     /// <summary>Reads the identity from a journal.</summary>
     public static NodeIdentity From(IdentityRecord record) =>
-        new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation, record.Forgetful, record.JournalId);
+        new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation, record.HasLostRecords, record.JournalId);
 
     /// <summary>Returns a random nonzero 64-bit ID.</summary>
-    public static ulong Draw() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
+    public static ulong RandomId() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 
     /// <summary>The configuration that a new cluster starts with.</summary>
     public static Configuration FirstConfiguration(NodeSettings settings) =>
         new(
             0,
-            Configuration.UsualAlpha,
+            Configuration.DefaultAlpha,
             settings.InitialCluster.Values.Select(url => new Member(
                 new NodeId(settings.MemberIdOf(url)),
                 MemberKind.Voter,
-                NodeSettings.Text(url)
+                NodeSettings.FormatUrl(url)
             ))
         );
 }

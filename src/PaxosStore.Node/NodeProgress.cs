@@ -36,7 +36,8 @@ internal sealed class NodeProgress(KvView initial)
     public void Applied(KvView view, TimeSpan now) => Volatile.Write(ref _applied, new Point(view, now));
 
     /// <summary>Publishes a view of the same state that needs less memory.</summary>
-    public void Shrunk(KvView view) => Volatile.Write(ref _applied, new Point(view, Volatile.Read(ref _applied).At));
+    public void ReplaceView(KvView view) =>
+        Volatile.Write(ref _applied, new Point(view, Volatile.Read(ref _applied).At));
 
     /// <summary>
     /// Estimates the log time at this moment, to show the remaining time of key leases on an idle cluster.

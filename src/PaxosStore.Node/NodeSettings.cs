@@ -68,7 +68,7 @@ public sealed record NodeSettings
     /// Whether <see cref="AdvertisePeerUrl"/> was not set explicitly. A member with peers then uses the address stored
     /// in its data directory.
     /// </summary>
-    public bool AdvertisePeerUrlIsGuess { get; init; }
+    public bool AdvertisePeerUrlIsDefault { get; init; }
 
     /// <summary>
     /// Whether <see cref="ListenPeerUrl"/> was not set explicitly. It then follows the address stored in the data
@@ -134,7 +134,7 @@ public sealed record NodeSettings
     public ulong MemberIdOf(Uri peerUrl)
     {
         ArgumentNullException.ThrowIfNull(peerUrl);
-        return Digest(Text(peerUrl));
+        return Digest(FormatUrl(peerUrl));
     }
 
     /// <summary>Whether connections to an address use TLS.</summary>
@@ -145,7 +145,7 @@ public sealed record NodeSettings
     }
 
     /// <summary>Formats a URL in canonical form: scheme and authority.</summary>
-    public static string Text(Uri url)
+    public static string FormatUrl(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
         return $"{url.Scheme}://{url.Authority}";
@@ -182,7 +182,7 @@ public sealed record NodeSettings
     {
         ArgumentNullException.ThrowIfNull(values);
         var name = values.Get(NodeOptions.Name);
-        var advertisePeer = One(values, NodeOptions.AdvertisePeerUrls);
+        var advertisePeer = SingleUrl(values, NodeOptions.AdvertisePeerUrls);
         var settings = new NodeSettings
         {
             Name = name,
@@ -200,10 +200,10 @@ public sealed record NodeSettings
                     ? NodeOptions.AdvertiseClientUrls
                     : NodeOptions.ListenClientUrls
             ),
-            ListenPeerUrl = One(values, NodeOptions.ListenPeerUrls),
+            ListenPeerUrl = SingleUrl(values, NodeOptions.ListenPeerUrls),
             PeerTls = ReadPeerTls(values),
             AdvertisePeerUrl = advertisePeer,
-            AdvertisePeerUrlIsGuess =
+            AdvertisePeerUrlIsDefault =
                 !values.Has(NodeOptions.AdvertisePeerUrls) && !values.Has(NodeOptions.InitialCluster),
             ListenPeerUrlIsDefault = !values.Has(NodeOptions.ListenPeerUrls),
             InitialCluster = values.Has(NodeOptions.InitialCluster)
@@ -275,14 +275,15 @@ public sealed record NodeSettings
             }
 
             throw new NodeStartupException(
-                $"initial-cluster: '{name}={Text(url)}' appears twice; every member needs a unique name and peer URL"
+                $"initial-cluster: '{name}={FormatUrl(url)}' appears twice; every member needs a unique name "
+                    + "and peer URL"
             );
         }
 
         return members;
     }
 
-    private static Uri One(OptionValues values, ConfigOption<Uri[]> option) =>
+    private static Uri SingleUrl(OptionValues values, ConfigOption<Uri[]> option) =>
         values.Get(option) switch
         {
             [var one] => one,

@@ -37,7 +37,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _serving;
     private readonly ActorSystem _system;
-    private volatile bool _ending;
+    private volatile bool _terminating;
     private int _disposed;
 
     private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
@@ -48,13 +48,13 @@ public sealed class PaxosNode : IAsyncDisposable
         _throttler = throttler;
 
         _context = new NodeContext(_settings, TimeProvider.System, meters);
-        _context.Become(start.Identity);
+        _context.SetIdentity(start.Identity);
         _progress = new NodeProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
 
         _system = CreateSystem();
-        _ = WatchAsync(_system);
+        _ = FailOnTerminationAsync(_system);
         StartActors(_system, start);
         _serving = ServeAsync();
     }
@@ -146,8 +146,8 @@ public sealed class PaxosNode : IAsyncDisposable
     private void StartActors(ActorSystem system, NodeStart start)
     {
         _context.Connect(system);
-        var parts = new NodeParts(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
-        system.ActorOf(Props.Create(() => new NodeSupervisor(_context, parts)), AkkaNames.RootActor);
+        var services = new NodeServices(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
+        system.ActorOf(Props.Create(() => new NodeSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
     }
@@ -171,10 +171,10 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>
     /// Fails the node if the ActorSystem terminates unexpectedly, for example through the host application.
     /// </summary>
-    private async Task WatchAsync(ActorSystem system)
+    private async Task FailOnTerminationAsync(ActorSystem system)
     {
         await system.WhenTerminated.ConfigureAwait(false);
-        if (!_ending)
+        if (!_terminating)
         {
             Fail("its ActorSystem terminated unexpectedly; restart the node");
         }
@@ -182,7 +182,7 @@ public sealed class PaxosNode : IAsyncDisposable
 
     private async Task TerminateAsync()
     {
-        _ending = true;
+        _terminating = true;
         var first = await Task.WhenAny(_system.Terminate(), Task.Delay(StopTimeout)).ConfigureAwait(false);
         if (!_system.WhenTerminated.IsCompleted)
         {

@@ -1,7 +1,7 @@
 using System.Collections;
 using PaxosStore.Server.Hosting;
 
-WorkerPace.TakeOver();
+ThreadPoolTuner.DisableHillClimbing();
 var environment = Environment
     .GetEnvironmentVariables()
     .Cast<DictionaryEntry>()

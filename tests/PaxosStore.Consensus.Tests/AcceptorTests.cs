@@ -47,12 +47,12 @@ public class AcceptorTests
         var acceptor = Admitted(
             Vote(1),
             Vote(2),
-            new BaseRecord(At(2, logTime: 7), new Ballot(5, N3), new Slot(3), [new MetRecord(N2, 20)]),
+            new BaseRecord(At(2, logTime: 7), new Ballot(5, N3), new Slot(3), [new PeerIncarnationRecord(N2, 20)]),
             Vote(2),
             new LearnRecord(new Slot(2), V(2)),
             new LearnRecord(new Slot(3), V(3)),
             Vote(4, logTime: 8),
-            new MetRecord(N3, 30),
+            new PeerIncarnationRecord(N3, 30),
             new ChosenRecord(new Slot(4)),
             Vote(5)
         );
@@ -410,7 +410,7 @@ public class AcceptorTests
                 ]
         )
         {
-            Assert.True(acceptor.DropsWhileBehind(N3, message), $"{message}");
+            Assert.True(acceptor.ShouldDropWhileDiskIsBehind(N3, message), $"{message}");
         }
 
         foreach (
@@ -418,10 +418,10 @@ public class AcceptorTests
                 [new Confirm(Leader, 1, Slot.Zero, TimeSpan.Zero), new Fetch(new Slot(2)), new Learned(Slot.Zero, [])]
         )
         {
-            Assert.False(acceptor.DropsWhileBehind(N3, message), $"{message}");
+            Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N3, message), $"{message}");
         }
 
-        Assert.False(acceptor.DropsWhileBehind(N2, new Fetch(new Slot(3))));
-        Assert.False(acceptor.DropsWhileBehind(Self, new Fetch(new Slot(3))));
+        Assert.False(acceptor.ShouldDropWhileDiskIsBehind(N2, new Fetch(new Slot(3))));
+        Assert.False(acceptor.ShouldDropWhileDiskIsBehind(Self, new Fetch(new Slot(3))));
     }
 }

@@ -78,7 +78,14 @@ public class AdmissionTests
                 for (var chosen = 0; chosen <= 2; chosen++)
                 {
                     var all = voters > 1 && int.PopCount(group) == voters - 1;
-                    var (admitted, _) = Introduce(10, Others(voters), group, forgetful: true, last: 2, chosen: chosen);
+                    var (admitted, _) = Introduce(
+                        10,
+                        Others(voters),
+                        group,
+                        hasLostRecords: true,
+                        last: 2,
+                        chosen: chosen
+                    );
                     Assert.Equal(all && chosen == 2, admitted);
                 }
             }
@@ -93,12 +100,12 @@ public class AdmissionTests
         var candidate = Governing(1, (1, MemberKind.Candidate), (2, MemberKind.Voter));
         var stranger = Governing(1, (2, MemberKind.Voter), (3, MemberKind.Voter));
 
-        Assert.True(Vouches(first, forgetful: false));
-        Assert.True(Vouches(candidate, forgetful: false));
-        Assert.True(Vouches(candidate, forgetful: true));
-        Assert.False(Vouches(first, forgetful: true));
-        Assert.False(Vouches(later, forgetful: false));
-        Assert.False(Vouches(stranger, forgetful: false));
+        Assert.True(Vouches(first, hasLostRecords: false));
+        Assert.True(Vouches(candidate, hasLostRecords: false));
+        Assert.True(Vouches(candidate, hasLostRecords: true));
+        Assert.False(Vouches(first, hasLostRecords: true));
+        Assert.False(Vouches(later, hasLostRecords: false));
+        Assert.False(Vouches(stranger, hasLostRecords: false));
     }
 
     /// <summary>
@@ -113,7 +120,7 @@ public class AdmissionTests
         Others(2)[0]
             .OnHello(
                 Self,
-                new Hello(10, Forgetful: true),
+                new Hello(10, HasLostRecords: true),
                 later,
                 changeAccepted: false,
                 new Ballot(3, Self),
@@ -122,7 +129,7 @@ public class AdmissionTests
             );
 
         Assert.Equal(
-            new Welcome(10, new Ballot(3, Self), new Slot(7), Welcome.OfNone),
+            new Welcome(10, new Ballot(3, Self), new Slot(7), Welcome.NotVouched),
             Assert.Single(effects.AfterDurable).Message
         );
     }
@@ -135,7 +142,7 @@ public class AdmissionTests
             LogBase.Initial(new Configuration([Self, new NodeId(2)])),
             new PaxosOptions(),
             incarnation: 10,
-            forgetful: true,
+            hasLostRecords: true,
             nonce: 5
         );
         Effects Answer()
@@ -143,7 +150,7 @@ public class AdmissionTests
             var hello = Assert.IsType<Hello>(Assert.Single(acceptor.Tick(TimeSpan.Zero).Now).Message);
             return acceptor.Step(
                 new NodeId(2),
-                new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.OfNone, hello.Nonce),
+                new Welcome(10, new Ballot(4, Self), Slot.Zero, Welcome.NotVouched, hello.Nonce),
                 TimeSpan.Zero
             );
         }
@@ -161,7 +168,7 @@ public class AdmissionTests
             Others(2)[0]
                 .OnHello(
                     Self,
-                    new Hello(10, Forgetful: true),
+                    new Hello(10, HasLostRecords: true),
                     Governing(version, (2, MemberKind.Voter)),
                     changeAccepted: false,
                     Ballot.None,
@@ -171,7 +178,7 @@ public class AdmissionTests
             Others(2)[0]
                 .OnHello(
                     Self,
-                    new Hello(10, Forgetful: false),
+                    new Hello(10, HasLostRecords: false),
                     Governing(version, (2, MemberKind.Voter)),
                     changeAccepted: false,
                     Ballot.None,
@@ -189,7 +196,7 @@ public class AdmissionTests
         var alone = Governing(0, (1, MemberKind.Voter));
         Assert.True(Node().MayAdmit(alone, Slot.Zero));
         Assert.False(Node(joined: true).MayAdmit(alone, Slot.Zero));
-        Assert.False(Node(forgetful: true).MayAdmit(alone, Slot.Zero));
+        Assert.False(Node(hasLostRecords: true).MayAdmit(alone, Slot.Zero));
     }
 
     /// <summary>
@@ -209,7 +216,7 @@ public class AdmissionTests
 
         Assert.False(founder.HasLostItsVotes(Governing(0, (1, MemberKind.Voter))));
         Assert.False(added.HasLostItsVotes(Governing(2, (1, MemberKind.NonVoting), (2, MemberKind.Voter))));
-        Assert.False(Node(forgetful: true).HasLostItsVotes(alone));
+        Assert.False(Node(hasLostRecords: true).HasLostItsVotes(alone));
         founder.Admit();
         Assert.False(founder.HasLostItsVotes(alone));
     }
@@ -243,10 +250,13 @@ public class AdmissionTests
                 new Welcome(10, remembered ? new Ballot(1, known) : Ballot.None, Slot.Zero, 0),
                 TimeSpan.Zero
             );
-            Assert.Equal(remembered ? 1 : 0, founder.Tick(options.Listening).Records.OfType<AdmittedRecord>().Count());
             Assert.Equal(
                 remembered ? 1 : 0,
-                founder.Step(known, new Hello(20, false), options.Listening).AfterDurable.Count
+                founder.Tick(options.BootstrapListenTime).Records.OfType<AdmittedRecord>().Count()
+            );
+            Assert.Equal(
+                remembered ? 1 : 0,
+                founder.Step(known, new Hello(20, false), options.BootstrapListenTime).AfterDurable.Count
             );
             Assert.Equal(
                 StopReason.None,
@@ -314,7 +324,7 @@ public class AdmissionTests
     public void A_founder_listens_before_it_votes_for_the_first_time(int founders)
     {
         var founder = Founder(founders);
-        var listening = new PaxosOptions().Listening;
+        var listening = new PaxosOptions().BootstrapListenTime;
         founder.Tick(TimeSpan.FromHours(1));
         if (founders == 2)
         {
@@ -332,7 +342,7 @@ public class AdmissionTests
         var founder = Founder(2);
         founder.Tick(TimeSpan.Zero);
         Assert.Empty(founder.Step(new NodeId(2), new Hello(20, false), TimeSpan.Zero).AfterDurable);
-        founder.Tick(new PaxosOptions().Listening);
+        founder.Tick(new PaxosOptions().BootstrapListenTime);
         Assert.Single(founder.Step(new NodeId(2), new Hello(20, false), TimeSpan.Zero).AfterDurable);
     }
 
@@ -354,7 +364,7 @@ public class AdmissionTests
                 .OnHello(Self, new Hello(10, false), governing, changeAccepted: false, Ballot.None, Slot.Zero, effects);
             return effects.AfterDurable is [{ Message: Welcome welcome }]
                 ? welcome
-                : new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone);
+                : new Welcome(10, Ballot.None, Slot.Zero, Welcome.NotVouched);
         }
 
         Ask(0, first);
@@ -368,16 +378,16 @@ public class AdmissionTests
     [Fact]
     public void An_answer_to_an_earlier_start_does_not_count()
     {
-        var admission = Node(forgetful: true, nonce: 2);
+        var admission = Node(hasLostRecords: true, nonce: 2);
         var governing = Governing(0, (1, MemberKind.Voter), (2, MemberKind.Voter));
         bool Hears(ulong nonce)
         {
             admission.OnWelcome(
                 new NodeId(2),
-                new Welcome(10, Ballot.None, Slot.Zero, Welcome.OfNone, nonce),
+                new Welcome(10, Ballot.None, Slot.Zero, Welcome.NotVouched, nonce),
                 new Effects()
             );
-            admission.AskAgain(governing);
+            admission.StartSecondRoundIfReady(governing);
             return admission.MayAdmit(governing, Slot.Zero);
         }
 
@@ -403,7 +413,7 @@ public class AdmissionTests
         var acceptor = new Acceptor(
             Self,
             LogBase.Initial(new Configuration([Self])),
-            new PaxosOptions { Listening = TimeSpan.Zero },
+            new PaxosOptions { BootstrapListenTime = TimeSpan.Zero },
             incarnation: 10
         );
         var effects = acceptor.Tick(TimeSpan.Zero);
@@ -502,12 +512,12 @@ public class AdmissionTests
 
     private sealed class VouchesDuringChange : SafetyRules
     {
-        public override bool MayHaveGotVote(bool changeAccepted) => false;
+        public override bool MayHaveBeenPromoted(bool changeAccepted) => false;
     }
 
     private sealed class CountsEveryWord : SafetyRules
     {
-        public override bool StandsFor(long newest, long given) => given != Welcome.OfNone;
+        public override bool VouchIsValid(long newest, long given) => given != Welcome.NotVouched;
     }
 
     /// <summary>
@@ -526,17 +536,17 @@ public class AdmissionTests
             new PaxosOptions(),
             incarnation: 2
         );
-        acceptor.Recover([new AdmittedRecord(), new MetRecord(Self, 10)]);
+        acceptor.Recover([new AdmittedRecord(), new PeerIncarnationRecord(Self, 10)]);
         var proposal = new Accept(
             new Ballot(1, new NodeId(leader)),
             new Slot(3),
             [new Value(1, TimeSpan.Zero, 0, []), new Value(1, TimeSpan.Zero, 0, [])],
             Slot.Zero
         );
-        Assert.True(acceptor.DropsWhileBehind(new NodeId(leader), proposal));
+        Assert.True(acceptor.ShouldDropWhileDiskIsBehind(new NodeId(leader), proposal));
 
         var welcome = Assert
-            .Single(acceptor.Step(Self, new Hello(10, Forgetful: true), TimeSpan.Zero).AfterDurable)
+            .Single(acceptor.Step(Self, new Hello(10, HasLostRecords: true), TimeSpan.Zero).AfterDurable)
             .Message;
         Assert.Equal(new Slot(last), Assert.IsType<Welcome>(welcome).Last);
     }
@@ -548,23 +558,26 @@ public class AdmissionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Only_a_node_that_lost_votes_records_an_already_voted_value_as_decided(bool forgetful)
+    public void Only_a_node_that_lost_votes_records_an_already_voted_value_as_decided(bool hasLostRecords)
     {
         var acceptor = new Acceptor(
             Self,
             LogBase.Initial(new Configuration([Self, new NodeId(2), new NodeId(3)])),
             new PaxosOptions(),
             incarnation: 10,
-            forgetful
+            hasLostRecords
         );
         var value = new Value(1, TimeSpan.Zero, 0, [new byte[] { 7 }]);
         acceptor.Recover([
-            .. forgetful ? [] : new JournalRecord[] { new AdmittedRecord() },
+            .. hasLostRecords ? [] : new JournalRecord[] { new AdmittedRecord() },
             new AcceptRecord(new Slot(1), new Ballot(1, new NodeId(2)), value),
         ]);
         var effects = acceptor.Step(Self, new Learned(new Slot(1), [(new Slot(1), value)]), TimeSpan.Zero);
 
-        Assert.Equal(forgetful ? [new LearnRecord(new Slot(1), value)] : [], effects.Records.OfType<LearnRecord>());
+        Assert.Equal(
+            hasLostRecords ? [new LearnRecord(new Slot(1), value)] : [],
+            effects.Records.OfType<LearnRecord>()
+        );
     }
 
     private static Admission[] Others(int voters)
@@ -580,7 +593,7 @@ public class AdmissionTests
 
     private static Admission Node(
         ulong incarnation = 10,
-        bool forgetful = false,
+        bool hasLostRecords = false,
         bool joined = false,
         int founders = 1,
         ulong nonce = 0
@@ -588,7 +601,7 @@ public class AdmissionTests
         new(
             Self,
             incarnation,
-            forgetful,
+            hasLostRecords,
             joined,
             [.. Enumerable.Range(1, founders).Select(i => new NodeId((ulong)i))],
             nonce,
@@ -615,23 +628,23 @@ public class AdmissionTests
         ulong incarnation,
         Admission[] others,
         int group,
-        bool forgetful = false,
+        bool hasLostRecords = false,
         long last = 0,
         long chosen = 0
     )
     {
         ImmutableArray<NodeId> voters = [.. Enumerable.Range(1, others.Length + 1).Select(i => new NodeId((ulong)i))];
         ImmutableArray<Governing> governing = [new(new Slot(1), new Configuration(voters))];
-        var self = Node(incarnation, forgetful, founders: others.Length + 1);
-        if (forgetful)
+        var self = Node(incarnation, hasLostRecords, founders: others.Length + 1);
+        if (hasLostRecords)
         {
             foreach (var other in others)
             {
-                other.Recover(new MetRecord(Self, incarnation));
+                other.Recover(new PeerIncarnationRecord(Self, incarnation));
             }
         }
 
-        for (var time = 0; time < (forgetful ? 2 : 1); time++)
+        for (var time = 0; time < (hasLostRecords ? 2 : 1); time++)
         {
             var question = new Effects();
             self.Tick(voters, TimeSpan.Zero, TimeSpan.FromMilliseconds(1), question);
@@ -649,7 +662,7 @@ public class AdmissionTests
                         new Slot(last),
                         answer
                     );
-                Assert.False(forgetful && time == 0 && self.MayAdmit(governing, new Slot(chosen)));
+                Assert.False(hasLostRecords && time == 0 && self.MayAdmit(governing, new Slot(chosen)));
                 self.OnWelcome(hello.To, Assert.IsType<Welcome>(Assert.Single(answer.AfterDurable).Message), heard);
                 if (heard.Stop != StopReason.None)
                 {
@@ -657,7 +670,7 @@ public class AdmissionTests
                 }
             }
 
-            self.AskAgain(governing);
+            self.StartSecondRoundIfReady(governing);
         }
 
         return (self.MayAdmit(governing, new Slot(chosen)), StopReason.None);
@@ -666,12 +679,12 @@ public class AdmissionTests
     private static ImmutableArray<Governing> Governing(long version, params (ulong Id, MemberKind Kind)[] members) =>
         [new(new Slot(1), new Configuration(version, 1, members.Select(m => new Member(new NodeId(m.Id), m.Kind))))];
 
-    private static bool Vouches(ImmutableArray<Governing> governing, bool forgetful)
+    private static bool Vouches(ImmutableArray<Governing> governing, bool hasLostRecords)
     {
-        var other = new Admission(new NodeId(2), 2, forgetful, false, [], 0, TimeSpan.Zero, SafetyRules.Paxos);
+        var other = new Admission(new NodeId(2), 2, hasLostRecords, false, [], 0, TimeSpan.Zero, SafetyRules.Paxos);
         other.Admit();
         var effects = new Effects();
         other.OnHello(Self, new Hello(10, false), governing, changeAccepted: false, Ballot.None, Slot.Zero, effects);
-        return effects.AfterDurable.Any(o => o.Message is Welcome { Configuration: not Welcome.OfNone });
+        return effects.AfterDurable.Any(o => o.Message is Welcome { Configuration: not Welcome.NotVouched });
     }
 }

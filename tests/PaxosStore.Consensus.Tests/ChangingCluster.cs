@@ -62,7 +62,7 @@ internal sealed class ChangingCluster
             BaseAt(told),
             new PaxosOptions(),
             incarnation: 99,
-            forgetful: false,
+            hasLostRecords: false,
             joinedAt: told,
             nonce: 0,
             _rules
@@ -144,7 +144,7 @@ internal sealed class ChangingCluster
                 BaseAt(knows),
                 new PaxosOptions(),
                 incarnation: node.Value,
-                forgetful: false,
+                hasLostRecords: false,
                 joinedAt: null,
                 nonce: 0,
                 _rules

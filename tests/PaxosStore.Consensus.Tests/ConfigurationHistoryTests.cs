@@ -55,7 +55,7 @@ public class ConfigurationHistoryTests
             history.Add(new Slot(6), Version(2, 2), SafetyRules.Paxos);
             var known = Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version).ToArray();
 
-            var forgot = history.ForgetBefore(new Slot(before));
+            var forgot = history.RemoveBefore(new Slot(before));
 
             Assert.Equal(before >= 5, forgot);
             Assert.Equal(known, Enumerable.Range(before, Slots).Select(s => history.At(new Slot(s)).Version));

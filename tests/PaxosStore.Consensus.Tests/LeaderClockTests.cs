@@ -16,13 +16,13 @@ public class LeaderClockTests
     public void An_unconfirmed_clock_stops_and_does_not_make_up_the_missed_time()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
-        Assert.Equal(S(100.5), clock.Tell(1, S(0.5)));
-        clock.Heard(1);
+        Assert.Equal(S(100.5), clock.RecordRequest(1, S(0.5)));
+        clock.Acknowledge(1);
 
-        Assert.Equal(S(101.5), clock.Tell(2, S(3600)));
+        Assert.Equal(S(101.5), clock.RecordRequest(2, S(3600)));
         Assert.Equal(S(101.5), clock.Read(S(3601)));
 
-        clock.Heard(2);
+        clock.Acknowledge(2);
         Assert.Equal(S(101.7), clock.Read(S(3601.2)));
     }
 
@@ -33,13 +33,13 @@ public class LeaderClockTests
     public void A_response_to_a_message_from_before_a_pause_does_not_restart_the_clock()
     {
         var clock = new LeaderClock(SafetyRules.Paxos, start: S(100), now: S(0), limit: S(1));
-        clock.Tell(1, S(0.5));
-        clock.Tell(2, S(3600));
+        clock.RecordRequest(1, S(0.5));
+        clock.RecordRequest(2, S(3600));
 
-        clock.Heard(1);
-        Assert.True(clock.StandsStill(S(3600)));
+        clock.Acknowledge(1);
+        Assert.True(clock.IsPaused(S(3600)));
 
-        clock.Heard(2);
-        Assert.False(clock.StandsStill(S(3600)));
+        clock.Acknowledge(2);
+        Assert.False(clock.IsPaused(S(3600)));
     }
 }

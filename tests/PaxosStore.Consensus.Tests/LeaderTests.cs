@@ -66,7 +66,7 @@ public class LeaderTests
             {
                 _sent[to].Add(accept);
             }
-            else if (role == Role.Client)
+            else if (role == Role.Facade)
             {
                 _toClients.Add(message);
             }
@@ -116,7 +116,7 @@ public class LeaderTests
     [Fact]
     public void A_leader_unconfirmed_for_an_election_timeout_stops_proposing_until_confirmed()
     {
-        var options = new PaxosOptions { Gathering = TimeSpan.Zero };
+        var options = new PaxosOptions { MaxBatchDelay = TimeSpan.Zero };
         Lead(options);
         Choose(1);
         _ms = (long)options.ElectionTimeout.TotalMilliseconds - 1;
@@ -151,7 +151,7 @@ public class LeaderTests
         }
 
         Propose(1);
-        Assert.True(Assert.Single(Sent(N2)).TellsLearners);
+        Assert.True(Assert.Single(Sent(N2)).NotifyLearners);
         Assert.Equal(new Slot(1), Read());
         Step(N1, new Accepted(_leader.Ballot, new Slot(2), 1));
         Assert.Equal(new Slot(2), Read());
@@ -165,7 +165,7 @@ public class LeaderTests
             Choose(slot);
         }
 
-        Assert.Equal([true, true, true, false], Sent(N2).Select(a => a.TellsLearners));
+        Assert.Equal([true, true, true, false], Sent(N2).Select(a => a.NotifyLearners));
     }
 
     private Slot Read()
@@ -211,11 +211,11 @@ public class LeaderTests
         Choose(2);
         Propose(4);
         AssertProposed();
-        Assert.Equal(TimeSpan.FromMilliseconds(_ms + 4), _leader.GathersUntil(Now));
+        Assert.Equal(TimeSpan.FromMilliseconds(_ms + 4), _leader.BatchDeadline(Now));
 
         Propose(5);
         AssertProposed("3: 3 4 5");
-        Assert.Null(_leader.GathersUntil(Now));
+        Assert.Null(_leader.BatchDeadline(Now));
     }
 
     [Theory]
@@ -394,8 +394,8 @@ public class LeaderTests
     /// </summary>
     [Theory]
     [InlineData(0, true)]
-    [InlineData(Configuration.UsualAlpha, true)]
-    [InlineData(Configuration.UsualAlpha + 1, false)]
+    [InlineData(Configuration.DefaultAlpha, true)]
+    [InlineData(Configuration.DefaultAlpha + 1, false)]
     public void A_new_member_that_keeps_up_is_promoted_however_fast_the_log_grows(int lacks, bool hasCaughtUp)
     {
         var members = Three[0]
@@ -417,7 +417,7 @@ public class LeaderTests
             }
 
             Step(Newcomer, new Confirmed(_leader.Ballot, heartbeat, chosen + -lacks));
-            for (var i = 0; i < 2 * Configuration.UsualAlpha; i++)
+            for (var i = 0; i < 2 * Configuration.DefaultAlpha; i++)
             {
                 Propose(1);
                 Choose((chosen = chosen.Next).Number);

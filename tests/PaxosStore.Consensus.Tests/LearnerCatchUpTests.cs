@@ -156,8 +156,8 @@ public class LearnerCatchUpTests
             new byte[] { 1 },
             new byte[] { 2 }
         );
-        Assert.True(_learner.Awaits(N2, piece));
-        Assert.False(_learner.Awaits(N3, piece));
+        Assert.True(_learner.Expects(N2, piece));
+        Assert.False(_learner.Expects(N3, piece));
     }
 
     [Fact]

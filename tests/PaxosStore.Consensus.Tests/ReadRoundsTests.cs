@@ -15,7 +15,7 @@ public class ReadRoundsTests
 
     private static IEnumerable<(long Number, Slot Slot)> Served(Effects effects) =>
         effects
-            .Now.Where(o => o.To == Reader && o.Role == Role.Client)
+            .Now.Where(o => o.To == Reader && o.Role == Role.Facade)
             .Select(o => o.Message)
             .OfType<ReadBarrier>()
             .Select(b => (b.Number, b.Slot));

@@ -123,7 +123,7 @@ public class ReplicaTests
                 )
         );
         var noOps = Enumerable
-            .Range(2, Configuration.UsualAlpha)
+            .Range(2, Configuration.DefaultAlpha)
             .Select(s => new AcceptRecord(new Slot(s), Ballot, new Value(1, TimeSpan.Zero, 0, [])));
         var journal = new JournalWrite(
             1,
@@ -131,7 +131,7 @@ public class ReplicaTests
                 new AdmittedRecord(),
                 new AcceptRecord(new Slot(1), Ballot, grown),
                 .. noOps,
-                new ChosenRecord(new Slot(Configuration.UsualAlpha + 1)),
+                new ChosenRecord(new Slot(Configuration.DefaultAlpha + 1)),
             ]
         );
         var founder = new Replica(new ReplicaStart(Self, alone, 10) { Journal = [journal] }, new PaxosOptions());

@@ -103,7 +103,7 @@ internal sealed partial class Script
             LearnRecord r => $"learn {r.Slot} {Text(r.Value)}",
             ChosenRecord r => $"chosen {r.Chosen}",
             BaseRecord r => $"base {r.Base.Through} promised {r.Promised} chosen {r.Chosen}",
-            MetRecord r => $"met n{r.Node} as {r.Incarnation}",
+            PeerIncarnationRecord r => $"met n{r.Node} as {r.Incarnation}",
             AdmittedRecord => "admitted",
             _ => record.ToString(),
         };
@@ -129,7 +129,7 @@ internal sealed partial class Script
             SnapshotRequest m => $"SnapshotRequest above {m.Above} piece {m.Index}",
             SnapshotPiece m => $"SnapshotPiece {m.Index + 1}/{m.Count} of {m.Base.Through}",
             SnapshotGone m => $"SnapshotGone {m.Slot}",
-            Hello m => $"Hello incarnation {m.Incarnation}{(m.Forgetful ? " forgetful" : "")}",
+            Hello m => $"Hello incarnation {m.Incarnation}{(m.HasLostRecords ? " forgetful" : "")}",
             Welcome m => $"Welcome incarnation {m.Incarnation} promised {m.Promised} last {m.Last}",
             AdmissionDurable => "AdmissionDurable",
             NotMember m => $"NotMember v{m.Version}",

@@ -17,8 +17,8 @@ internal sealed partial class Script
     private readonly StringBuilder _out = new();
     private readonly List<(NodeId From, Outgoing Message)> _waiting = [];
     private readonly SortedDictionary<ulong, Node> _nodes = [];
-    private PaxosOptions _options = new() { SnapshotPause = TimeSpan.Zero, Listening = TimeSpan.Zero };
-    private int _alpha = Configuration.UsualAlpha;
+    private PaxosOptions _options = new() { SnapshotPause = TimeSpan.Zero, BootstrapListenTime = TimeSpan.Zero };
+    private int _alpha = Configuration.DefaultAlpha;
     private bool _fresh;
     private TimeSpan _now;
     private long _number;
@@ -223,7 +223,7 @@ internal sealed partial class Script
     private void Into(Node node, NodeId from, Role role, Message message)
     {
         _out.AppendLine($"  n{from} > n{node.Id}.{role} {Text(message)}{(node.Up ? "" : " (down)")}");
-        if (node.Up && role != Role.Client)
+        if (node.Up && role != Role.Facade)
         {
             Perform(node, node.Replica.Step(role, from, message, Now));
         }

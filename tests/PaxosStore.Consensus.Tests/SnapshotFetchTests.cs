@@ -45,7 +45,7 @@ public class SnapshotFetchTests
         for (var index = 0; index < 3; index++)
         {
             var now = Ms(10 * index);
-            Assert.True(fetch.Awaits(Peer, Piece(index)));
+            Assert.True(fetch.Expects(Peer, Piece(index)));
             fetch.Storing();
             fetch.Stored(Piece(index), now, effects);
             Assert.Equal(index + 1, fetch.Pieces);
@@ -65,23 +65,23 @@ public class SnapshotFetchTests
 
         // All pieces are here, so a further delay is not the peer's fault.
         Assert.False(fetch.Tick(Ms(10_000), effects));
-        Assert.True(fetch.IsUnderWay);
+        Assert.True(fetch.IsInProgress);
     }
 
     [Fact]
     public void Only_the_requested_piece_from_the_requested_peer_is_accepted()
     {
         var (fetch, effects) = Begun();
-        Assert.False(fetch.Awaits(Other, Piece(0)));
-        Assert.False(fetch.Awaits(Peer, Piece(1)));
+        Assert.False(fetch.Expects(Other, Piece(0)));
+        Assert.False(fetch.Expects(Peer, Piece(1)));
         fetch.Stored(Piece(0), Ms(0), effects);
-        Assert.False(fetch.Awaits(Peer, Piece(1)));
+        Assert.False(fetch.Expects(Peer, Piece(1)));
         fetch.Tick(Ms(5), effects);
 
-        Assert.True(fetch.Awaits(Peer, Piece(1)));
-        Assert.False(fetch.Awaits(Peer, Piece(0)));
-        Assert.False(fetch.Awaits(Peer, Piece(2)));
-        Assert.False(fetch.Awaits(Other, Piece(1)));
+        Assert.True(fetch.Expects(Peer, Piece(1)));
+        Assert.False(fetch.Expects(Peer, Piece(0)));
+        Assert.False(fetch.Expects(Peer, Piece(2)));
+        Assert.False(fetch.Expects(Other, Piece(1)));
     }
 
     [Theory]
@@ -94,8 +94,8 @@ public class SnapshotFetchTests
         fetch.Stored(Piece(0), Ms(0), effects);
         fetch.Tick(Ms(5), effects);
 
-        Assert.False(fetch.Awaits(Peer, Piece(1, through, digest, count)));
-        Assert.True(fetch.Awaits(Peer, Piece(0, through, digest, count)));
+        Assert.False(fetch.Expects(Peer, Piece(1, through, digest, count)));
+        Assert.True(fetch.Expects(Peer, Piece(0, through, digest, count)));
         fetch.Stored(Piece(0, through, digest, count), Ms(5), effects);
         effects.Clear();
         fetch.Tick(Ms(10), effects);
@@ -111,11 +111,11 @@ public class SnapshotFetchTests
         effects.Clear();
         Assert.False(fetch.Tick(Ms(604), effects));
         Assert.True(fetch.Tick(Ms(605), effects));
-        Assert.False(fetch.IsUnderWay);
+        Assert.False(fetch.IsInProgress);
 
         fetch.Begin(Other, new Slot(4), Ms(610), effects);
         Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), 1), Asked(effects, Other));
-        Assert.True(fetch.Awaits(Other, Piece(1)));
+        Assert.True(fetch.Expects(Other, Piece(1)));
     }
 
     [Fact]
@@ -146,14 +146,14 @@ public class SnapshotFetchTests
         {
             Assert.InRange(asked, 0, 20);
             fetch.Begin(Peer, new Slot(4), now, effects);
-            while (now < answer && fetch.IsUnderWay)
+            while (now < answer && fetch.IsInProgress)
             {
                 fetch.Tick(now += Ms(5), effects);
             }
 
-            if (fetch.IsUnderWay)
+            if (fetch.IsInProgress)
             {
-                Assert.True(fetch.Awaits(Peer, Piece(fetch.Pieces)));
+                Assert.True(fetch.Expects(Peer, Piece(fetch.Pieces)));
                 fetch.Stored(Piece(fetch.Pieces), now, effects);
                 fetch.Tick(now += Ms(5), effects);
             }
@@ -169,7 +169,7 @@ public class SnapshotFetchTests
         fetch.Storing();
 
         Assert.False(fetch.Tick(Ms(5_000), effects));
-        Assert.True(fetch.IsUnderWay);
+        Assert.True(fetch.IsInProgress);
     }
 
     [Fact]
@@ -179,7 +179,7 @@ public class SnapshotFetchTests
         fetch.Begin(Other, new Slot(4), Ms(1), effects);
 
         Assert.Null(Asked(effects, Other));
-        Assert.True(fetch.Awaits(Peer, Piece(0)));
+        Assert.True(fetch.Expects(Peer, Piece(0)));
     }
 
     [Fact]
@@ -189,10 +189,10 @@ public class SnapshotFetchTests
         fetch.Stored(Piece(0), Ms(0), effects);
         fetch.OnGone(Other, new Slot(10));
         fetch.OnGone(Peer, new Slot(9));
-        Assert.True(fetch.IsUnderWay);
+        Assert.True(fetch.IsInProgress);
 
         fetch.OnGone(Peer, new Slot(10));
-        Assert.False(fetch.IsUnderWay);
+        Assert.False(fetch.IsInProgress);
         fetch.Begin(Peer, new Slot(4), Ms(1), effects);
         Assert.Equal(new SnapshotRequest(new Slot(4), Slot.Zero, 0), Asked(effects, Peer));
     }

@@ -158,7 +158,7 @@ public class ValueTests
                 new LogBase(new Slot(through), TimeSpan.Zero, [new Governing(new Slot(1), Changed)]),
                 new Ballot(promised, new NodeId(1)),
                 new Slot(chosen),
-                [new MetRecord(new NodeId(1), met)]
+                [new PeerIncarnationRecord(new NodeId(1), met)]
             );
 
         Assert.Equal(Record(), Record());

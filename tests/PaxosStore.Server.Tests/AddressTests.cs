@@ -82,7 +82,7 @@ public sealed class AddressTests
         Assert.Contains(IPAddress.Parse(peer.DnsSafeHost), own);
         Assert.Equal(own.All(IPAddress.IsLoopback), peer.IsLoopback);
         Assert.Equal(peer, Assert.Single(options.Node.InitialCluster).Value);
-        Assert.True(options.Node.AdvertisePeerUrlIsGuess);
+        Assert.True(options.Node.AdvertisePeerUrlIsDefault);
         Assert.Equal(
             $"clients will use http://{client.Authority} and members will use http://{peer.Authority}, "
                 + "because 0.0.0.0 and [::] cannot be advertised; if they can't reach this node there, set "
@@ -103,7 +103,7 @@ public sealed class AddressTests
             "--advertise-client-urls=http://0.0.0.0:2379"
         );
 
-        Assert.Equal(("db1", false), (options.Node.AdvertisePeerUrl.Host, options.Node.AdvertisePeerUrlIsGuess));
+        Assert.Equal(("db1", false), (options.Node.AdvertisePeerUrl.Host, options.Node.AdvertisePeerUrlIsDefault));
         Assert.Equal("db1", Assert.Single(options.Node.AdvertiseClientUrls).Host);
         Assert.StartsWith(
             "clients will use http://db1:2379, because",

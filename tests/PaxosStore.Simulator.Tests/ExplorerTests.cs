@@ -48,7 +48,7 @@ public class ExplorerTests
                 Commands = 0,
                 Fetches = 0,
                 Crashes = 0,
-                TellsLearners = true,
+                NotifyLearners = true,
             }
         );
 

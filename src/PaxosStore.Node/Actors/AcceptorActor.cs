@@ -8,7 +8,7 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>Starts the acceptor of a replica built from the journal and the snapshots.</summary>
-internal sealed record BeginAcceptor(Replica Replica);
+internal sealed record StartAcceptor(Replica Replica);
 
 /// <summary>The node must stop; the reason is a message for the operator.</summary>
 internal sealed record NodeFailure(string Reason);
@@ -20,7 +20,7 @@ internal sealed record NodeFailure(string Reason);
 internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 {
     // The minimum free disk space for a write, roughly the size of the largest write.
-    private const int MinRoom = 2 << 20;
+    private const int MinFreeBytes = 2 << 20;
 
     private readonly NodeContext _node;
     private readonly IActorRef _parent;
@@ -30,7 +30,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     private Replica? _replica;
     private JournalBatch? _unwritten;
     private bool _writing;
-    private bool _begun;
+    private bool _started;
     private bool _warnedOfOtherCluster;
 
     public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log)
@@ -62,23 +62,23 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     {
         switch (message)
         {
-            case BeginAcceptor m:
+            case StartAcceptor m:
                 _replica = m.Replica;
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
-                _node.TakesPart = _replica.Acceptor.Admitted;
-                if (!_node.TakesPart)
+                _node.MayVote = _replica.Acceptor.Admitted;
+                if (!_node.MayVote)
                 {
-                    _log.WithoutVote();
+                    _log.AwaitingAdmission();
                 }
 
                 Dispatch(_replica.Begin());
                 if (!_writing && _unwritten is null)
                 {
-                    SayBegun();
+                    NotifyStarted();
                 }
 
                 break;
-            case PeerMessage m when _replica is not null && Concerns(m):
+            case PeerMessage m when _replica is not null && ShouldHandle(m):
                 Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
                 break;
             case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_warnedOfOtherCluster:
@@ -90,7 +90,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
                 Write();
                 break;
             case DeleteMessagesFailure m:
-                _log.CutFailed(m.Cause.GetBaseException().Message);
+                _log.JournalTruncationFailed(m.Cause.GetBaseException().Message);
                 break;
         }
     }
@@ -126,7 +126,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
     /// Returns whether the acceptor handles a message. A message from a non-member is handled only if it shows that
     /// this node missed a membership change.
     /// </summary>
-    private bool Concerns(PeerMessage m) =>
+    private bool ShouldHandle(PeerMessage m) =>
         _node.Accepts(m)
         || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
 
@@ -154,22 +154,22 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             DeleteMessages(ready.Delete);
         }
 
-        if (_node.TakesPart || !_replica!.Acceptor.Admitted)
+        if (_node.MayVote || !_replica!.Acceptor.Admitted)
         {
             return;
         }
 
-        _node.TakesPart = true;
+        _node.MayVote = true;
         _log.Votes();
     }
 
     private void Write()
     {
-        var isFull = !_hasRoom(MinRoom);
+        var isFull = !_hasRoom(MinFreeBytes);
         if (isFull != _node.Health.IsDiskFull(_node.Self))
         {
             _node.Health.SetDiskFull(_node.Self, isFull);
-            _log.DiskRoom(isFull);
+            _log.DiskFullChanged(isFull);
         }
 
         if (isFull || _unwritten is not { } batch)
@@ -179,25 +179,25 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
         _unwritten = null;
         _writing = true;
-        var begun = _node.Elapsed;
+        var startedAt = _node.Elapsed;
         PersistAsync(batch, _ =>
         {
-            _node.Metrics.JournalWritten(_node.Elapsed - begun);
+            _node.Metrics.JournalWritten(_node.Elapsed - startedAt);
             _writing = false;
             _node.LastWrite = LastSequenceNr;
-            SayBegun();
+            NotifyStarted();
             Dispatch(_replica!.Written());
         });
     }
 
     /// <summary>Notifies the supervisor, once, that the initial journal records are durable.</summary>
-    private void SayBegun()
+    private void NotifyStarted()
     {
-        if (!_begun)
+        if (!_started)
         {
-            _parent.Tell(new AcceptorBegun());
+            _parent.Tell(new AcceptorStarted());
         }
 
-        _begun = true;
+        _started = true;
     }
 }

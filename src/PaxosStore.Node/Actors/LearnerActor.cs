@@ -79,7 +79,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             WatchdogInterval,
             () => progress.Watchdog.LogIfSlow(node.Elapsed, log)
         );
-        Follow();
+        UpdateRoutes();
         foreach (var ready in replica.BeginLearner(node.Now))
         {
             Dispatch(ready);
@@ -112,8 +112,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             case SnapshotReceived m:
                 Install(m);
                 break;
-            case SnapshotUseless m:
-                _log.SnapshotUseless(m.Reason);
+            case SnapshotRejected m:
+                _log.SnapshotRejected(m.Reason);
                 _replica.Abandon();
                 break;
             case SnapshotTaken m:
@@ -126,7 +126,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         if (m.Message is StateChecksum other)
         {
-            _checksums.Told(m.From, other.Slot, other.Checksum);
+            _checksums.AddPeer(m.From, other.Slot, other.Checksum);
             CompareChecksums();
         }
         else
@@ -154,7 +154,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         }
 
         // Update the routes before announcing the change.
-        Follow();
+        UpdateRoutes();
         foreach (var chosen in ready.Apply)
         {
             Apply(chosen);
@@ -193,7 +193,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             return;
         }
 
-        _checksums.Own(slot, view.Checksum);
+        _checksums.AddLocal(slot, view.Checksum);
         foreach (var node in _governing.SelectMany(g => g.Configuration.Nodes).Distinct())
         {
             if (node != _node.Self)
@@ -208,7 +208,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     /// <summary>
     /// Updates the routes after a membership change. Routes to removed members remain, so that they can be notified.
     /// </summary>
-    private void Follow()
+    private void UpdateRoutes()
     {
         if (_governing == Learner.Governing)
         {
@@ -222,7 +222,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         }
 
         _governing = Learner.Governing;
-        _node.Govern(_governing);
+        _node.SetConfigurations(_governing);
     }
 
     /// <summary>
@@ -238,7 +238,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
         if (slices > 0)
         {
-            _progress.Shrunk(_state.View);
+            _progress.ReplaceView(_state.View);
         }
     }
 
@@ -275,7 +275,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void CompareChecksums()
     {
-        if (_checksums.Judge(_node.Self, _node.Newest) is { } slot)
+        if (_checksums.FindCorruptSlot(_node.Self, _node.Newest) is { } slot)
         {
             _parent.Tell(new StateDiffers(slot.Number));
         }

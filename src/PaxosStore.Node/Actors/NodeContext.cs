@@ -47,7 +47,7 @@ internal sealed class NodeContext
     private IActorRefProvider? _provider;
     private NodeIdentity _identity;
     private Members _members;
-    private bool _takesPart;
+    private bool _mayVote;
     private long _lastWrite;
 
     /// <summary>
@@ -59,7 +59,7 @@ internal sealed class NodeContext
         Settings = settings;
         _time = time;
         _start = time.GetTimestamp();
-        _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.Draw());
+        _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.RandomId());
         ImmutableArray<Governing> first = [new Governing(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings))];
         _members = new Members(first, first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
     }
@@ -93,10 +93,10 @@ internal sealed class NodeContext
     /// Whether this node is admitted to vote. A node that lost journal records serves reads, but votes only after the
     /// other voters have reported their state.
     /// </summary>
-    public bool TakesPart
+    public bool MayVote
     {
-        get => Volatile.Read(ref _takesPart);
-        set => Volatile.Write(ref _takesPart, value);
+        get => Volatile.Read(ref _mayVote);
+        set => Volatile.Write(ref _mayVote, value);
     }
 
     /// <summary>The sequence number of the last durable journal write, or 0 if none is known yet.</summary>
@@ -107,24 +107,24 @@ internal sealed class NodeContext
     }
 
     /// <summary>Sets the identity determined at startup.</summary>
-    public void Become(NodeIdentity identity) => Volatile.Write(ref _identity, identity);
+    public void SetIdentity(NodeIdentity identity) => Volatile.Write(ref _identity, identity);
 
     /// <summary>Lets the node send messages through this ActorSystem.</summary>
     public void Connect(ActorSystem system)
     {
         _provider = ((ExtendedActorSystem)system).Provider;
-        Govern(Governing);
+        SetConfigurations(Governing);
     }
 
     /// <summary>Sets the configurations that the node starts with.</summary>
-    public void Know(ImmutableArray<Governing> known)
+    public void SetStartupConfigurations(ImmutableArray<Governing> known)
     {
         lock (_gate)
         {
             Volatile.Write(ref _members, _members with { Governing = known, Known = known });
         }
 
-        Govern(known);
+        SetConfigurations(known);
     }
 
     /// <summary>
@@ -132,7 +132,7 @@ internal sealed class NodeContext
     /// they can be notified. A route is an actor path without a UID, so it also reaches a restarted process. A role
     /// actor must never be recreated within one ActorSystem, because the receiver caches the resolved path.
     /// </summary>
-    public void Govern(ImmutableArray<Governing> governing)
+    public void SetConfigurations(ImmutableArray<Governing> governing)
     {
         lock (_gate)
         {
@@ -197,7 +197,7 @@ internal sealed class NodeContext
     public void Send(Outgoing message) => Target(message)?.Tell(Wrap(message.Message), ActorRefs.NoSender);
 
     /// <summary>Forwards a message to another role of this node.</summary>
-    public void HandOn(PeerMessage message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
+    public void Forward(PeerMessage message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
     /// Returns whether a message comes from a member of this cluster. Some messages from removed members are also

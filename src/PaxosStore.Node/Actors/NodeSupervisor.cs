@@ -19,34 +19,34 @@ namespace PaxosStore.Node.Actors;
 internal sealed class NodeSupervisor : UntypedActor
 {
     private readonly NodeContext _node;
-    private readonly NodeParts _parts;
+    private readonly NodeServices _services;
     private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
     private IActorRef? _acceptor;
     private bool _started;
-    private bool _differs;
+    private bool _isCorrupt;
 
-    public NodeSupervisor(NodeContext node, NodeParts parts)
+    public NodeSupervisor(NodeContext node, NodeServices services)
     {
         _node = node;
-        _parts = parts;
-        _files = parts.Start.Files;
+        _services = services;
+        _files = services.Start.Files;
         _facade = Context.ActorOf(
-            Props.Create(() => new KvFacadeActor(node, parts.Store)),
-            NodeContext.ActorName(Role.Client)
+            Props.Create(() => new KvFacadeActor(node, services.Store)),
+            NodeContext.ActorName(Role.Facade)
         );
-        parts.Store.Attach(_facade);
-        node.Register(Role.Client, _facade);
+        services.Store.Attach(_facade);
+        node.Register(Role.Facade, _facade);
     }
 
     protected override void PreStart() =>
-        Task.Run(() => _parts.Start.RunAsync(_node, _parts.Stopping))
+        Task.Run(() => _services.Start.RunAsync(_node, _services.Stopping))
             .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
 
     protected override SupervisorStrategy SupervisorStrategy() =>
         new OneForOneStrategy(e =>
         {
-            _parts.Fail(Describe(e));
+            _services.Fail(Describe(e));
             return Directive.Stop;
         });
 
@@ -67,23 +67,23 @@ internal sealed class NodeSupervisor : UntypedActor
     {
         switch (message)
         {
-            case Prepared m:
+            case StartupState m:
                 Start(m);
                 break;
-            case AcceptorBegun when !_parts.Directory.Identity.HasJournal:
-                Task.Run(() => _parts.Directory.RequireWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
+            case AcceptorStarted when !_services.Directory.Identity.HasJournal:
+                Task.Run(() => _services.Directory.RequireWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
                 break;
             case NodeFailure m:
-                _parts.Fail(m.Reason);
+                _services.Fail(m.Reason);
                 break;
-            case StateDiffers m when !_differs:
+            case StateDiffers m when !_isCorrupt:
                 RaiseCorrupt(m.Slot);
                 break;
             case JoinRequest m when _started:
                 Sender.Tell(Answer(m));
                 break;
             case Terminated m when m.ActorRef.Equals(_acceptor):
-                _parts.Fail("the acceptor has stopped");
+                _services.Fail("the acceptor has stopped");
                 break;
         }
     }
@@ -99,10 +99,10 @@ internal sealed class NodeSupervisor : UntypedActor
             }
         );
 
-    private void Start(Prepared m)
+    private void Start(StartupState m)
     {
         var replica = m.Replica;
-        var log = _parts.Log;
+        var log = _services.Log;
         var self = Self;
         var acceptor = replica.Acceptor;
         log.Recovered(
@@ -117,25 +117,25 @@ internal sealed class NodeSupervisor : UntypedActor
             acceptor.Configurations[^1].Configuration.Members.Length,
             _node.Settings.DataDirectory
         );
-        _parts.Progress.Chosen(acceptor.Chosen.Number);
+        _services.Progress.Chosen(acceptor.Chosen.Number);
         if (m.State is not null)
         {
-            _parts.Install(m.State);
+            _services.Install(m.State);
 
             // If no entry follows the snapshot, this is the facade's only notification that it can serve reads.
-            _facade.Tell(new StateInstalled(_parts.Progress.View), ActorRefs.NoSender);
+            _facade.Tell(new StateInstalled(_services.Progress.View), ActorRefs.NoSender);
         }
 
-        _node.Know(acceptor.Configurations);
+        _node.SetStartupConfigurations(acceptor.Configurations);
         _acceptor = Context.ActorOf(
-            Props.Create(() => new AcceptorActor(_node, self, _parts.Directory.HasRoom, _parts.Log)),
+            Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
             NodeContext.ActorName(Role.Acceptor)
         );
         _node.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
         var snapshots = Context.ActorOf(
             Props.Create(() =>
-                new SnapshotActor(_node, _files, m.Snapshots, _parts.Directory.HasRoom, log, _parts.Stopping)
+                new SnapshotActor(_node, _files, m.Snapshots, _services.Directory.HasRoom, log, _services.Stopping)
             ),
             "snapshots"
         );
@@ -143,11 +143,24 @@ internal sealed class NodeSupervisor : UntypedActor
         Register(
             Role.Learner,
             Props.Create(() =>
-                new LearnerActor(_node, replica, bytes, _parts.State, _parts.Progress, _facade, snapshots, self, log)
+                new LearnerActor(
+                    _node,
+                    replica,
+                    bytes,
+                    _services.State,
+                    _services.Progress,
+                    _facade,
+                    snapshots,
+                    self,
+                    log
+                )
             )
         );
-        Register(Role.Proposer, Props.Create(() => new ProposerActor(_node, replica, _parts.Progress, _facade, log)));
-        _acceptor.Tell(new BeginAcceptor(replica));
+        Register(
+            Role.Proposer,
+            Props.Create(() => new ProposerActor(_node, replica, _services.Progress, _facade, log))
+        );
+        _acceptor.Tell(new StartAcceptor(replica));
         _started = true;
     }
 
@@ -170,7 +183,7 @@ internal sealed class NodeSupervisor : UntypedActor
                 + $"add NAME --peer-urls={request.PeerUrl})";
         }
         else if (
-            _parts.Progress.View.Members.TryGetValue(member.Id.Value, out var known)
+            _services.Progress.View.Members.TryGetValue(member.Id.Value, out var known)
             && known.Incarnation != 0
             && known.Incarnation != request.Incarnation
         )
@@ -193,11 +206,11 @@ internal sealed class NodeSupervisor : UntypedActor
     /// <summary>Raises the cluster-wide CORRUPT alarm, then stops the node.</summary>
     private void RaiseCorrupt(long slot)
     {
-        _differs = true;
-        _parts.Log.StateDiffers(slot);
+        _isCorrupt = true;
+        _services.Log.StateDiffers(slot);
         var alarm = new AlarmCommand(true, _node.Self.Value, AlarmKind.Corrupt) { Caller = Caller.Node };
-        _parts
-            .Store.ExecuteAsync(alarm, _parts.Stopping)
+        _services
+            .Store.ExecuteAsync(alarm, _services.Stopping)
             .AsTask()
             .WaitAsync(TimeSpan.FromSeconds(2))
             .ContinueWith(
@@ -211,10 +224,10 @@ internal sealed class NodeSupervisor : UntypedActor
 }
 
 /// <summary>The acceptor's first records are durable.</summary>
-internal sealed record AcceptorBegun;
+internal sealed record AcceptorStarted;
 
 /// <summary>The services that the supervisor passes to the role actors.</summary>
-internal sealed record NodeParts(
+internal sealed record NodeServices(
     KvStateMachine State,
     NodeProgress Progress,
     PaxosKvStore Store,

@@ -65,7 +65,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
 
             _unanswered[peer.Id] = new Ping(++_last, now);
             node.RootAt(url).Tell(new Identify(_last), Self);
-            node.Send(new Outgoing(peer.Id, Role.Client, new DiskStatus(node.Health.IsDiskFull(node.Self))));
+            node.Send(new Outgoing(peer.Id, Role.Facade, new DiskStatus(node.Health.IsDiskFull(node.Self))));
         }
     }
 

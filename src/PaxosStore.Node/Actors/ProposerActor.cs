@@ -19,12 +19,12 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private readonly NodeProgress _progress;
     private readonly IActorRef _facade;
     private readonly ILogger _log;
-    private readonly LogTimePace _pace = new();
+    private readonly LogTimeTrigger _logTimeTrigger = new();
     private NodeId? _leader;
     private ProposerPhase _phase;
 
     // The batch deadline for which an extra tick is scheduled.
-    private TimeSpan? _gathersUntil;
+    private TimeSpan? _batchDeadline;
 
     public ProposerActor(NodeContext node, Replica replica, NodeProgress progress, IActorRef facade, ILogger log)
     {
@@ -54,7 +54,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
                 break;
             // A probe from a non-member may show that this node has lost its journal. The acceptor decides that.
             case PeerMessage { Message: Probe } m:
-                _node.HandOn(m, Role.Acceptor);
+                _node.Forward(m, Role.Acceptor);
                 break;
             case Tick:
                 OnTick();
@@ -65,9 +65,9 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private void OnTick()
     {
         var now = _node.Now;
-        _gathersUntil = null;
+        _batchDeadline = null;
         Dispatch(_replica.Tick(Role.Proposer, now));
-        if (_pace.IsDue(Proposer.LogTime(now), _progress.View))
+        if (_logTimeTrigger.IsDue(Proposer.LogTime(now), _progress.View))
         {
             Dispatch(_replica.Step(Role.Proposer, _node.Self, new Propose(0, []), now));
         }
@@ -76,7 +76,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     private void Dispatch(Ready ready)
     {
         _node.Send(ready.Send);
-        if (Proposer.GathersUntil(_node.Now) is { } until && until != _gathersUntil)
+        if (Proposer.BatchDeadline(_node.Now) is { } until && until != _batchDeadline)
         {
             TickAt(until);
         }
@@ -124,7 +124,7 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
     /// </summary>
     private void TickAt(TimeSpan time)
     {
-        _gathersUntil = time;
+        _batchDeadline = time;
         var wait = Math.Max(1, Math.Ceiling((time - _node.Elapsed).TotalMilliseconds));
         Task.Delay((int)wait).PipeTo(Self, ActorRefs.NoSender, () => Tick.Instance);
     }

@@ -27,7 +27,7 @@ internal sealed record PieceStored(SnapshotPiece Piece);
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes);
 
 /// <summary>The received pieces are unusable.</summary>
-internal sealed record SnapshotUseless(string Reason);
+internal sealed record SnapshotRejected(string Reason);
 
 /// <summary>
 /// Writes snapshots in the background and transfers them to and from peers. It keeps two snapshots and truncates the
@@ -44,8 +44,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     private readonly CancellationToken _stopping;
 
     // Newest first.
-    private readonly List<SnapshotManifest> _sealed;
-    private SnapshotIntake? _intake;
+    private readonly List<SnapshotManifest> _manifests;
+    private SnapshotReceiver? _receiver;
 
     public SnapshotActor(
         NodeContext node,
@@ -61,11 +61,11 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         _hasRoom = hasRoom;
         _log = log;
         _stopping = stopping;
-        _sealed = [.. found];
+        _manifests = [.. found];
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _intake?.Dispose();
+    public void Dispose() => _receiver?.Dispose();
 
     protected override void PostStop() => Dispose();
 
@@ -85,8 +85,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             case ReceivePiece m:
                 Receive(m.Piece);
                 break;
-            case Taken m:
-                OnTaken(m);
+            case PieceProcessed m:
+                OnPieceProcessed(m);
                 break;
         }
     }
@@ -95,12 +95,16 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     private void Take(TakeSnapshot m)
     {
-        var asker = Sender;
+        var requester = Sender;
         var view = m.Pin.View;
-        if (view.AppliedSlot == 0 || _sealed.Any(s => s.Slot == view.AppliedSlot) || !_hasRoom(view.HistoryBytes * 2))
+        if (
+            view.AppliedSlot == 0
+            || _manifests.Any(s => s.Slot == view.AppliedSlot)
+            || !_hasRoom(view.HistoryBytes * 2)
+        )
         {
             m.Pin.Dispose();
-            asker.Tell(new SnapshotTaken(view.AppliedSlot, 0));
+            requester.Tell(new SnapshotTaken(view.AppliedSlot, 0));
             return;
         }
 
@@ -108,8 +112,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
-                manifest => new Written(asker, view.AppliedSlot, manifest, ""),
-                error => new Written(asker, view.AppliedSlot, null, error.GetBaseException().Message)
+                manifest => new Written(requester, view.AppliedSlot, manifest, ""),
+                error => new Written(requester, view.AppliedSlot, null, error.GetBaseException().Message)
             );
     }
 
@@ -125,11 +129,11 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         {
             using var writer = files.Create(covers.Through.Number);
             using var digest = KvSnapshot.NewHash();
-            var pace = new DutyCycle();
+            var dutyCycle = new DutyCycle();
             foreach (var piece in KvSnapshot.Write(pin.View, SnapshotFiles.PieceBytes, digest))
             {
                 writer.Add(piece.Span);
-                await pace.RestAsync(cancellation).ConfigureAwait(false);
+                await dutyCycle.PauseAsync(cancellation).ConfigureAwait(false);
             }
 
             return writer.Complete(covers, digest.GetHashAndReset(), pin.View);
@@ -138,43 +142,43 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     private void OnWritten(Written m)
     {
-        m.Asker.Tell(new SnapshotTaken(m.Slot, m.Manifest?.Bytes ?? 0));
+        m.Requester.Tell(new SnapshotTaken(m.Slot, m.Manifest?.Bytes ?? 0));
         if (m.Manifest is not { } manifest)
         {
             _log.SnapshotFailed(m.Slot, m.Error);
-            Forget(m.Slot);
+            DeleteInBackground(m.Slot);
             return;
         }
 
         _log.SnapshotWritten(manifest.Slot, manifest.Bytes);
         Add(manifest);
-        if (_sealed.Count >= Generations)
+        if (_manifests.Count >= Generations)
         {
-            _node.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_sealed[Generations - 1].Base)));
+            _node.Send(new Outgoing(_node.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base)));
         }
     }
 
     private void Add(SnapshotManifest manifest)
     {
-        _sealed.Add(manifest);
-        _sealed.Sort((a, b) => b.Slot.CompareTo(a.Slot));
+        _manifests.Add(manifest);
+        _manifests.Sort((a, b) => b.Slot.CompareTo(a.Slot));
         Prune();
     }
 
     private void Prune()
     {
-        foreach (var old in _sealed.Skip(Generations))
+        foreach (var old in _manifests.Skip(Generations))
         {
-            Forget(old.Slot);
+            DeleteInBackground(old.Slot);
         }
 
-        if (_sealed.Count > Generations)
+        if (_manifests.Count > Generations)
         {
-            _sealed.RemoveRange(Generations, _sealed.Count - Generations);
+            _manifests.RemoveRange(Generations, _manifests.Count - Generations);
         }
     }
 
-    private void Forget(long slot) =>
+    private void DeleteInBackground(long slot) =>
         Task.Run(() => _files.Delete(slot))
             .ContinueWith(
                 failed => _log.SnapshotNotDeleted(slot, failed.Exception!.GetBaseException().Message),
@@ -189,7 +193,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         var request = m.Request;
         var manifest =
-            request.Slot == Slot.Zero ? _sealed.FirstOrDefault() : _sealed.Find(s => s.Slot == request.Slot.Number);
+            request.Slot == Slot.Zero
+                ? _manifests.FirstOrDefault()
+                : _manifests.Find(s => s.Slot == request.Slot.Number);
         if (
             manifest is null
             || manifest.Slot <= request.Above.Number
@@ -231,41 +237,41 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         var learner = Sender;
         if (piece.Index == 0)
         {
-            _intake?.Dispose();
-            _intake = new SnapshotIntake(_files, piece);
+            _receiver?.Dispose();
+            _receiver = new SnapshotReceiver(_files, piece);
         }
 
-        if (_intake is not { } intake)
+        if (_receiver is not { } receiver)
         {
-            learner.Tell(new SnapshotUseless("its beginning is missing"));
+            learner.Tell(new SnapshotRejected("its beginning is missing"));
             return;
         }
 
-        Task.Run(() => intake.Add(piece))
+        Task.Run(() => receiver.Add(piece))
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
-                () => new Taken(learner, piece, null, ""),
-                error => new Taken(learner, piece, null, error.GetBaseException().Message)
+                () => new PieceProcessed(learner, piece, null, ""),
+                error => new PieceProcessed(learner, piece, null, error.GetBaseException().Message)
             );
     }
 
-    private void OnTaken(Taken m)
+    private void OnPieceProcessed(PieceProcessed m)
     {
         var slot = m.Piece.Base.Through.Number;
         var count = m.Piece.Count;
-        if (m.Error.Length > 0 || _intake is not { } intake)
+        if (m.Error.Length > 0 || _receiver is not { } receiver)
         {
-            Forget(slot);
-            _intake?.Dispose();
-            _intake = null;
-            m.Learner.Tell(new SnapshotUseless(m.Error));
+            DeleteInBackground(slot);
+            _receiver?.Dispose();
+            _receiver = null;
+            m.Learner.Tell(new SnapshotRejected(m.Error));
         }
-        else if (m.Whole is { } whole)
+        else if (m.Completed is { } completed)
         {
-            _intake = null;
-            Add(whole.Manifest);
-            m.Learner.Tell(new SnapshotReceived(m.Piece.Base, whole.State, whole.Manifest.Bytes));
+            _receiver = null;
+            Add(completed.Manifest);
+            m.Learner.Tell(new SnapshotReceived(m.Piece.Base, completed.State, completed.Manifest.Bytes));
         }
         else
         {
@@ -280,28 +286,33 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 return;
             }
 
-            Task.Run(intake.Complete)
+            Task.Run(receiver.Complete)
                 .PipeTo(
                     Self,
                     ActorRefs.NoSender,
-                    done => new Taken(m.Learner, m.Piece, done, ""),
-                    error => new Taken(m.Learner, m.Piece, null, error.GetBaseException().Message)
+                    done => new PieceProcessed(m.Learner, m.Piece, done, ""),
+                    error => new PieceProcessed(m.Learner, m.Piece, null, error.GetBaseException().Message)
                 );
         }
     }
 
-    private sealed record Written(IActorRef Asker, long Slot, SnapshotManifest? Manifest, string Error);
+    private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error);
 
-    private sealed record Taken(IActorRef Learner, SnapshotPiece Piece, WholeSnapshot? Whole, string Error);
+    private sealed record PieceProcessed(
+        IActorRef Learner,
+        SnapshotPiece Piece,
+        CompletedSnapshot? Completed,
+        string Error
+    );
 }
 
 /// <summary>A complete snapshot from a peer: its state, and its manifest on this node's disk.</summary>
-internal sealed record WholeSnapshot(SnapshotManifest Manifest, KvStateMachine State);
+internal sealed record CompletedSnapshot(SnapshotManifest Manifest, KvStateMachine State);
 
 /// <summary>
 /// Receives the pieces of one snapshot. Each piece goes to the file and into the state that is being built.
 /// </summary>
-internal sealed class SnapshotIntake(SnapshotFiles files, SnapshotPiece first) : IDisposable
+internal sealed class SnapshotReceiver(SnapshotFiles files, SnapshotPiece first) : IDisposable
 {
     private readonly KvSnapshotReader _reader = new();
     private readonly SnapshotWriter _writer = files.Create(first.Base.Through.Number);
@@ -316,7 +327,7 @@ internal sealed class SnapshotIntake(SnapshotFiles files, SnapshotPiece first) :
 
     /// <summary>Verifies the snapshot after its last piece and makes it durable.</summary>
     /// <exception cref="FormatException">The pieces are not the whole snapshot.</exception>
-    public WholeSnapshot Complete()
+    public CompletedSnapshot Complete()
     {
         using (this)
         {
@@ -328,7 +339,7 @@ internal sealed class SnapshotIntake(SnapshotFiles files, SnapshotPiece first) :
                 );
             }
 
-            return new WholeSnapshot(_writer.Complete(first.Base, first.Digest), state);
+            return new CompletedSnapshot(_writer.Complete(first.Base, first.Digest), state);
         }
     }
 

@@ -6,14 +6,14 @@ namespace PaxosStore.Node.Actors;
 /// Requests a snapshot when the log since the last one reaches half the size of the state. Two snapshots and their logs
 /// then use about three times the state size on disk, and the restart time depends only on the state size.
 /// </summary>
-/// <param name="mostSlots">The number of slots after which the threshold drops to an eighth of the state.</param>
+/// <param name="maxSlots">The number of slots after which the threshold drops to an eighth of the state.</param>
 /// <param name="bytes">Size of the last snapshot.</param>
-/// <param name="leastLogBytes">The minimum log size, which prevents frequent snapshots of a small state.</param>
+/// <param name="minLogBytes">The minimum log size, which prevents frequent snapshots of a small state.</param>
 /// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
-internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogBytes = 16 << 20, double headStart = 0)
+internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogBytes = 16 << 20, double headStart = 0)
 {
-    private long _slots = (long)(headStart * mostSlots);
-    private long _logBytes = (long)(headStart * leastLogBytes);
+    private long _slots = (long)(headStart * maxSlots);
+    private long _logBytes = (long)(headStart * minLogBytes);
     private bool _running;
     private bool _isFetched;
 
@@ -46,7 +46,7 @@ internal sealed class SnapshotTrigger(long mostSlots, long bytes, long leastLogB
 
         var weight = Math.Max(stateBytes, bytes);
         return !_running
-            && (_logBytes >= Math.Max(leastLogBytes, weight / 2) || (_slots >= mostSlots && _logBytes >= weight / 8));
+            && (_logBytes >= Math.Max(minLogBytes, weight / 2) || (_slots >= maxSlots && _logBytes >= weight / 8));
     }
 
     /// <summary>Records that a snapshot has started.</summary>

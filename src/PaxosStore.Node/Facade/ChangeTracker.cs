@@ -14,7 +14,7 @@ internal enum ChangeOutcome
     /// Another change came first, or an earlier change is not in effect yet. If this node caught up from a snapshot,
     /// the change may still have succeeded, so the caller must check the member list.
     /// </summary>
-    Overtaken,
+    Superseded,
 
     /// <summary>The change did not happen: a future voter has not caught up.</summary>
     NotCaughtUp,
@@ -85,7 +85,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
             case Rejection.NotNext or Rejection.NotCaughtUp or Rejection.TooFewAlive when change.Attempts > 1:
                 break;
             case Rejection.NotNext:
-                Complete(change, ChangeOutcome.Overtaken);
+                Complete(change, ChangeOutcome.Superseded);
                 break;
             case Rejection.NotCaughtUp:
                 Complete(change, ChangeOutcome.NotCaughtUp);
@@ -106,11 +106,11 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         {
             if (decided.Configuration.Change == change.Next.Change)
             {
-                Complete(change, decided.Void ? ChangeOutcome.Overtaken : ChangeOutcome.Done);
+                Complete(change, decided.Void ? ChangeOutcome.Superseded : ChangeOutcome.Done);
             }
             else if (!decided.Void && decided.Configuration.Version >= change.Next.Version)
             {
-                Complete(change, ChangeOutcome.Overtaken);
+                Complete(change, ChangeOutcome.Superseded);
             }
         }
     }

@@ -30,12 +30,12 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
             store.AppliedView,
             node.Settings.RequestTimeout,
             node.Settings.ElectionTimeout,
-            NodeIdentity.Draw
+            NodeIdentity.RandomId
         );
         _changes = new ChangeTracker(
             node.Settings.RequestTimeout,
             node.Settings.ElectionTimeout / 4,
-            (long)(NodeIdentity.Draw() >> 2)
+            (long)(NodeIdentity.RandomId() >> 2)
         );
     }
 
@@ -56,7 +56,7 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
         switch (message)
         {
             case Submitted:
-                _store.SignalSeen();
+                _store.ResetSignal();
                 break;
             case AppliedBatch m:
                 _requests.Applied(m.View, m.Commands, now);

@@ -85,7 +85,7 @@ internal sealed class PaxosKvStore : IKvStore
                 StorageBytes: _storageBytes(),
                 StorageBytesInUse: view.UsedBytes,
                 IsNonVoting: !isVoter,
-                LacksVote: isVoter && !_node.TakesPart,
+                LacksVote: isVoter && !_node.MayVote,
                 Members: [.. configuration.Members.Select(m => Member(m, view))]
             )
             {
@@ -104,7 +104,7 @@ internal sealed class PaxosKvStore : IKvStore
     /// <summary>
     /// Resets the signal before the facade actor drains the channels, so that the next request signals it again.
     /// </summary>
-    public void SignalSeen() => Volatile.Write(ref _signalled, 0);
+    public void ResetSignal() => Volatile.Write(ref _signalled, 0);
 
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {

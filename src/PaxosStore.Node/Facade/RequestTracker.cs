@@ -40,7 +40,7 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
     public int Attempts { get; set; }
 
     /// <summary>The number of retries after a timeout under the current leader.</summary>
-    public int Repeats { get; set; }
+    public int Retries { get; set; }
 }
 
 /// <summary>A linearizable read that waits for its barrier.</summary>
@@ -58,7 +58,7 @@ internal sealed class ProposedBatch(long number, TimeSpan sentAt)
     public int Remaining { get; set; }
 
     /// <summary>The highest retry count of the writes in this batch.</summary>
-    public int Repeats { get; set; }
+    public int Retries { get; set; }
 }
 
 /// <summary>
@@ -76,7 +76,7 @@ internal sealed class RequestTracker
 
     private readonly Func<ulong> _newClientId;
     private readonly TimeSpan _requestTimeout;
-    private readonly TimeSpan _repeatAfter;
+    private readonly TimeSpan _retryAfter;
     private readonly Queue<PendingWrite> _unsent = new();
     private readonly Dictionary<long, PendingWrite> _pending = [];
     private readonly List<ProposedBatch> _batches = [];
@@ -105,7 +105,7 @@ internal sealed class RequestTracker
     {
         _view = view;
         _requestTimeout = requestTimeout;
-        _repeatAfter = electionTimeout;
+        _retryAfter = electionTimeout;
         _newClientId = newClientId;
         // Start at a random number, so that a delayed reply to an earlier run cannot supply a stale read barrier.
         _lastBatch = _lastBarrier = (long)(newClientId() >> 2);
@@ -163,7 +163,7 @@ internal sealed class RequestTracker
 
         foreach (var write in _pending.Values)
         {
-            write.Repeats = 0;
+            write.Retries = 0;
         }
 
         RequeueReads(_ => true);
@@ -272,22 +272,22 @@ internal sealed class RequestTracker
             next.Write.Completion.TrySetException(
                 new KvException(KvErrorCode.Timeout, Outcome(next.Write.Attempts > 0))
             );
-            Forget(next.Write);
+            RemovePending(next.Write);
         }
 
         ExpireReads(now);
-        foreach (var batch in _batches.Where(b => SeemsLost(b, now)).ToArray())
+        foreach (var batch in _batches.Where(b => IsRetryDue(b, now)).ToArray())
         {
             foreach (var write in batch.Writes)
             {
-                write.Repeats++;
+                write.Retries++;
             }
 
             Requeue(batch);
         }
 
-        RepeatBarriers(now);
-        KeepSession(now);
+        ResendBarriers(now);
+        KeepSessionAlive(now);
         Flush(now);
     }
 
@@ -310,7 +310,7 @@ internal sealed class RequestTracker
     }
 
     /// <summary>Backs off after a rejection. A leader change ends the pause.</summary>
-    private void Pause(TimeSpan now) => _pausedUntil = now + (_repeatAfter / 8);
+    private void Pause(TimeSpan now) => _pausedUntil = now + (_retryAfter / 8);
 
     private void FlushWrites(NodeId leader, TimeSpan now)
     {
@@ -341,7 +341,7 @@ internal sealed class RequestTracker
 
                 if (write.Number == 0)
                 {
-                    Enter(write, _lastNumber + 1);
+                    AssignNumber(write, _lastNumber + 1);
                 }
 
                 writes.Add(write);
@@ -367,7 +367,7 @@ internal sealed class RequestTracker
             batch.Writes.Add(write);
             write.Batch = batch;
             write.Attempts++;
-            batch.Repeats = Math.Max(batch.Repeats, write.Repeats);
+            batch.Retries = Math.Max(batch.Retries, write.Retries);
             commands.Add(write.Encoded);
         }
 
@@ -379,15 +379,15 @@ internal sealed class RequestTracker
     /// Returns whether to retry a batch: after one election timeout if nothing was applied meanwhile, otherwise after
     /// two. The delay doubles with each retry, because retries of large values could otherwise overwhelm slow disks.
     /// </summary>
-    private bool SeemsLost(ProposedBatch batch, TimeSpan now)
+    private bool IsRetryDue(ProposedBatch batch, TimeSpan now)
     {
-        var maxWait = _repeatAfter * (1 << Math.Min(batch.Repeats, MaxDoublings));
+        var maxWait = _retryAfter * (1 << Math.Min(batch.Retries, MaxDoublings));
         var waited = now - batch.SentAt;
         return waited >= maxWait * 2 || (waited >= maxWait && now - _appliedAt >= maxWait);
     }
 
     /// <summary>Gives a write its number in the client session.</summary>
-    private void Enter(PendingWrite write, long number)
+    private void AssignNumber(PendingWrite write, long number)
     {
         _lastNumber = number;
         write.Number = number;
@@ -403,12 +403,12 @@ internal sealed class RequestTracker
     private void OpenSession(TimeSpan now)
     {
         _opening = new PendingWrite(new OpenClientSessionCommand()) { Deadline = TimeSpan.MaxValue };
-        Enter(_opening, 1);
+        AssignNumber(_opening, 1);
         _sessionUsedAt = now;
     }
 
     /// <summary>Keeps the session alive. The state machine expires a session after one idle hour of log time.</summary>
-    private void KeepSession(TimeSpan now)
+    private void KeepSessionAlive(TimeSpan now)
     {
         if (!_sessionOpen || now - _sessionUsedAt < TimeSpan.FromMinutes(10))
         {
@@ -427,7 +427,7 @@ internal sealed class RequestTracker
             return;
         }
 
-        Forget(write);
+        RemovePending(write);
         if (write == _opening)
         {
             _opening = null;
@@ -443,7 +443,7 @@ internal sealed class RequestTracker
     /// </summary>
     private void RenewSession(TimeSpan now)
     {
-        var again = _pending
+        var toRetry = _pending
             .Values.Where(w => w != _opening)
             .OrderBy(w => w.Number)
             .Concat(_unsent)
@@ -457,7 +457,7 @@ internal sealed class RequestTracker
         _opening = null;
         _lastNumber = 0;
         _firstPending = 1;
-        foreach (var write in again)
+        foreach (var write in toRetry)
         {
             write.Number = 0;
             write.Batch = null;
@@ -469,7 +469,7 @@ internal sealed class RequestTracker
 
     private bool IsPending(PendingWrite write) => _pending.TryGetValue(write.Number, out var held) && held == write;
 
-    private void Forget(PendingWrite write)
+    private void RemovePending(PendingWrite write)
     {
         _pending.Remove(write.Number);
         if (write.Batch is not { } batch)
@@ -571,7 +571,7 @@ internal sealed class RequestTracker
     /// Resends barrier requests with the same number. Either reply is valid, because the reads started before the first
     /// request. Reads therefore succeed even if the round trip exceeds the retry interval.
     /// </summary>
-    private void RepeatBarriers(TimeSpan now)
+    private void ResendBarriers(TimeSpan now)
     {
         _barriers.RemoveAll(b => b.Reads.Count == 0);
         if (_leader is not { } leader)
@@ -581,7 +581,7 @@ internal sealed class RequestTracker
 
         for (var i = 0; i < _barriers.Count; i++)
         {
-            if (now - _barriers[i].SentAt < _repeatAfter / 2)
+            if (now - _barriers[i].SentAt < _retryAfter / 2)
             {
                 continue;
             }

@@ -44,7 +44,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                     // Use a new ID for each attempt. A member added by an earlier attempt may have been removed since,
                     // and IDs must never be reused.
                     added = new Member(
-                        new NodeId(NodeIdentity.Draw() & long.MaxValue),
+                        new NodeId(NodeIdentity.RandomId() & long.MaxValue),
                         nonVoting ? MemberKind.NonVoting : MemberKind.Candidate,
                         address
                     );
@@ -59,9 +59,9 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken) =>
         ChangeAsync(
-            (current, isRepeat) =>
+            (current, isRetry) =>
             {
-                if (isRepeat && current.Find(new NodeId(id)) is null)
+                if (isRetry && current.Find(new NodeId(id)) is null)
                 {
                     return null;
                 }
@@ -93,10 +93,10 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     public ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken) =>
         ChangeAsync(
-            (current, isRepeat) =>
+            (current, isRetry) =>
             {
                 var member = Find(current, id);
-                if (isRepeat && member.Kind == MemberKind.Voter)
+                if (isRetry && member.Kind == MemberKind.Voter)
                 {
                     return null;
                 }
@@ -176,25 +176,25 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
         // The leader learns from its next heartbeats that a member has caught up, so its first refusal may be out of
         // date.
-        var heardBy = node.Elapsed + node.Settings.ElectionTimeout;
-        for (var isRepeat = false; ; isRepeat = true)
+        var catchUpDeadline = node.Elapsed + node.Settings.ElectionTimeout;
+        for (var isRetry = false; ; isRetry = true)
         {
             await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
             var current = node.Newest;
-            if (change(current, isRepeat) is not { } members)
+            if (change(current, isRetry) is not { } members)
             {
                 return;
             }
 
             switch (
                 await store
-                    .ChangeAsync(current.With(members, NodeIdentity.Draw()), cancellationToken)
+                    .ChangeAsync(current.With(members, NodeIdentity.RandomId()), cancellationToken)
                     .ConfigureAwait(false)
             )
             {
                 case ChangeOutcome.Done:
                     return;
-                case ChangeOutcome.NotCaughtUp when node.Elapsed >= heardBy || node.Elapsed >= deadline:
+                case ChangeOutcome.NotCaughtUp when node.Elapsed >= catchUpDeadline || node.Elapsed >= deadline:
                     throw new KvException(KvErrorCode.NonVotingNotReady);
                 case ChangeOutcome.TooFewAlive:
                     throw new KvException(KvErrorCode.UnhealthyCluster);
@@ -222,6 +222,6 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
     private static string Address(string peerUrl) =>
         OptionValue.Url(peerUrl) is { } url
-            ? NodeSettings.Text(url)
+            ? NodeSettings.FormatUrl(url)
             : throw new KvException(KvErrorCode.InvalidPeerUrl);
 }

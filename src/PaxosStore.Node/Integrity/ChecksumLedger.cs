@@ -9,7 +9,7 @@ namespace PaxosStore.Node.Integrity;
 /// </summary>
 internal sealed class ChecksumLedger
 {
-    private const int Every = 256;
+    private const int SlotInterval = 256;
     private const int MaxSlots = 64;
 
     // Invariant: at most MaxSlots slots, the highest ones.
@@ -17,9 +17,9 @@ internal sealed class ChecksumLedger
     private readonly SortedDictionary<Slot, UInt128> _own = [];
 
     /// <summary>Whether the members compare the state after this slot.</summary>
-    public static bool IsDue(Slot slot) => slot.Number % Every == 0;
+    public static bool IsDue(Slot slot) => slot.Number % SlotInterval == 0;
 
-    public void Own(Slot slot, UInt128 checksum)
+    public void AddLocal(Slot slot, UInt128 checksum)
     {
         _own[slot] = checksum;
         if (_own.Count > MaxSlots)
@@ -28,14 +28,14 @@ internal sealed class ChecksumLedger
         }
     }
 
-    public void Told(NodeId node, Slot slot, UInt128 checksum)
+    public void AddPeer(NodeId node, Slot slot, UInt128 checksum)
     {
-        if (!_others.TryGetValue(slot, out var told))
+        if (!_others.TryGetValue(slot, out var reported))
         {
-            _others[slot] = told = [];
+            _others[slot] = reported = [];
         }
 
-        told[node] = checksum;
+        reported[node] = checksum;
         if (_others.Count > MaxSlots)
         {
             _others.Remove(_others.Keys.First());
@@ -45,22 +45,25 @@ internal sealed class ChecksumLedger
     /// <summary>
     /// Returns the first slot at which this node's state is corrupt, or null. Discards fully verified slots.
     /// </summary>
-    public Slot? Judge(NodeId self, Configuration configuration)
+    public Slot? FindCorruptSlot(NodeId self, Configuration configuration)
     {
-        foreach (var (slot, told) in _others.ToArray())
+        foreach (var (slot, reported) in _others.ToArray())
         {
             if (!_own.TryGetValue(slot, out var own))
             {
                 continue;
             }
 
-            var votes = configuration.Voters.Where(v => v != self && told.ContainsKey(v)).Select(v => told[v]).ToList();
+            var votes = configuration
+                .Voters.Where(v => v != self && reported.ContainsKey(v))
+                .Select(v => reported[v])
+                .ToList();
             if (configuration.IsVoter(self))
             {
                 votes.Add(own);
             }
 
-            if (votes.Count(v => v == own) >= configuration.QuorumSize || told.Values.All(v => v == own))
+            if (votes.Count(v => v == own) >= configuration.QuorumSize || reported.Values.All(v => v == own))
             {
                 if (votes.Count == configuration.Voters.Length)
                 {

@@ -19,14 +19,14 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records);
 /// <param name="MemberId">Id of the member.</param>
 /// <param name="Name">Name of the member when it wrote the record.</param>
 /// <param name="Incarnation">A random number generated when the node created the journal.</param>
-/// <param name="Forgetful">Whether the journal replaces a damaged one, so the node may have lost votes.</param>
+/// <param name="HasLostRecords">Whether the journal replaces a damaged one, so the node may have lost votes.</param>
 /// <param name="JournalId">Distinguishes the journal from other journals of the same member.</param>
 internal sealed record IdentityRecord(
     ulong ClusterId,
     ulong MemberId,
     string Name,
     ulong Incarnation = 0,
-    bool Forgetful = false,
+    bool HasLostRecords = false,
     ulong JournalId = 0
 ) : JournalRecord;
 
@@ -123,12 +123,12 @@ internal static class JournalCodec
                     Member = r.MemberId,
                     Name = r.Name,
                     Incarnation = r.Incarnation,
-                    Forgetful = r.Forgetful,
+                    HasLostRecords = r.HasLostRecords,
                     Journal = r.JournalId,
                 },
             },
             BaseRecord r => new WireJournalEntry { Base = ToWire(r) },
-            MetRecord r => new WireJournalEntry { Met = ToWire(r) },
+            PeerIncarnationRecord r => new WireJournalEntry { Met = ToWire(r) },
             AdmittedRecord => new WireJournalEntry { Admitted = true },
             _ => throw new ArgumentException(
                 $"{record.GetType().Name} cannot be written to the journal.",
@@ -151,7 +151,7 @@ internal static class JournalCodec
                 entry.Identity.Member,
                 entry.Identity.Name,
                 entry.Identity.Incarnation,
-                entry.Identity.Forgetful,
+                entry.Identity.HasLostRecords,
                 entry.Identity.Journal
             ),
             WireJournalEntry.BodyOneofCase.Base => new BaseRecord(
@@ -174,7 +174,7 @@ internal static class JournalCodec
             Promised = WireCodec.ToWire(r.Promised),
             Chosen = r.Chosen.Number,
         };
-        wire.Met.AddRange(r.Met.Select(ToWire));
+        wire.Met.AddRange(r.Peers.Select(ToWire));
         if (r.JoinedAt is { } joinedAt)
         {
             wire.JoinedAt = joinedAt;
@@ -183,7 +183,7 @@ internal static class JournalCodec
         return wire;
     }
 
-    private static WireMet ToWire(MetRecord r) =>
+    private static WireMet ToWire(PeerIncarnationRecord r) =>
         new()
         {
             Node = r.Node.Value,
@@ -191,7 +191,7 @@ internal static class JournalCodec
             Configuration = r.Configuration,
         };
 
-    private static MetRecord FromWire(WireMet m) => new(new NodeId(m.Node), m.Incarnation, m.Configuration);
+    private static PeerIncarnationRecord FromWire(WireMet m) => new(new NodeId(m.Node), m.Incarnation, m.Configuration);
 
     private static AcceptRecord Accept(AcceptedEntry e) => new(e.Slot, e.Ballot, e.Value);
 }

@@ -33,7 +33,7 @@ internal readonly struct SegmentFormat(long first)
     }
 
     /// <summary>Whether a record matches its checksum.</summary>
-    public bool IsSound(ReadOnlySpan<byte> record) =>
+    public bool HasValidChecksum(ReadOnlySpan<byte> record) =>
         BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == Checksum(record);
 
     private uint Checksum(ReadOnlySpan<byte> record)

@@ -9,7 +9,7 @@ namespace PaxosStore.Node.Journal;
 /// </summary>
 internal sealed class SegmentLog : IDisposable
 {
-    private const int UsualFileBytes = 8 << 20;
+    private const int DefaultFileBytes = 8 << 20;
     private const string Suffix = ".log";
     private const string Spare = "spare";
 
@@ -24,7 +24,7 @@ internal sealed class SegmentLog : IDisposable
     private bool _hasSpare;
     private byte[] _buffer = [];
 
-    private SegmentLog(ISegmentDisk disk, int fileBytes = UsualFileBytes)
+    private SegmentLog(ISegmentDisk disk, int fileBytes = DefaultFileBytes)
     {
         _disk = disk;
         _fileBytes = fileBytes;
@@ -50,7 +50,7 @@ internal sealed class SegmentLog : IDisposable
     public static SegmentLog Open(
         ISegmentDisk disk,
         Action<long, ReadOnlyMemory<byte>> onRecord,
-        int fileBytes = UsualFileBytes
+        int fileBytes = DefaultFileBytes
     )
     {
         var log = new SegmentLog(disk, fileBytes);
@@ -59,7 +59,7 @@ internal sealed class SegmentLog : IDisposable
             var lastAt = log.Replay(onRecord);
             if (log._tail is not null)
             {
-                log.WriteAgain(lastAt);
+                log.RewriteLastRecord(lastAt);
             }
 
             return log;
@@ -224,7 +224,7 @@ internal sealed class SegmentLog : IDisposable
     /// Rewrites and flushes the last record. After a crash or a failed flush it may exist only in the page cache, but
     /// from now on it is treated as durable.
     /// </summary>
-    private void WriteAgain(long at)
+    private void RewriteLastRecord(long at)
     {
         var record = new byte[_end - at];
         _tail!.Read(at, record);
@@ -232,18 +232,18 @@ internal sealed class SegmentLog : IDisposable
         _tail.Flush();
     }
 
-    private void Begin(long number, int least)
+    private void Begin(long number, int minBytes)
     {
         _tail?.Dispose();
         _tail = null;
-        if (_hasSpare && least <= _fileBytes)
+        if (_hasSpare && minBytes <= _fileBytes)
         {
             _disk.Rename(Spare, Name(number));
             _hasSpare = false;
             _tail = _disk.Open(Name(number));
         }
 
-        _tail ??= _disk.Create(Name(number), Math.Max(least, _fileBytes));
+        _tail ??= _disk.Create(Name(number), Math.Max(minBytes, _fileBytes));
         _format = new SegmentFormat(number);
         _end = 0;
         if (_segments.Count == 0 || _segments[^1] != number)

@@ -19,13 +19,13 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
     public bool TryRead(long number) => Find(number) && Record.Length > 0 && Take();
 
     /// <summary>Finds the next valid record or mark with at least this number, at any offset.</summary>
-    public bool FindNext(long least)
+    public bool FindNext(long minNumber)
     {
         for (; Position + SegmentFormat.HeaderBytes <= file.Length; Position += 8)
         {
             // Numbers grow by one with each record.
             var (_, number) = SegmentFormat.Header(At(Position, SegmentFormat.HeaderBytes).Span);
-            if (number >= least && number - least <= file.Length && Find(number))
+            if (number >= minNumber && number - minNumber <= file.Length && Find(number))
             {
                 return Take();
             }
@@ -54,7 +54,7 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
         }
 
         var record = At(Position, size);
-        if (!format.IsSound(record.Span))
+        if (!format.HasValidChecksum(record.Span))
         {
             return false;
         }

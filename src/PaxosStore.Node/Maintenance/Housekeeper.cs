@@ -91,7 +91,7 @@ internal sealed partial class Housekeeper(
             return null;
         }
 
-        ImmutableArray<string> urls = [.. node.Settings.AdvertiseClientUrls.Select(NodeSettings.Text)];
+        ImmutableArray<string> urls = [.. node.Settings.AdvertiseClientUrls.Select(NodeSettings.FormatUrl)];
         var isPublished =
             view.Members.TryGetValue(self, out var known)
             && known.Name == node.Settings.Name

@@ -5,7 +5,7 @@ namespace PaxosStore.Node.Options;
 /// <summary>The value of an option and its source, for messages.</summary>
 /// <param name="Value">The value, of the option's type.</param>
 /// <param name="Source">The source, such as <c>--name</c> or <c>environment variable PAXOSSTORE_NAME</c>.</param>
-public readonly record struct Given(object Value, string Source);
+public readonly record struct ConfiguredValue(object Value, string Source);
 
 /// <summary>An option. Parsing, help, environment variables and documentation all use this definition.</summary>
 /// <param name="Group">Heading in the help.</param>
@@ -59,7 +59,7 @@ public record ConfigOption(
 
     /// <summary>Parses a value. Returns null if the text leaves the option unset.</summary>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>
-    public Given? Parse(string text, string source)
+    public ConfiguredValue? Parse(string text, string source)
     {
         var value = OptionValue.Unquoted(text);
         if (value.Length == 0 && (IsVerbatim || Default.Length == 0))
@@ -74,7 +74,7 @@ public record ConfigOption(
 
         try
         {
-            return new Given(
+            return new ConfiguredValue(
                 (value.Length == 0 ? null : Read(value)) ?? throw OptionKind.Unusable(text, Expected),
                 source
             );

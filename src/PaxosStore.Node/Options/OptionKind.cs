@@ -7,8 +7,8 @@ namespace PaxosStore.Node.Options;
 /// <summary>Creates options of each value type, with their parsers and error messages.</summary>
 public static class OptionKind
 {
-    private const string UsualDuration = "a duration such as 100ms, 2s, 1m30s or 500 (milliseconds)";
-    private static readonly TimeSpan LongestDuration = TimeSpan.FromHours(24);
+    private const string ExpectedDuration = "a duration such as 100ms, 2s, 1m30s or 500 (milliseconds)";
+    private static readonly TimeSpan MaxDuration = TimeSpan.FromHours(24);
 
     /// <summary>Creates an option that takes any text verbatim.</summary>
     public static ConfigOption<string> Text(string group, string name, string placeholder, string help) =>
@@ -54,8 +54,8 @@ public static class OptionKind
         string name,
         string placeholder,
         string help,
-        long least = 1,
-        T? most = null
+        long min = 1,
+        T? max = null
     )
         where T : struct, IBinaryInteger<T>, IMinMaxValue<T> =>
         new(
@@ -63,22 +63,22 @@ public static class OptionKind
             name,
             placeholder,
             help,
-            most is null ? $"a whole number of at least {least}" : $"a whole number from {least} to {most}",
+            max is null ? $"a whole number of at least {min}" : $"a whole number from {min} to {max}",
             text =>
                 T.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-                && number >= T.CreateChecked(least)
-                && number <= (most ?? T.MaxValue)
+                && number >= T.CreateChecked(min)
+                && number <= (max ?? T.MaxValue)
                     ? number
                     : null
         );
 
     /// <summary>Creates a duration option. A bare number means milliseconds, as in etcd's flags.</summary>
     public static ConfigOption<TimeSpan> Duration(string group, string name, string help, bool allowsZero = false) =>
-        new(group, name, "TIME", help, UsualDuration, text => OptionValue.Duration(text) switch
+        new(group, name, "TIME", help, ExpectedDuration, text => OptionValue.Duration(text) switch
             {
                 { } time
                     when (time == TimeSpan.Zero && allowsZero)
-                        || (time.TotalMilliseconds >= 1 && time <= LongestDuration) => time,
+                        || (time.TotalMilliseconds >= 1 && time <= MaxDuration) => time,
                 null => null,
                 _ => throw Unusable(text, "a duration from 1ms to 24h"),
             });
@@ -91,11 +91,13 @@ public static class OptionKind
         var expected = listens
             ? "URLs with an IP address or localhost, separated by commas, such as http://127.0.0.1:2379"
             : "URLs separated by commas, such as http://10.0.0.1:2379";
-        return new(group, name, placeholder, help, expected, text => List(text, part =>
-            {
-                var url = Url(part, expected);
-                return !listens || HasAddress(url) ? url : throw Unusable(part, expected);
-            }));
+        return new(group, name, placeholder, help, expected, text => List(text, ParseUrl));
+
+        Uri ParseUrl(string part)
+        {
+            var url = Url(part, expected);
+            return !listens || HasAddress(url) ? url : throw Unusable(part, expected);
+        }
     }
 
     /// <summary>Creates an option that takes members as <c>name=url,name=url</c>.</summary>

@@ -7,7 +7,7 @@ namespace PaxosStore.Node.Options;
 /// <summary>Parses durations, switches, URLs and lists as operators write them.</summary>
 public static partial class OptionValue
 {
-    private const double Longest = 1e14;
+    private const double MaxMilliseconds = 1e14;
 
     /// <summary>
     /// Removes surrounding blanks and quotation marks, which compose files and environment files leave around a value.
@@ -48,7 +48,9 @@ public static partial class OptionValue
             .Groups["number"]
             .Captures.Select(number => double.Parse(number.Value, CultureInfo.InvariantCulture));
         var units = match.Groups["unit"].Captures.Select(unit => Milliseconds(unit.Value)).DefaultIfEmpty(1);
-        return TimeSpan.FromMilliseconds(Math.Min(numbers.Zip(units, (number, unit) => number * unit).Sum(), Longest));
+        return TimeSpan.FromMilliseconds(
+            Math.Min(numbers.Zip(units, (number, unit) => number * unit).Sum(), MaxMilliseconds)
+        );
     }
 
     /// <summary>Parses <c>http://host:port</c> or <c>https://host:port</c>; null for anything else.</summary>

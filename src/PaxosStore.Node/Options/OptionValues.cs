@@ -3,7 +3,7 @@ using Akka.Configuration.Hocon;
 namespace PaxosStore.Node.Options;
 
 /// <summary>The configured values, keyed by option name.</summary>
-public sealed class OptionValues : Dictionary<string, Given>
+public sealed class OptionValues : Dictionary<string, ConfiguredValue>
 {
     /// <summary>Creates an empty set.</summary>
     public OptionValues()
@@ -28,7 +28,7 @@ public sealed class OptionValues : Dictionary<string, Given>
 
     /// <summary>Sets a value.</summary>
     public void Set<T>(ConfigOption<T> option, T value)
-        where T : notnull => this[option.Name] = new Given(value, option.Flag);
+        where T : notnull => this[option.Name] = new ConfiguredValue(value, option.Flag);
 
     /// <summary>Parses a value and sets it, in place of an earlier one.</summary>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>

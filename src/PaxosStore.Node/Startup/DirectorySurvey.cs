@@ -51,7 +51,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         }
         catch (FormatException e)
         {
-            facts = facts with { NotUnderstood = $"{reading}: {e.Message}" };
+            facts = facts with { UnsupportedFormat = $"{reading}: {e.Message}" };
         }
 
         return new DirectorySurvey(facts, snapshots).WithBackup(directory);

@@ -27,7 +27,7 @@ internal sealed record DiskFacts
     public bool WasUsed { get; init; }
 
     /// <summary>Describes a file that has a valid checksum but an unsupported format.</summary>
-    public string? NotUnderstood { get; init; }
+    public string? UnsupportedFormat { get; init; }
 
     /// <summary>The other product, if any, whose files are in the directory.</summary>
     public ForeignStore Foreign { get; init; }

@@ -21,7 +21,7 @@ internal static class IdentityFile
     public static string Encode(DirectoryIdentity identity)
     {
         var peers = identity.InitialCluster.Select(member =>
-            $"{Uri.EscapeDataString(member.Key)}={NodeSettings.Text(member.Value)}"
+            $"{Uri.EscapeDataString(member.Key)}={NodeSettings.FormatUrl(member.Value)}"
         );
         var body = string.Create(
             CultureInfo.InvariantCulture,
@@ -34,7 +34,7 @@ internal static class IdentityFile
             incarnation={identity.Node.Incarnation:x}
             storage={identity.Storage}
             journal={identity.Node.JournalId:x}
-            repair={identity.Node.Forgetful}
+            repair={identity.Node.HasLostRecords}
             recovered={identity.Recovered}
             last-write={identity.Extent.LastWrite}
             deleted-through={identity.Extent.DeletedThrough}

@@ -14,7 +14,7 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Replica">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if there is no usable snapshot.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record Prepared(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots);
+internal sealed record StartupState(Replica Replica, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots);
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the node crashes before that
@@ -65,7 +65,7 @@ internal sealed class NodeStart
 
     /// <summary>Makes the plan durable and builds the replica.</summary>
     /// <exception cref="NodeStartupException">The cluster refuses a node that joins.</exception>
-    public async Task<Prepared> RunAsync(NodeContext node, CancellationToken cancellation)
+    public async Task<StartupState> RunAsync(NodeContext node, CancellationToken cancellation)
     {
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The node has started before.");
         _pending = null;
@@ -102,15 +102,15 @@ internal sealed class NodeStart
         SetAsideUnused(plan, survey.Facts, snapshots);
         _directory.DeleteRequests(DataDirectory.RestoreName, DataDirectory.BackupName, DataDirectory.RecoverName);
 
-        node.Become(plan.Identity.Node);
+        node.SetIdentity(plan.Identity.Node);
         var start = plan.ToReplicaStart(snapshots.Newest?.Base) with
         {
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Nonce = NodeIdentity.Draw(),
-            Seed = NodeIdentity.Draw(),
+            Nonce = NodeIdentity.RandomId(),
+            Seed = NodeIdentity.RandomId(),
         };
         var replica = new Replica(start, Settings.Paxos);
-        return new Prepared(replica, replica.LacksState ? null : snapshots.State, snapshots.Usable);
+        return new StartupState(replica, replica.LacksState ? null : snapshots.State, snapshots.Usable);
     }
 
     private static StartFlags FlagsOf(NodeSettings settings)
@@ -120,7 +120,7 @@ internal sealed class NodeStart
         var node = new NodeIdentity(
             settings.ClusterId,
             new NodeId(settings.MemberId),
-            NodeIdentity.Draw(),
+            NodeIdentity.RandomId(),
             JournalId: settings.MemberId
         );
         var founder = new DirectoryIdentity(
@@ -133,12 +133,16 @@ internal sealed class NodeStart
             Token = settings.ClusterToken,
             InitialCluster = settings.InitialCluster,
         };
-        return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), founder, NodeIdentity.Draw())
+        return new StartFlags(
+            Path.TrimEndingDirectorySeparator(settings.DataDirectory),
+            founder,
+            NodeIdentity.RandomId()
+        )
         {
             Joins = settings.ClusterState == ClusterState.Existing,
             MaxFeatureLevel = settings.MaxFeatureLevel,
-            PeerUrl = NodeSettings.Text(settings.AdvertisePeerUrl),
-            PeerUrlIsGiven = !settings.AdvertisePeerUrlIsGuess,
+            PeerUrl = NodeSettings.FormatUrl(settings.AdvertisePeerUrl),
+            PeerUrlIsGiven = !settings.AdvertisePeerUrlIsDefault,
         };
     }
 
@@ -243,7 +247,7 @@ internal sealed class NodeStart
     {
         var request = new JoinRequest(
             Settings.ClusterToken,
-            NodeSettings.Text(Settings.AdvertisePeerUrl),
+            NodeSettings.FormatUrl(Settings.AdvertisePeerUrl),
             identity.Node.Incarnation
         );
         var peers = Settings.InitialCluster.Values.Where(url => url != Settings.AdvertisePeerUrl).ToArray();

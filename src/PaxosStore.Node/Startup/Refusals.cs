@@ -12,7 +12,7 @@ internal static class Refusals
     private const string Restore = "restore a backup into an empty directory (paxosctl snapshot restore)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
-    public static StartRefusal NobodyToAsk { get; } =
+    public static StartRefusal NoPeerToJoin { get; } =
         new(
             "initial-cluster-state is 'existing', but initial-cluster lists no other member: add name=url of "
                 + "a running member"
@@ -24,7 +24,7 @@ internal static class Refusals
                 + $"{flags.MaxFeatureLevel}: start the version that wrote it, or a newer one. No file was changed"
         );
 
-    public static StartRefusal NotUnderstood(StartFlags flags, string what) =>
+    public static StartRefusal UnsupportedFormat(StartFlags flags, string what) =>
         new(
             $"{flags.Directory} holds data with a valid checksum that this program does not understand "
                 + $"({what}): start the version that wrote it, or a newer one. No file was changed"
@@ -96,7 +96,7 @@ internal static class Refusals
                 + "run 'paxosctl snapshot restore' again into an empty directory"
         );
 
-    public static StartRefusal BackupBesideData(StartFlags flags) =>
+    public static StartRefusal BackupInUsedDirectory(StartFlags flags) =>
         new(
             $"{flags.Directory} holds both a member's data and a backup to restore: move restore.json and "
                 + $"restore.snapshot away to keep the data, or {Restore}"

@@ -21,9 +21,9 @@ internal static class StartDecision
             return Refusals.FeatureLevel(flags, identity);
         }
 
-        if (disk.NotUnderstood is { } what)
+        if (disk.UnsupportedFormat is { } what)
         {
-            return Refusals.NotUnderstood(flags, what);
+            return Refusals.UnsupportedFormat(flags, what);
         }
 
         if (identity is null)
@@ -45,7 +45,7 @@ internal static class StartDecision
 
         if (disk.Backup is not null || disk.BackupError is not null)
         {
-            return Refusals.BackupBesideData(flags);
+            return Refusals.BackupInUsedDirectory(flags);
         }
 
         if (!journal.Exists)
@@ -53,9 +53,9 @@ internal static class StartDecision
             return Refusals.JournalMissing(flags, identity);
         }
 
-        if (journal.Owners.FirstOrDefault(owner => owner != identity.Node) is { } stranger)
+        if (journal.Owners.FirstOrDefault(owner => owner != identity.Node) is { } otherOwner)
         {
-            return Refusals.ForeignJournal(flags, identity, stranger);
+            return Refusals.ForeignJournal(flags, identity, otherOwner);
         }
 
         var log = new LogOutline(identity.Start, journal.Records, disk.Snapshot);
@@ -118,7 +118,7 @@ internal static class StartDecision
         {
             if (founder.InitialCluster.Count == 1)
             {
-                return Refusals.NobodyToAsk;
+                return Refusals.NoPeerToJoin;
             }
 
             var node = founder.Node with { JournalId = flags.RandomId };
@@ -138,10 +138,10 @@ internal static class StartDecision
     /// </summary>
     private static StartOutcome Finish(DirectoryIdentity identity, DiskFacts disk, StartFlags flags)
     {
-        var replacesJournal = identity.Node.Forgetful || identity.Recovered;
-        if (!replacesJournal && disk.Journal.Owners is [var stranger, ..])
+        var replacesJournal = identity.Node.HasLostRecords || identity.Recovered;
+        if (!replacesJournal && disk.Journal.Owners is [var otherOwner, ..])
         {
-            return Refusals.ForeignJournal(flags, identity, stranger);
+            return Refusals.ForeignJournal(flags, identity, otherOwner);
         }
 
         if (disk.RecoverRequested && !identity.Recovered)
@@ -149,7 +149,7 @@ internal static class StartDecision
             return Refusals.CannotRecover(flags, "it holds no journal");
         }
 
-        var action = identity.Node.Forgetful ? StartAction.Repair : StartAction.Resume;
+        var action = identity.Node.HasLostRecords ? StartAction.Repair : StartAction.Resume;
         var log = new LogOutline(identity.Start, [], disk.Snapshot);
         return Reconcile(new StartPlan(action, identity, flags.PeerUrl), log, flags);
     }
@@ -192,8 +192,8 @@ internal static class StartDecision
             return $"the records before {first} are missing";
         }
 
-        var isCut = journal.Segments.TryGetValue(extent.Segment, out var bytes) && bytes < extent.SegmentBytes;
-        return isCut ? $"its last file has {bytes} of {extent.SegmentBytes} bytes" : null;
+        var isTruncated = journal.Segments.TryGetValue(extent.Segment, out var bytes) && bytes < extent.SegmentBytes;
+        return isTruncated ? $"its last file has {bytes} of {extent.SegmentBytes} bytes" : null;
     }
 
     private static StartOutcome Repair(
@@ -218,7 +218,7 @@ internal static class StartDecision
 
         var repairing = identity with
         {
-            Node = identity.Node with { Forgetful = true, JournalId = flags.RandomId },
+            Node = identity.Node with { HasLostRecords = true, JournalId = flags.RandomId },
             Start = new LogBase(Slot.Zero, TimeSpan.Zero, log.Base.Configurations),
             Extent = default,
             Recovered = false,
@@ -315,7 +315,7 @@ internal static class StartDecision
             return Refusals.CannotRecover(flags, "its snapshots are damaged or missing");
         }
 
-        if (old.Forgetful && !log.IsAdmitted)
+        if (old.HasLostRecords && !log.IsAdmitted)
         {
             return Refusals.CannotRecover(flags, "its repair is not complete");
         }
@@ -334,7 +334,7 @@ internal static class StartDecision
         // Use a new slot, so that the new snapshot does not overwrite an old one.
         through = through.Next;
         var self = new Member(new NodeId(DeriveId($"member {flags.RandomId}")), MemberKind.Voter, flags.PeerUrl);
-        var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.UsualAlpha, [self]);
+        var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.DefaultAlpha, [self]);
         var founder = flags.Founder;
         var clusterId = DeriveId($"cluster {flags.RandomId}");
         var identity = founder with

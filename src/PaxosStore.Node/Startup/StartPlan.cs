@@ -71,8 +71,8 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
         {
             Journal = Journal,
             Snapshot = snapshot,
-            IsForgetful = Identity.Node.Forgetful,
+            HasLostRecords = Identity.Node.HasLostRecords,
             JoinedAt = Identity.JoinedAt,
-            FoundsAlone = Identity.Recovered && Journal.Count == 0,
+            IsSoleFounder = Identity.Recovered && Journal.Count == 0,
         };
 }

@@ -8,11 +8,11 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
     /// <summary>Bytes that the node never fills, so that the operator has room to work.</summary>
     public const long Reserve = 8 << 20;
 
-    private static readonly TimeSpan Age = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(200);
 
     private readonly Lock _gate = new();
     private long _available;
-    private long? _lookedUp;
+    private long? _checkedAt;
 
     public DiskSpace(string directory, TimeProvider time)
         : this(time, () => new DriveInfo(directory).AvailableFreeSpace) { }
@@ -22,10 +22,10 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
     {
         lock (_gate)
         {
-            if (_lookedUp is not { } at || time.GetElapsedTime(at) >= Age)
+            if (_checkedAt is not { } at || time.GetElapsedTime(at) >= CacheDuration)
             {
                 _available = available();
-                _lookedUp = time.GetTimestamp();
+                _checkedAt = time.GetTimestamp();
             }
 
             return _available - Reserve >= bytes;

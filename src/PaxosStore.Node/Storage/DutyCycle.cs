@@ -8,15 +8,15 @@ namespace PaxosStore.Node.Storage;
 internal sealed class DutyCycle
 {
     // Timers have millisecond resolution, so shorter periods of work accumulate before a pause.
-    private static readonly TimeSpan Stretch = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan MinWorkTime = TimeSpan.FromMilliseconds(2);
 
     private long _began = Stopwatch.GetTimestamp();
 
     /// <summary>Pauses for as long as the work since the last pause took. Call it after each unit of work.</summary>
-    public async ValueTask RestAsync(CancellationToken cancellation)
+    public async ValueTask PauseAsync(CancellationToken cancellation)
     {
         var worked = Stopwatch.GetElapsedTime(_began);
-        if (worked < Stretch)
+        if (worked < MinWorkTime)
         {
             return;
         }

@@ -24,14 +24,14 @@ public static class CertificateCheck
         TlsSettings settings,
         TlsMaterial material,
         X509Certificate2 certificate,
-        X509Certificate2Collection? shown,
+        X509Certificate2Collection? presented,
         CertificateUse use
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
         ArgumentNullException.ThrowIfNull(material);
         ArgumentNullException.ThrowIfNull(certificate);
-        using var chain = new X509Chain { ChainPolicy = Policy(material, shown, use) };
+        using var chain = new X509Chain { ChainPolicy = Policy(material, presented, use) };
         var built = chain.Build(certificate);
         try
         {
@@ -53,11 +53,15 @@ public static class CertificateCheck
             }
         }
 
-        return WrongName(settings, certificate);
+        return FindNameMismatch(settings, certificate);
     }
 
     /// <summary>Creates the chain validation policy, which never uses the network.</summary>
-    public static X509ChainPolicy Policy(TlsMaterial material, X509Certificate2Collection? shown, CertificateUse use)
+    public static X509ChainPolicy Policy(
+        TlsMaterial material,
+        X509Certificate2Collection? presented,
+        CertificateUse use
+    )
     {
         ArgumentNullException.ThrowIfNull(material);
         var policy = new X509ChainPolicy
@@ -66,9 +70,9 @@ public static class CertificateCheck
             DisableCertificateDownloads = true,
         };
         policy.ApplicationPolicy.Add(new Oid(use == CertificateUse.Client ? ClientUse : ServerUse));
-        if (shown is not null)
+        if (presented is not null)
         {
-            policy.ExtraStore.AddRange(shown);
+            policy.ExtraStore.AddRange(presented);
         }
 
         policy.ExtraStore.AddRange(material.Intermediates);
@@ -82,7 +86,7 @@ public static class CertificateCheck
         return policy;
     }
 
-    private static string? WrongName(TlsSettings settings, X509Certificate2 certificate)
+    private static string? FindNameMismatch(TlsSettings settings, X509Certificate2 certificate)
     {
         var names = settings.AllowedNames;
         var hosts = settings.AllowedHosts;
@@ -107,9 +111,9 @@ public static class CertificateCheck
         && authorities.Any(a => a.RawDataMemory.Span.SequenceEqual(elements[^1].Certificate.RawDataMemory.Span));
 
     private static string Reason(X509Chain chain) =>
-        string.Join(' ', chain.ChainStatus.Select(s => s.Status).Distinct().Select(Words));
+        string.Join(' ', chain.ChainStatus.Select(s => s.Status).Distinct().Select(Describe));
 
-    private static string Words(X509ChainStatusFlags status) =>
+    private static string Describe(X509ChainStatusFlags status) =>
         status switch
         {
             X509ChainStatusFlags.NotTimeValid => "it is expired or not valid yet (is the clock right?)",

@@ -13,14 +13,14 @@ internal sealed class PeerTls
     private readonly TlsFiles _files;
 
     // Self-signed certificates can't be verified, so every peer is accepted.
-    private readonly bool _anybody;
+    private readonly bool _acceptsAnyPeer;
     private readonly ILogger _log;
     private readonly LogThrottle _logThrottle;
 
-    private PeerTls(TlsFiles files, bool anybody, ILogger log, TimeProvider time)
+    private PeerTls(TlsFiles files, bool acceptsAnyPeer, ILogger log, TimeProvider time)
     {
         _files = files;
-        _anybody = anybody;
+        _acceptsAnyPeer = acceptsAnyPeer;
         _log = log;
         _logThrottle = new LogThrottle(time);
     }
@@ -45,7 +45,7 @@ internal sealed class PeerTls
     }
 
     /// <summary>Secures a connection that a peer has opened.</summary>
-    public Task<Stream> AnswerAsync(Stream connection, string caller, CancellationToken cancellation) =>
+    public Task<Stream> SecureInboundAsync(Stream connection, string caller, CancellationToken cancellation) =>
         SecureAsync(
             connection,
             (certificate, chain) => Accepts(certificate, chain, caller, CertificateUse.Client),
@@ -61,7 +61,7 @@ internal sealed class PeerTls
         );
 
     /// <summary>Secures a connection to a peer.</summary>
-    public Task<Stream> CallAsync(Stream connection, string host, CancellationToken cancellation) =>
+    public Task<Stream> SecureOutboundAsync(Stream connection, string host, CancellationToken cancellation) =>
         SecureAsync(
             connection,
             (certificate, chain) => Accepts(certificate, chain, host, CertificateUse.Server),
@@ -83,7 +83,7 @@ internal sealed class PeerTls
     /// <param name="use">The peer's role in this connection.</param>
     internal bool Accepts(X509Certificate2? certificate, X509Chain? chain, string peer, CertificateUse use)
     {
-        if (_anybody || (use == CertificateUse.Client && !_files.Settings.IsMutual))
+        if (_acceptsAnyPeer || (use == CertificateUse.Client && !_files.Settings.IsMutual))
         {
             return true;
         }

@@ -9,14 +9,14 @@ namespace PaxosStore.Node.Tls;
 /// </summary>
 public sealed class TlsFiles
 {
-    private static readonly TimeSpan LookAgain = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(1);
     private readonly ILogger _log;
     private readonly TimeProvider _time;
     private readonly Lock _gate = new();
     private TlsMaterial _current;
     private byte[] _digest;
-    private string? _lastTrouble;
-    private long _looked;
+    private string? _lastError;
+    private long _checkedAt;
 
     private TlsFiles(TlsSettings settings, ILogger log, TimeProvider time)
     {
@@ -26,7 +26,7 @@ public sealed class TlsFiles
         var contents = TlsContents.Read(settings);
         _digest = contents.Digest();
         _current = TlsMaterial.Parse(settings, contents);
-        _looked = time.GetTimestamp();
+        _checkedAt = time.GetTimestamp();
         WarnOfValidity(_current);
     }
 
@@ -38,7 +38,7 @@ public sealed class TlsFiles
     {
         get
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _looked)) >= LookAgain && _gate.TryEnter())
+            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= ReloadInterval && _gate.TryEnter())
             {
                 try
                 {
@@ -86,26 +86,26 @@ public sealed class TlsFiles
         catch (NodeStartupException e)
         {
             // A missing file has no content to compare, so compare the message.
-            if (_lastTrouble != e.Message)
+            if (_lastError != e.Message)
             {
-                _log.TlsKept(e.Message);
+                _log.TlsReloadFailed(e.Message);
             }
 
-            _lastTrouble = e.Message;
+            _lastError = e.Message;
         }
 
-        Volatile.Write(ref _looked, _time.GetTimestamp());
+        Volatile.Write(ref _checkedAt, _time.GetTimestamp());
     }
 
     private void WarnOfValidity(TlsMaterial material)
     {
-        _lastTrouble = null;
+        _lastError = null;
         var now = _time.GetUtcNow();
         var from = material.Certificate.NotBefore.ToUniversalTime();
         var until = material.Certificate.NotAfter.ToUniversalTime();
         if (now < from || now > until)
         {
-            _log.TlsOutOfTime(Settings.CertFile, from, until);
+            _log.CertificateNotValidNow(Settings.CertFile, from, until);
         }
     }
 }

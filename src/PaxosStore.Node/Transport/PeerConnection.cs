@@ -21,10 +21,10 @@ internal sealed class PeerConnection : AssociationHandle
     // them.
     private const int MaxWaitingBytes = 16 << 20;
 
-    // A socket polls as writable when at least a third of its buffer is free. A write of AtOnceBytes fits in that
-    // space, so it never blocks.
+    // A socket polls as writable when at least a third of its buffer is free. A write of MaxInlineWriteBytes fits in
+    // that space, so it never blocks.
     private const int SocketBufferBytes = 4 << 20;
-    private const int AtOnceBytes = 64 << 10;
+    private const int MaxInlineWriteBytes = 64 << 10;
 
     // Buffers start small, because anyone can connect, and large ones are released after use.
     private const int SmallBufferBytes = 4 << 10;
@@ -92,7 +92,7 @@ internal sealed class PeerConnection : AssociationHandle
             _writing = true;
         }
 
-        WriteHere();
+        WriteInline();
         return true;
     }
 
@@ -116,13 +116,13 @@ internal sealed class PeerConnection : AssociationHandle
         _closed(this);
     }
 
-    private void WriteHere()
+    private void WriteInline()
     {
         try
         {
             while (Take() is { IsEmpty: false } bytes)
             {
-                if (bytes.Length > AtOnceBytes || !_socket.Poll(0, SelectMode.SelectWrite))
+                if (bytes.Length > MaxInlineWriteBytes || !_socket.Poll(0, SelectMode.SelectWrite))
                 {
                     _ = WriteLaterAsync(bytes);
                     return;
@@ -131,7 +131,7 @@ internal sealed class PeerConnection : AssociationHandle
                 _stream.Write(bytes.Span);
             }
         }
-        catch (Exception e) when (IsEnd(e))
+        catch (Exception e) when (IsConnectionError(e))
         {
             Close();
         }
@@ -146,7 +146,7 @@ internal sealed class PeerConnection : AssociationHandle
                 await _stream.WriteAsync(bytes).ConfigureAwait(false);
             }
         }
-        catch (Exception e) when (IsEnd(e))
+        catch (Exception e) when (IsConnectionError(e))
         {
             Close();
         }
@@ -182,11 +182,11 @@ internal sealed class PeerConnection : AssociationHandle
             {
                 length += read;
                 var isFull = length == buffer.Length;
-                var handed = HandOver(buffer.AsSpan(0, length), listener, out var needed);
-                var rest = buffer.AsSpan(handed, length - handed);
-                length -= handed;
-                var size = Math.Max(needed, isFull ? AtOnceBytes : SmallBufferBytes);
-                if (size > buffer.Length || (buffer.Length > LargeBufferBytes && size <= AtOnceBytes))
+                var consumed = DeliverFrames(buffer.AsSpan(0, length), listener, out var needed);
+                var rest = buffer.AsSpan(consumed, length - consumed);
+                length -= consumed;
+                var size = Math.Max(needed, isFull ? MaxInlineWriteBytes : SmallBufferBytes);
+                if (size > buffer.Length || (buffer.Length > LargeBufferBytes && size <= MaxInlineWriteBytes))
                 {
                     buffer = new byte[size];
                 }
@@ -194,7 +194,7 @@ internal sealed class PeerConnection : AssociationHandle
                 rest.CopyTo(buffer);
             }
         }
-        catch (Exception e) when (IsEnd(e))
+        catch (Exception e) when (IsConnectionError(e))
         {
             // The code below reports the disconnect to Akka.Remote.
         }
@@ -206,7 +206,7 @@ internal sealed class PeerConnection : AssociationHandle
     /// <summary>
     /// Delivers the complete frames. Returns the number of bytes consumed and the size that the next frame needs.
     /// </summary>
-    private static int HandOver(ReadOnlySpan<byte> bytes, IHandleEventListener listener, out int needed)
+    private static int DeliverFrames(ReadOnlySpan<byte> bytes, IHandleEventListener listener, out int needed)
     {
         var at = 0;
         while (true)
@@ -234,6 +234,6 @@ internal sealed class PeerConnection : AssociationHandle
         }
     }
 
-    private static bool IsEnd(Exception e) =>
+    private static bool IsConnectionError(Exception e) =>
         e is IOException or SocketException or ObjectDisposedException or InvalidOperationException;
 }

@@ -70,7 +70,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             var stream = new NetworkStream(socket, ownsSocket: true);
             return Open(
                 socket,
-                _tls is null ? stream : await _tls.CallAsync(stream, host, limit.Token).ConfigureAwait(false),
+                _tls is null ? stream : await _tls.SecureOutboundAsync(stream, host, limit.Token).ConfigureAwait(false),
                 remoteAddress
             );
         }
@@ -114,7 +114,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             try
             {
-                _ = AnswerAsync(await listener.AcceptAsync(_closing.Token).ConfigureAwait(false), associations);
+                _ = HandleInboundAsync(await listener.AcceptAsync(_closing.Token).ConfigureAwait(false), associations);
             }
             catch (SocketException e)
             {
@@ -133,7 +133,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         }
     }
 
-    private async Task AnswerAsync(Socket socket, IAssociationEventListener associations)
+    private async Task HandleInboundAsync(Socket socket, IAssociationEventListener associations)
     {
         var caller = (IPEndPoint)socket.RemoteEndPoint!;
         try
@@ -143,7 +143,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             var stream = new NetworkStream(socket, ownsSocket: true);
             var secured = _tls is null
                 ? stream
-                : await _tls.AnswerAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
+                : await _tls.SecureInboundAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
             associations.Notify(
                 new InboundAssociation(
                     Open(
@@ -167,7 +167,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     private PeerConnection Open(Socket socket, Stream stream, Address remote)
     {
-        var connection = new PeerConnection(socket, stream, Local, remote, Forget);
+        var connection = new PeerConnection(socket, stream, Local, remote, RemoveConnection);
         lock (_gate)
         {
             _connections.Add(connection);
@@ -181,7 +181,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         return connection;
     }
 
-    private void Forget(PeerConnection connection)
+    private void RemoveConnection(PeerConnection connection)
     {
         lock (_gate)
         {

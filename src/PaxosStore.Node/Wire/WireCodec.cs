@@ -33,7 +33,7 @@ internal static class WireCodec
                     Ballot = ToWire(b.Ballot),
                     First = b.First.Number,
                     Chosen = b.Chosen.Number,
-                    TellsLearners = b.TellsLearners,
+                    NotifyLearners = b.NotifyLearners,
                 };
                 AddValues(wire.Accept.Values, b.Values);
                 break;
@@ -139,7 +139,7 @@ internal static class WireCodec
                 wire.Hello = new WireHello
                 {
                     Incarnation = b.Incarnation,
-                    Forgetful = b.Forgetful,
+                    HasLostRecords = b.HasLostRecords,
                     Nonce = b.Nonce,
                     Void = b.Void == Ballot.None ? null : ToWire(b.Void),
                 };
@@ -197,7 +197,7 @@ internal static class WireCodec
                 new Slot(w.Accept.First),
                 Values(w.Accept.Values),
                 new Slot(w.Accept.Chosen),
-                w.Accept.TellsLearners
+                w.Accept.NotifyLearners
             ),
             WirePeerMessage.BodyOneofCase.Accepted => new Accepted(
                 FromWire(w.Accepted.Ballot),
@@ -275,7 +275,7 @@ internal static class WireCodec
             WirePeerMessage.BodyOneofCase.SnapshotGone => new SnapshotGone(new Slot(w.SnapshotGone.Slot)),
             WirePeerMessage.BodyOneofCase.Hello => new Hello(
                 w.Hello.Incarnation,
-                w.Hello.Forgetful,
+                w.Hello.HasLostRecords,
                 w.Hello.Nonce,
                 w.Hello.Void is null ? Ballot.None : FromWire(w.Hello.Void)
             ),

@@ -73,13 +73,13 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     {
         if (_logThrottle.ShouldLog(reason.GetType().Name))
         {
-            Log.GreetingBroken(logger, from, reason.Message);
+            Log.MalformedClientHello(logger, from, reason.Message);
         }
     }
 
     private bool Accepts(TlsMaterial material, X509Certificate? certificate, X509Chain? chain)
     {
-        if (certificate is not X509Certificate2 shown)
+        if (certificate is not X509Certificate2 presented)
         {
             return false;
         }
@@ -88,7 +88,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
             CertificateCheck.Refusal(
                 _files!.Settings,
                 material,
-                shown,
+                presented,
                 chain?.ChainPolicy.ExtraStore,
                 CertificateUse.Client
             )
@@ -98,9 +98,9 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
             return true;
         }
 
-        if (_logThrottle.ShouldLog($"{shown.Subject} {reason}"))
+        if (_logThrottle.ShouldLog($"{presented.Subject} {reason}"))
         {
-            Log.ClientRefused(logger, shown.Subject, reason);
+            Log.ClientRefused(logger, presented.Subject, reason);
         }
 
         return false;

@@ -46,7 +46,7 @@ internal static class HttpAccessControl
         if (!request.IsHttps && !hosts.Contains(All) && !hosts.Contains(request.Host.Host))
         {
             context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
-            return context.Response.WriteAsync(Rebinding(request.Host.Host));
+            return context.Response.WriteAsync(HostRejectedMessage(request.Host.Host));
         }
 
         AllowOrigin(context, origins);
@@ -59,7 +59,7 @@ internal static class HttpAccessControl
         return Task.CompletedTask;
     }
 
-    private static string Rebinding(string host) =>
+    private static string HostRejectedMessage(string host) =>
         $"Host \"{host}\" is not in --host-whitelist. The request was rejected to prevent DNS rebinding "
         + "(CVE-2018-5702). Add the host name if it belongs to this node, or use https.\n";
 

@@ -27,7 +27,7 @@ internal static class Lifecycle
     internal const int Usage = 2;
 
     // Supervisors kill a process that does not stop in time after SIGTERM.
-    private static readonly TimeSpan LongestStop = TimeSpan.FromSeconds(4.5);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(4.5);
     private static readonly TimeSpan FirstReportDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(60);
 
@@ -53,7 +53,7 @@ internal static class Lifecycle
             if (commandLine.ShowHelp || commandLine.ShowVersion)
             {
                 await output.WriteAsync(
-                    commandLine.ShowHelp ? HelpText.Render() : VersionText(EtcdPersona.IsOn(environment))
+                    commandLine.ShowHelp ? HelpText.Render() : VersionText(EtcdLauncher.IsOn(environment))
                 );
                 return Success;
             }
@@ -103,7 +103,7 @@ internal static class Lifecycle
         using var manager = new ServiceManager(logger);
         try
         {
-            Ports.RequireFree(CrossChecks.Listened(options));
+            Ports.RequireFree(CrossChecks.AllListenUrls(options));
 
             // A self-signed certificate is stored in the data directory, so the node must validate that directory
             // first.
@@ -120,7 +120,7 @@ internal static class Lifecycle
         {
             return await StopAsync(app, manager, logger, Success);
         }
-        catch (Exception e) when (Expected(e) is { } reason)
+        catch (Exception e) when (ExpectedFailureMessage(e) is { } reason)
         {
             logger.CannotStart(reason);
             return Failure;
@@ -138,11 +138,11 @@ internal static class Lifecycle
     }
 
     /// <summary>Returns the message of an expected startup failure, or null for any other exception.</summary>
-    private static string? Expected(Exception failure) =>
+    private static string? ExpectedFailureMessage(Exception failure) =>
         failure switch
         {
             NodeStartupException or IOException => failure.Message,
-            AggregateException { InnerExceptions: [var one] } => Expected(one),
+            AggregateException { InnerExceptions: [var one] } => ExpectedFailureMessage(one),
             _ => null,
         };
 
@@ -162,7 +162,7 @@ internal static class Lifecycle
             manager.Ready($"serving clients at {Join(options.Node.AdvertiseClientUrls)}");
         }
 
-        using var pace = WorkerPace.Keep();
+        using var tuner = ThreadPoolTuner.Start();
         await Task.WhenAny(node.Failed, stopping);
         if (!node.Failed.IsCompleted)
         {
@@ -221,7 +221,16 @@ internal static class Lifecycle
         var sinceStart =
             TimeProvider.System.GetUtcNow()
             - new DateTimeOffset(Process.GetCurrentProcess().StartTime.ToUniversalTime());
-        logger.Ready(name: node.Name, client: Join(node.ListenClientUrls), http: Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]), peer: Join([node.ListenPeerUrl]), dataDir: LineFormatter.Quoted(node.DataDirectory), member: status.MemberId.ToString("x"), cluster: status.ClusterId.ToString("x"), startMs: (long)sinceStart.TotalMilliseconds);
+        logger.Ready(
+            name: node.Name,
+            client: Join(node.ListenClientUrls),
+            http: Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
+            peer: Join([node.ListenPeerUrl]),
+            dataDir: LineFormatter.Quoted(node.DataDirectory),
+            member: status.MemberId.ToString("x"),
+            cluster: status.ClusterId.ToString("x"),
+            startMs: (long)sinceStart.TotalMilliseconds
+        );
         logger.Hint($"etcdctl --endpoints={Reachable(node.ListenClientUrls[0])} put hello world");
         if (options.ZooKeeperUrls is [var url, ..] && !NodeSettings.IsTls(url))
         {
@@ -235,7 +244,7 @@ internal static class Lifecycle
         return NodeSettings.IsTls(url) ? $"https://{authority} --cacert=FILE" : authority;
     }
 
-    private static string Join(IEnumerable<Uri> urls) => string.Join(',', urls.Select(NodeSettings.Text));
+    private static string Join(IEnumerable<Uri> urls) => string.Join(',', urls.Select(NodeSettings.FormatUrl));
 
     private static async Task<int> StopAsync(WebApplication app, ServiceManager manager, ILogger logger, int code)
     {
@@ -250,12 +259,12 @@ internal static class Lifecycle
                 await node.HandOverAsync();
             }
 
-            await app.StopAsync(CancellationToken.None).WaitAsync(LongestStop);
+            await app.StopAsync(CancellationToken.None).WaitAsync(StopTimeout);
             logger.Stopped(watch.ElapsedMilliseconds);
         }
         catch (Exception e) when (IsTimeout(e))
         {
-            logger.StoppedHard(watch.ElapsedMilliseconds);
+            logger.StoppedAfterTimeout(watch.ElapsedMilliseconds);
         }
 #pragma warning disable CA1031 // The outermost frame: log any exception, then end the process.
         catch (Exception e)

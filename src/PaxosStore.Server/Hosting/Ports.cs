@@ -28,9 +28,9 @@ internal static class Ports
     /// Test-binds every address before the node starts, so that a failure can name the flag to change.
     /// </summary>
     /// <exception cref="NodeStartupException">An address can't be bound.</exception>
-    internal static void RequireFree(IEnumerable<(string Flag, Uri Url)> listened)
+    internal static void RequireFree(IEnumerable<(string Flag, Uri Url)> listenUrls)
     {
-        foreach (var (flag, url) in listened)
+        foreach (var (flag, url) in listenUrls)
         {
             var endpoint = new IPEndPoint(Address(url), url.Port);
             try

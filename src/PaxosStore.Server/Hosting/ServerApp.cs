@@ -21,7 +21,7 @@ namespace PaxosStore.Server.Hosting;
 internal static class ServerApp
 {
     // Watch streams end as soon as shutdown starts. The remaining connections are aborted after this timeout.
-    private static readonly TimeSpan ListenersClosed = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan ConnectionDrainTimeout = TimeSpan.FromSeconds(3);
     private const int ElectionsWithoutLeader = 3;
 
     /// <summary>Builds the application. The node and the APIs start later.</summary>
@@ -35,7 +35,7 @@ internal static class ServerApp
         builder.Services.AddSingleton(TimeProvider.System);
         AddLogging(builder.Logging, options.Get(OptionTable.Level), options.Get(OptionTable.LogsJson));
         builder.AddOtlpExport(options.Node.Name);
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ListenersClosed);
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ConnectionDrainTimeout);
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
         builder.Services.AddSingleton(provider => new ClientCertificates(
@@ -125,7 +125,7 @@ internal static class ServerApp
     {
         kestrel.SetServerLimits();
         kestrel.WidenLimitsForEtcd();
-        Bound(kestrel.Limits.Http2, options);
+        SetHttp2Limits(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 
         foreach (var url in Cleartext(options.Node.ListenClientUrls))
@@ -153,26 +153,26 @@ internal static class ServerApp
 
     private static IEnumerable<Uri> Cleartext(IEnumerable<Uri> urls) => urls.Where(url => !NodeSettings.IsTls(url));
 
-    private static void Bound(Http2Limits http2, ServerOptions options)
+    private static void SetHttp2Limits(Http2Limits http2, ServerOptions options)
     {
         http2.MaxStreamsPerConnection = (int)
             Math.Min(options.Get(OptionTable.MaxConcurrentStreams), http2.MaxStreamsPerConnection);
-        http2.KeepAlivePingDelay = OrNever(options.Get(OptionTable.KeepAliveInterval));
-        http2.KeepAlivePingTimeout = OrNever(options.Get(OptionTable.KeepAliveTimeout));
+        http2.KeepAlivePingDelay = ZeroAsInfinite(options.Get(OptionTable.KeepAliveInterval));
+        http2.KeepAlivePingTimeout = ZeroAsInfinite(options.Get(OptionTable.KeepAliveTimeout));
     }
 
-    private static TimeSpan OrNever(TimeSpan time) => time > TimeSpan.Zero ? time : TimeSpan.MaxValue;
+    private static TimeSpan ZeroAsInfinite(TimeSpan time) => time > TimeSpan.Zero ? time : TimeSpan.MaxValue;
 
     private static void AddLogging(ILoggingBuilder logging, LogLevel level, bool asJson)
     {
         // Libraries log warnings only, so that an idle server logs nothing but the node's own messages.
-        var others = level switch
+        var libraryLevel = level switch
         {
             LogLevel.Debug => LogLevel.Information,
             > LogLevel.Warning => level,
             _ => LogLevel.Warning,
         };
-        logging.SetMinimumLevel(others);
+        logging.SetMinimumLevel(libraryLevel);
         logging.AddFilter("PaxosStore", level);
 
         // While this category is enabled, each request gets an activity and a scope. It logs nothing useful here.

@@ -73,7 +73,7 @@ internal sealed class ServiceManager : IDisposable
         {
             if (Interlocked.Increment(ref _failures) == 1)
             {
-                _logger.ServiceManagerDeaf(e.Message);
+                _logger.SystemdNotifyFailed(e.Message);
             }
         }
     }

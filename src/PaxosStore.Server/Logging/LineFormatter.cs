@@ -60,8 +60,8 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
 
     // Kestrel logs a critical event when it cannot queue the end of a stream, because a client resets streams too fast
     // or the connection is closing. This affects only one connection, so it is downgraded to a warning.
-    private static LogLevel LevelOf(LogLevel level, EventId happened) =>
-        happened.Name == ClientDropped && level == LogLevel.Critical ? LogLevel.Warning : level;
+    private static LogLevel LevelOf(LogLevel level, EventId eventId) =>
+        eventId.Name == ClientDropped && level == LogLevel.Critical ? LogLevel.Warning : level;
 
     private static string Level(LogLevel level) =>
         level switch

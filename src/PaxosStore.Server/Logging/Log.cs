@@ -58,7 +58,7 @@ internal static partial class Log
         LogLevel.Warning,
         "stopped after the shutdown timeout with requests still open stop-ms={StopMs}"
     )]
-    internal static partial void StoppedHard(this ILogger logger, long stopMs);
+    internal static partial void StoppedAfterTimeout(this ILogger logger, long stopMs);
 
     [LoggerMessage(11, LogLevel.Critical, "unexpected failure; please report it with the lines below")]
     internal static partial void Unexpected(this ILogger logger, Exception exception);
@@ -71,10 +71,10 @@ internal static partial class Log
         LogLevel.Warning,
         "a TLS handshake on a client port failed from={From}: the ClientHello is malformed ({Reason})"
     )]
-    internal static partial void GreetingBroken(this ILogger logger, EndPoint? from, string reason);
+    internal static partial void MalformedClientHello(this ILogger logger, EndPoint? from, string reason);
 
     [LoggerMessage(14, LogLevel.Warning, "failed to notify systemd: {Reason}")]
-    internal static partial void ServiceManagerDeaf(this ILogger logger, string reason);
+    internal static partial void SystemdNotifyFailed(this ILogger logger, string reason);
 
     [LoggerMessage(15, LogLevel.Information, "not ready yet: still reading the journal waited-s={WaitedSeconds}")]
     internal static partial void Reading(this ILogger logger, long waitedSeconds);

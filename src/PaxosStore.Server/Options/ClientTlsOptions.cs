@@ -16,7 +16,7 @@ internal sealed record ClientTlsOptions(
 )
 {
     // As in etcd, the TLS 1.3 cipher suites are not configurable.
-    private static readonly TlsCipherSuite[] Newest =
+    private static readonly TlsCipherSuite[] Tls13Suites =
     [
         TlsCipherSuite.TLS_AES_128_GCM_SHA256,
         TlsCipherSuite.TLS_AES_256_GCM_SHA384,
@@ -41,8 +41,8 @@ internal sealed record ClientTlsOptions(
         return new ClientTlsOptions(settings, protocols, Suites(values.Get(TlsOptions.CipherSuites), protocols));
     }
 
-    private static SslProtocols Versions(SslProtocols oldest, SslProtocols newest) =>
-        (oldest, newest) switch
+    private static SslProtocols Versions(SslProtocols min, SslProtocols max) =>
+        (min, max) switch
         {
             (SslProtocols.Tls13, SslProtocols.Tls12) => throw new NodeStartupException(
                 $"{TlsOptions.MinVersion.Flag} is newer than {TlsOptions.MaxVersion.Flag}: no TLS version is allowed"
@@ -60,7 +60,7 @@ internal sealed record ClientTlsOptions(
         }
 
         var suites = names.Select(Suite).ToArray();
-        return protocols.HasFlag(SslProtocols.Tls13) ? [.. suites.Union(Newest)] : suites;
+        return protocols.HasFlag(SslProtocols.Tls13) ? [.. suites.Union(Tls13Suites)] : suites;
     }
 
     private static TlsCipherSuite Suite(string name)
@@ -72,7 +72,7 @@ internal sealed record ClientTlsOptions(
             return suite;
         }
 
-        var near = Nearest.Find(full, Enum.GetNames<TlsCipherSuite>());
+        var near = NameSuggestions.Find(full, Enum.GetNames<TlsCipherSuite>());
         throw new NodeStartupException(
             $"{TlsOptions.CipherSuites.Flag}: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
         );

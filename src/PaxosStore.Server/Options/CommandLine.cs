@@ -34,13 +34,13 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
                 if (
                     value is null
                     && option.IsSwitch
-                    && !(Follows(arguments, i) && OptionValue.Switch(arguments[i + 1]) is not null)
+                    && !(HasValueAfter(arguments, i) && OptionValue.Switch(arguments[i + 1]) is not null)
                 )
                 {
                     value = "true";
                 }
 
-                value ??= Follows(arguments, i)
+                value ??= HasValueAfter(arguments, i)
                     ? arguments[++i]
                     : throw new NodeStartupException($"--{name} needs a value: {option.Expected}");
                 values.Read(option, value, "--" + name);
@@ -50,7 +50,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
         return new CommandLine(values, help, version);
     }
 
-    private static bool Follows(IReadOnlyList<string> arguments, int i) =>
+    private static bool HasValueAfter(IReadOnlyList<string> arguments, int i) =>
         i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal);
 
     private static (string Name, string? Value) SplitFlag(string argument)

@@ -27,9 +27,9 @@ internal static partial class ConfigFiles
     internal static Config Parse(string text, string path)
     {
         // The parser silently misreads some of these mistakes.
-        if (Trap(text) is { } trap)
+        if (FindSyntaxError(text) is { } error)
         {
-            throw new NodeStartupException($"{path}{trap}");
+            throw new NodeStartupException($"{path}{error}");
         }
 
         try
@@ -64,7 +64,7 @@ internal static partial class ConfigFiles
         foreach (var name in section.GetObject().Items.Keys)
         {
             var key = $"{Root}.{name}";
-            var option = OptionTable.OfFile(name, path, key);
+            var option = OptionTable.GetByFileKey(name, path, key);
             if (config.HasPath(key))
             {
                 values.Read(option, config.GetValue(key), $"{path}: {key}");
@@ -97,7 +97,7 @@ internal static partial class ConfigFiles
     }
 
     /// <summary>Finds mistakes that the HOCON parser ignores or reports without a line.</summary>
-    private static string? Trap(string text)
+    private static string? FindSyntaxError(string text)
     {
         var braces = 0;
         var brackets = 0;

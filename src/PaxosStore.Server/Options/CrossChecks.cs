@@ -11,12 +11,12 @@ internal static class CrossChecks
     /// <exception cref="NodeStartupException">Two options conflict, or a required TLS option is missing.</exception>
     internal static void Check(ServerOptions options, List<string> notices)
     {
-        CheckPorts(Listened(options));
+        CheckPorts(AllListenUrls(options));
         CheckTls(options, notices);
     }
 
     /// <summary>Returns every listen URL and the flag that sets it.</summary>
-    internal static IReadOnlyList<(string Flag, Uri Url)> Listened(ServerOptions options) =>
+    internal static IReadOnlyList<(string Flag, Uri Url)> AllListenUrls(ServerOptions options) =>
         [
             .. options.Node.ListenClientUrls.Select(url => (NodeOptions.ListenClientUrls.Flag, url)),
             .. options.Get(OptionTable.ListenHttpUrls).Select(url => (OptionTable.ListenHttpUrls.Flag, url)),
@@ -85,14 +85,14 @@ internal static class CrossChecks
         }
     }
 
-    private static void CheckPorts(IReadOnlyList<(string Flag, Uri Url)> listened)
+    private static void CheckPorts(IReadOnlyList<(string Flag, Uri Url)> listenUrls)
     {
-        for (var i = 0; i < listened.Count; i++)
+        for (var i = 0; i < listenUrls.Count; i++)
         {
-            for (var j = i + 1; j < listened.Count; j++)
+            for (var j = i + 1; j < listenUrls.Count; j++)
             {
-                var first = listened[i];
-                var second = listened[j];
+                var first = listenUrls[i];
+                var second = listenUrls[j];
                 if (!Ports.Covers(first.Url, second.Url) && !Ports.Covers(second.Url, first.Url))
                 {
                     continue;

@@ -7,7 +7,7 @@ internal static class EnvironmentLayer
     private const string OwnPrefix = "PAXOSSTORE_";
 
     // Variables that are common in etcd deployments but are not etcd flags, and the warning to log for each.
-    private static readonly Dictionary<string, string> Neighbours = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, string> NonFlagVariables = new(StringComparer.Ordinal)
     {
         ["ETCD_UNSUPPORTED_ARCH"] = "",
         ["ETCD_ROOT_PASSWORD"] =
@@ -37,7 +37,7 @@ internal static class EnvironmentLayer
             {
                 values.Read(option, text, $"environment variable {variable}");
             }
-            else if (Neighbours.TryGetValue(variable, out var notice))
+            else if (NonFlagVariables.TryGetValue(variable, out var notice))
             {
                 notices.AddRange(notice.Length > 0 ? [notice] : []);
             }
@@ -46,7 +46,7 @@ internal static class EnvironmentLayer
                 unknown.Add(variable);
             }
             // Other PAXOSSTORE_ variables belong to scripts and tests. Report only probable typing errors.
-            else if (OptionTable.All.FirstOrDefault(o => Nearest.Distance(name, o.Name) <= 2) is { } near)
+            else if (OptionTable.All.FirstOrDefault(o => NameSuggestions.Distance(name, o.Name) <= 2) is { } near)
             {
                 nearMisses.Add(
                     $"environment variable {variable} has no effect; did you mean "

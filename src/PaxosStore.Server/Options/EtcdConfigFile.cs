@@ -24,7 +24,7 @@ internal static partial class EtcdConfigFile
     ];
 
     /// <summary>Detects etcd's format from the file extension or the syntax of the first key.</summary>
-    internal static bool Recognises(string path, string text)
+    internal static bool IsEtcdFormat(string path, string text)
     {
         if (Path.GetExtension(path) is ".yml" or ".yaml")
         {
@@ -43,7 +43,7 @@ internal static partial class EtcdConfigFile
     internal static OptionValues Values(string text, string path)
     {
         var values = new OptionValues();
-        foreach (var (key, node) in Top(text, path))
+        foreach (var (key, node) in TopLevelEntries(text, path))
         {
             if (key is not (ClientSection or PeerSection))
             {
@@ -61,7 +61,7 @@ internal static partial class EtcdConfigFile
         return values;
     }
 
-    private static List<(string Key, YamlNode Value)> Top(string text, string path)
+    private static List<(string Key, YamlNode Value)> TopLevelEntries(string text, string path)
     {
         var stream = new YamlStream();
         try
@@ -91,14 +91,14 @@ internal static partial class EtcdConfigFile
             ),
         };
 
-    private static void Add(OptionValues values, string key, YamlNode node, string path, string shown)
+    private static void Add(OptionValues values, string key, YamlNode node, string path, string displayKey)
     {
-        var place = $"{path}, line {node.Start.Line}";
-        var option = OptionTable.OfFile(key, place, shown);
-        var text = Text(node, $"{place}: {shown}");
+        var location = $"{path}, line {node.Start.Line}";
+        var option = OptionTable.GetByFileKey(key, location, displayKey);
+        var text = Text(node, $"{location}: {displayKey}");
         if (text.Length > 0)
         {
-            values.Read(option, Unit(option, text), $"{place}: {shown}");
+            values.Read(option, WithDurationUnit(option, text), $"{location}: {displayKey}");
         }
     }
 
@@ -122,7 +122,7 @@ internal static partial class EtcdConfigFile
             _ => throw new NodeStartupException($"{source} must be one value or a list"),
         };
 
-    private static string Unit(ConfigOption option, string text) =>
+    private static string WithDurationUnit(ConfigOption option, string text) =>
         option is ConfigOption<TimeSpan>
         && !Milliseconds.Contains(option.Name)
         && long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var nanoseconds)

@@ -4,13 +4,15 @@ namespace PaxosStore.Server.Options;
 
 /// <summary>An etcd flag that has no effect in PaxosStore.</summary>
 /// <param name="Name">Name without dashes.</param>
-/// <param name="Why">The explanation shown in the warning.</param>
-/// <param name="Usual">Values that cause no warning: etcd's defaults and values that match the node's behavior.</param>
-internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> Usual)
-    : ConfigOption("", Name, "", Why, "some text", text => text)
+/// <param name="Reason">The explanation shown in the warning.</param>
+/// <param name="SilentValues">
+/// Values that cause no warning: etcd's defaults and values that match the node's behavior.
+/// </param>
+internal sealed record EtcdFlag(string Name, string Reason, IReadOnlyList<string> SilentValues)
+    : ConfigOption("", Name, "", Reason, "some text", text => text)
 {
     /// <summary>The error message for a flag that is unsafe to ignore. Empty for other flags.</summary>
-    public string Instead { get; init; } = "";
+    public string ErrorMessage { get; init; } = "";
 
     /// <summary>An option that replaces the flag. If it is given, the node may ignore the flag.</summary>
     public ConfigOption? Replacement { get; init; }
@@ -22,45 +24,45 @@ internal sealed record EtcdFlag(string Name, string Why, IReadOnlyList<string> U
 /// </summary>
 internal static class EtcdFlags
 {
-    private const string OwnEngine = "it tunes etcd's storage engine";
-    private const string Always = "this behavior is always enabled";
+    private const string EtcdStorageOnly = "it tunes etcd's storage engine";
+    private const string AlwaysEnabled = "this behavior is always enabled";
     private const string NoV2 = "the v2 API is not served";
     private const string LogsToStderr = "the log goes to standard error; redirect it from there";
     private const string TracingByOtel = "set OTEL_EXPORTER_OTLP_ENDPOINT to export traces";
-    private const string Replaced = "old log files and snapshots are deleted automatically";
+    private const string AutomaticCleanup = "old log files and snapshots are deleted automatically";
     private const string NoDiscovery = "there is no discovery service";
-    private const string Compared = "members compare their states continuously";
+    private const string ContinuousCheck = "members compare their states continuously";
     private const string OneCertificate = "--peer-cert-file is used for both inbound and outbound connections";
 
     internal static IReadOnlyList<EtcdFlag> All { get; } =
     [
         Value("wal-dir", "the journal is stored in --data-dir"),
-        Value("max-snapshots", Replaced, "5"),
-        Value("max-wals", Replaced, "5"),
-        Value("snapshot-catchup-entries", Replaced, "5000"),
-        Value("backend-batch-interval", OwnEngine, "0s"),
-        Value("backend-batch-limit", OwnEngine, "0"),
-        Value("backend-bbolt-freelist-type", OwnEngine, "map", "array"),
-        Value("bootstrap-defrag-threshold-megabytes", OwnEngine, "0"),
-        Switch("memory-mlock", OwnEngine),
-        Switch("txn-mode-write-with-shared-buffer", OwnEngine, "true"),
+        Value("max-snapshots", AutomaticCleanup, "5"),
+        Value("max-wals", AutomaticCleanup, "5"),
+        Value("snapshot-catchup-entries", AutomaticCleanup, "5000"),
+        Value("backend-batch-interval", EtcdStorageOnly, "0s"),
+        Value("backend-batch-limit", EtcdStorageOnly, "0"),
+        Value("backend-bbolt-freelist-type", EtcdStorageOnly, "map", "array"),
+        Value("bootstrap-defrag-threshold-megabytes", EtcdStorageOnly, "0"),
+        Switch("memory-mlock", EtcdStorageOnly),
+        Switch("txn-mode-write-with-shared-buffer", EtcdStorageOnly, "true"),
         Value("compaction-batch-limit", "compaction does not stop writes", "1000"),
         Value("compaction-sleep-interval", "compaction does not stop writes", "10ms"),
         Switch("initial-election-tick-advance", "a single node becomes leader immediately", "true"),
-        Switch("pre-vote", Always, "true", "false"),
+        Switch("pre-vote", AlwaysEnabled, "true", "false"),
         Value("raft-read-timeout", "heartbeats monitor peer connections", "5s"),
         Value("raft-write-timeout", "heartbeats monitor peer connections", "5s"),
         Value("grpc-keepalive-min-time", "client pings are not rate-limited", "5s"),
         Switch("socket-reuse-port", "port sharing is not supported: stop the old process first"),
-        Switch("socket-reuse-address", Always, "true", "false"),
+        Switch("socket-reuse-address", AlwaysEnabled, "true", "false"),
         Switch("unsafe-no-fsync", "votes are always flushed before they are sent"),
-        Switch("strict-reconfig-check", Always, "true", "false"),
-        Switch("initial-corrupt-check", Always, "true", "false"),
-        Value("corrupt-check-time", Compared, "0s"),
-        Switch("compact-hash-check-enabled", Always, "true", "false"),
-        Value("compact-hash-check-time", Compared, "1m"),
-        Switch("enable-lease-checkpoint", Always, "true", "false"),
-        Switch("enable-lease-checkpoint-persist", Always, "true", "false"),
+        Switch("strict-reconfig-check", AlwaysEnabled, "true", "false"),
+        Switch("initial-corrupt-check", AlwaysEnabled, "true", "false"),
+        Value("corrupt-check-time", ContinuousCheck, "0s"),
+        Switch("compact-hash-check-enabled", AlwaysEnabled, "true", "false"),
+        Value("compact-hash-check-time", ContinuousCheck, "1m"),
+        Switch("enable-lease-checkpoint", AlwaysEnabled, "true", "false"),
+        Switch("enable-lease-checkpoint-persist", AlwaysEnabled, "true", "false"),
         Switch("stop-grpc-service-on-defrag", "defragmentation does not stop the service"),
         Value("warning-apply-duration", "slow applies are not logged", "100ms"),
         Value("warning-unary-request-duration", "slow requests are not logged", "300ms"),
@@ -80,7 +82,7 @@ internal static class EtcdFlags
         Value("client-key-file", "the server does not connect to itself"),
         Value("peer-client-cert-file", OneCertificate),
         Value("peer-client-key-file", OneCertificate),
-        Switch("enable-grpc-gateway", Always, "true"),
+        Switch("enable-grpc-gateway", AlwaysEnabled, "true"),
         Switch("enable-pprof", "pprof is specific to Go; use dotnet-counters and dotnet-trace"),
         Value("metrics", "all metrics are served", "basic", "extensive"),
         Value("logger", LogsToStderr, "zap", "capnslog"),
@@ -104,7 +106,7 @@ internal static class EtcdFlags
         Value("v2-deprecation", NoV2, "not-yet", "write-only", "write-only-drop-data", "gone"),
         Value("proxy", NoV2, "off") with
         {
-            Instead = "the v2 proxy is not supported; remove the flag",
+            ErrorMessage = "the v2 proxy is not supported; remove the flag",
         },
         Value("proxy-failure-wait", NoV2, "5000"),
         Value("proxy-refresh-interval", NoV2, "30000"),
@@ -131,7 +133,7 @@ internal static class EtcdFlags
         Value("discovery-password", NoDiscovery),
         Switch("force-new-cluster", "it is off") with
         {
-            Instead =
+            ErrorMessage =
                 "to create a single-member cluster from this data, stop the node and run: paxosctl recover "
                 + "--data-dir {data-dir}; then start the node without the flag",
         },
@@ -145,26 +147,28 @@ internal static class EtcdFlags
     {
         foreach (var flag in All.OrderBy(flag => flag.Name, StringComparer.Ordinal))
         {
-            if (!values.TryGetValue(flag.Name, out var given) || flag.Usual.Contains(given.Value))
+            if (!values.TryGetValue(flag.Name, out var given) || flag.SilentValues.Contains(given.Value))
             {
                 continue;
             }
 
-            if (flag.Instead.Length > 0 && (flag.Replacement is null || !values.Has(flag.Replacement)))
+            if (flag.ErrorMessage.Length > 0 && (flag.Replacement is null || !values.Has(flag.Replacement)))
             {
                 throw new NodeStartupException(
-                    $"{given.Source}: {flag.Instead.Replace("{data-dir}", dataDirectory, StringComparison.Ordinal)}"
+                    $"{given.Source}: "
+                        + $"{flag.ErrorMessage.Replace("{data-dir}", dataDirectory, StringComparison.Ordinal)}"
                 );
             }
 
-            yield return $"{given.Source} has no effect: {flag.Why}";
+            yield return $"{given.Source} has no effect: {flag.Reason}";
         }
     }
 
-    private static EtcdFlag Value(string name, string why, params string[] usual) => new(name, why, usual);
+    private static EtcdFlag Value(string name, string reason, params string[] silentValues) =>
+        new(name, reason, silentValues);
 
-    private static EtcdFlag Switch(string name, string why, params string[] usual) =>
-        new(name, why, usual.Length == 0 ? ["false"] : usual)
+    private static EtcdFlag Switch(string name, string reason, params string[] silentValues) =>
+        new(name, reason, silentValues.Length == 0 ? ["false"] : silentValues)
         {
             IsSwitch = true,
             Expected = "true or false",
@@ -180,7 +184,7 @@ internal static class EtcdFlags
     private static EtcdFlag Discovery(string name) =>
         Value(name, NoDiscovery) with
         {
-            Instead = "there is no discovery service; list the members with --initial-cluster",
+            ErrorMessage = "there is no discovery service; list the members with --initial-cluster",
             Replacement = NodeOptions.InitialCluster,
         };
 }

@@ -17,7 +17,7 @@ internal sealed record Layers(OptionValues Values, Config File)
         {
             var path = (string)named.Value;
             var text = ConfigFiles.Text(path, named.Source);
-            if (EtcdConfigFile.Recognises(path, text))
+            if (EtcdConfigFile.IsEtcdFormat(path, text))
             {
                 // As in etcd, such a file overrides all flags and variables.
                 var ignored = commandLine
@@ -42,7 +42,7 @@ internal sealed record Layers(OptionValues Values, Config File)
             given = new OptionValues(ConfigFiles.Values(file, path), given);
         }
 
-        notices.AddRange(Overruled(environment, commandLine));
+        notices.AddRange(OverrideWarnings(environment, commandLine));
         return new Layers(given, file);
     }
 
@@ -50,9 +50,9 @@ internal sealed record Layers(OptionValues Values, Config File)
     /// Returns a warning about ETCD_ variables that a flag overrides with a different value. etcd itself rejects any
     /// option that is set both ways.
     /// </summary>
-    private static IEnumerable<string> Overruled(OptionValues environment, OptionValues commandLine)
+    private static IEnumerable<string> OverrideWarnings(OptionValues environment, OptionValues commandLine)
     {
-        var overruled = environment
+        var overridden = environment
             .Where(pair =>
                 commandLine.TryGetValue(pair.Key, out var flag)
                 && !StructuralComparisons.StructuralEqualityComparer.Equals(flag.Value, pair.Value.Value)
@@ -61,9 +61,9 @@ internal sealed record Layers(OptionValues Values, Config File)
             .Where(variable => variable.StartsWith(EnvironmentLayer.EtcdPrefix, StringComparison.Ordinal))
             .Order(StringComparer.Ordinal)
             .ToArray();
-        if (overruled.Length > 0)
+        if (overridden.Length > 0)
         {
-            yield return $"{EnvironmentLayer.Variables(overruled)} no effect: a flag with a different value takes "
+            yield return $"{EnvironmentLayer.Variables(overridden)} no effect: a flag with a different value takes "
                 + "precedence; remove one of the two";
         }
     }

@@ -163,8 +163,8 @@ internal static class OptionTable
         "consul-dns-port",
         "PORT",
         "UDP and TCP port for Consul DNS, at the addresses of the Consul HTTP API; 0 disables DNS.",
-        least: 0,
-        most: 65535
+        min: 0,
+        max: 65535
     ) with
     {
         Default = "8600",
@@ -199,8 +199,8 @@ internal static class OptionTable
         "bcrypt-cost",
         "N",
         "Bcrypt cost factor for password hashes. Each increment doubles the time needed to check or guess a password.",
-        least: 4,
-        most: 31
+        min: 4,
+        max: 31
     ) with
     {
         Default = "10",
@@ -213,7 +213,7 @@ internal static class OptionTable
         "Total memory limit for unauthenticated connections when authentication is enabled. Each connection "
             + "counts as 16 KiB plus its pending requests. Above the limit, the node closes the connections that "
             + "use the most.",
-        least: 1 << 20
+        min: 1 << 20
     ) with
     {
         Default = "67108864",
@@ -298,14 +298,16 @@ internal static class OptionTable
 
     /// <summary>Finds the option for a key of a configuration file.</summary>
     /// <exception cref="NodeStartupException">There is no such option.</exception>
-    internal static ConfigOption OfFile(string key, string place, string shown) =>
+    internal static ConfigOption GetByFileKey(string key, string location, string displayKey) =>
         Find(key) is { } option && option.Name != ConfigFile.Name
             ? option
-            : throw new NodeStartupException($"{place}: unknown key {shown}{Suggestion(key)}");
+            : throw new NodeStartupException($"{location}: unknown key {displayKey}{Suggestion(key)}");
 
     /// <summary>Returns a "did you mean" suffix for an error message, or an empty string.</summary>
     internal static string Suggestion(string name, string prefix = "") =>
-        Nearest.Find(name, [.. Names.Keys, "version", "help"]) is { } near ? $"; did you mean {prefix}{near}?" : "";
+        NameSuggestions.Find(name, [.. Names.Keys, "version", "help"]) is { } near
+            ? $"; did you mean {prefix}{near}?"
+            : "";
 
     private static IPNetwork[]? Networks(string text)
     {

@@ -13,25 +13,29 @@ internal static class PeerAddresses
     /// <summary>Selects one URL for each peer option and each member.</summary>
     /// <returns>The address at which peers reach this node.</returns>
     /// <exception cref="NodeStartupException">The node can't derive an address; the operator must give it.</exception>
-    internal static Uri Complete(OptionValues values, List<string> notices, List<Guess> guesses)
+    internal static Uri Complete(OptionValues values, List<string> notices, List<DetectedAddress> detected)
     {
         var name = values.Get(NodeOptions.Name);
         var members = values.Get(NodeOptions.InitialCluster);
         var entries = members.Where(member => member.Name == name).Select(member => member.Url).ToArray();
-        var told = values.Has(NodeOptions.AdvertisePeerUrls) ? values.Get(NodeOptions.AdvertisePeerUrls) : [];
-        var named = Named(entries, told);
+        var advertised = values.Has(NodeOptions.AdvertisePeerUrls) ? values.Get(NodeOptions.AdvertisePeerUrls) : [];
+        var explicitUrl = ExplicitUrl(entries, advertised);
         var listen = values.Has(NodeOptions.ListenPeerUrls)
-            ? Listen(values.Get(NodeOptions.ListenPeerUrls), named, notices)
+            ? Listen(values.Get(NodeOptions.ListenPeerUrls), explicitUrl, notices)
             : null;
 
-        var address = named;
+        var address = explicitUrl;
         if (address is null)
         {
-            var written = entries.Concat(told).FirstOrDefault() ?? listen ?? values.Get(NodeOptions.ListenPeerUrls)[0];
-            address = Completion.Reachable(written, listen is null ? [] : [listen]);
-            if (OptionValue.IsWildcard(written))
+            var configured = entries.Concat(advertised).FirstOrDefault()
+                ?? listen
+                ?? values.Get(NodeOptions.ListenPeerUrls)[0];
+            address = DerivedOptions.Reachable(configured, listen is null ? [] : [listen]);
+            if (OptionValue.IsWildcard(configured))
             {
-                guesses.Add(new Guess("members", NodeSettings.Text(address), NodeOptions.AdvertisePeerUrls));
+                detected.Add(
+                    new DetectedAddress("members", NodeSettings.FormatUrl(address), NodeOptions.AdvertisePeerUrls)
+                );
             }
         }
 
@@ -48,10 +52,10 @@ internal static class PeerAddresses
     /// <summary>
     /// Returns this node's configured non-wildcard address, if any. Conflicting addresses are rejected later.
     /// </summary>
-    private static Uri? Named(Uri[] entries, Uri[] told)
+    private static Uri? ExplicitUrl(Uri[] entries, Uri[] advertised)
     {
         var entry = entries.FirstOrDefault(url => !OptionValue.IsWildcard(url));
-        var concrete = told.Where(url => !OptionValue.IsWildcard(url)).ToArray();
+        var concrete = advertised.Where(url => !OptionValue.IsWildcard(url)).ToArray();
         return entry is null || (concrete.Length > 0 && !concrete.Any(url => AreSame(url, entry)))
             ? concrete.FirstOrDefault()
             : entry;
@@ -73,18 +77,18 @@ internal static class PeerAddresses
         }
     }
 
-    private static Uri Listen(Uri[] listened, Uri? named, List<string> notices)
+    private static Uri Listen(Uri[] listenUrls, Uri? explicitUrl, List<string> notices)
     {
-        var chosen = listened
-            .OrderBy(url => named is not null && url.Port != named.Port)
+        var chosen = listenUrls
+            .OrderBy(url => explicitUrl is not null && url.Port != explicitUrl.Port)
             .ThenBy(url => !OptionValue.IsWildcard(url))
-            .ThenBy(url => url.Host != named?.Host)
+            .ThenBy(url => url.Host != explicitUrl?.Host)
             .ThenBy(url => url.IsLoopback)
             .First();
-        if (listened.Any(url => url != chosen && !(OptionValue.IsWildcard(chosen) && url.Port == chosen.Port)))
+        if (listenUrls.Any(url => url != chosen && !(OptionValue.IsWildcard(chosen) && url.Port == chosen.Port)))
         {
             notices.Add(
-                $"this node listens for peers on {NodeSettings.Text(chosen)} only: members have one address "
+                $"this node listens for peers on {NodeSettings.FormatUrl(chosen)} only: members have one address "
                     + $"each; list only that address in {NodeOptions.ListenPeerUrls.Flag}"
             );
         }
@@ -100,7 +104,7 @@ internal static class PeerAddresses
         }
 
         throw new NodeStartupException(
-            $"the advertised peer URL {NodeSettings.Text(address)} has a host name: specify the IP address to "
+            $"the advertised peer URL {NodeSettings.FormatUrl(address)} has a host name: specify the IP address to "
                 + $"listen on, for example {NodeOptions.ListenPeerUrls.Flag} "
                 + $"{address.Scheme}://0.0.0.0:{address.Port}"
         );
@@ -122,15 +126,15 @@ internal static class PeerAddresses
                         ? address
                         : throw new NodeStartupException(
                             $"{NodeOptions.InitialCluster.Flag}: "
-                                + $"'{urls.Key}={NodeSettings.Text(urls.First())}' is a wildcard address; specify a "
-                                + $"reachable address for {urls.Key}"
+                                + $"'{urls.Key}={NodeSettings.FormatUrl(urls.First())}' is a wildcard address; "
+                                + $"specify a reachable address for {urls.Key}"
                         )
                 );
             cluster.Add((urls.Key, url));
             if (urls.Distinct().Count() > 1)
             {
                 notices.Add(
-                    $"{urls.Key} is reached at {NodeSettings.Text(url)} only: members have one address each; "
+                    $"{urls.Key} is reached at {NodeSettings.FormatUrl(url)} only: members have one address each; "
                         + $"list only that address in {NodeOptions.InitialCluster.Flag}, the same on every node"
                 );
             }
@@ -142,7 +146,7 @@ internal static class PeerAddresses
         )
         {
             notices.Add(
-                $"members on other machines can't reach {local.Name} at {NodeSettings.Text(local.Url)}: "
+                $"members on other machines can't reach {local.Name} at {NodeSettings.FormatUrl(local.Url)}: "
                     + $"specify a non-loopback address in {NodeOptions.InitialCluster.Flag}, the same on every node"
             );
         }

@@ -36,18 +36,18 @@ internal sealed record ServerOptions
     {
         var notices = new List<string>();
         var (values, file) = Layers.Read(commandLine.Values, EnvironmentLayer.Read(environment, notices), notices);
-        if (EtcdPersona.IsOn(environment))
+        if (EtcdLauncher.IsOn(environment))
         {
-            EtcdPersona.Complete(values);
+            EtcdLauncher.Complete(values);
         }
 
-        var namesPeerUrl = values.Has(NodeOptions.AdvertisePeerUrls) || values.Has(NodeOptions.InitialCluster);
-        var namesListenPeerUrl = values.Has(NodeOptions.ListenPeerUrls);
-        var peerAddressIsGuess = Completion.Complete(values, notices);
+        var hasPeerUrl = values.Has(NodeOptions.AdvertisePeerUrls) || values.Has(NodeOptions.InitialCluster);
+        var hasListenPeerUrl = values.Has(NodeOptions.ListenPeerUrls);
+        var peerIsDetected = DerivedOptions.Complete(values, notices);
         var node = NodeSettings.From(values) with
         {
-            AdvertisePeerUrlIsGuess = peerAddressIsGuess || !namesPeerUrl,
-            ListenPeerUrlIsDefault = !namesListenPeerUrl,
+            AdvertisePeerUrlIsDefault = peerIsDetected || !hasPeerUrl,
+            ListenPeerUrlIsDefault = !hasListenPeerUrl,
             AkkaOverrides = file,
         };
         notices.AddRange(EtcdFlags.Notices(values, node.DataDirectory));

@@ -44,8 +44,8 @@ internal static class ZooKeeperFlags
         "BYTES",
         "Maximum request size (ZooKeeper's jute.maxbuffer). If you raise it, also raise it in Java clients "
             + "so that they can read large znodes.",
-        least: 1024,
-        most: 4 << 20
+        min: 1024,
+        max: 4 << 20
     ) with
     {
         Default = "1048575",

@@ -195,7 +195,7 @@ public sealed class AcceptorActorTests : PatientTestKit
         _node.Register(Role.Acceptor, acceptor);
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
-        acceptor.Tell(new BeginAcceptor(Replica([])));
+        acceptor.Tell(new StartAcceptor(Replica([])));
         acceptor.Tell(TestNode.From(_node, new Confirm(Ballot, 7, Slot.Zero, TimeSpan.Zero)));
         Message<LeaderSeen>(_proposer);
         Assert.True(store.Status.LacksVote);
@@ -259,8 +259,8 @@ public sealed class AcceptorActorTests : PatientTestKit
     {
         var acceptor = Create();
         _replica = Replica([], foundsAlone: true);
-        acceptor.Tell(new BeginAcceptor(_replica));
-        _parent.ExpectMsg<AcceptorBegun>();
+        acceptor.Tell(new StartAcceptor(_replica));
+        _parent.ExpectMsg<AcceptorStarted>();
         AwaitAssert(() =>
             Assert.Contains(_journal.Events, e => ((JournalBatch)e.Payload).Records.Contains(new AdmittedRecord()))
         );
@@ -276,7 +276,7 @@ public sealed class AcceptorActorTests : PatientTestKit
             new ReplicaStart(_node.Self, Beginning, _node.Identity.Incarnation)
             {
                 Journal = journal,
-                FoundsAlone = foundsAlone,
+                IsSoleFounder = foundsAlone,
             },
             _node.Settings.Paxos
         );

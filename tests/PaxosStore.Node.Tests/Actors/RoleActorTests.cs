@@ -223,7 +223,7 @@ public sealed class RoleActorTests : PatientTestKit
             NullLogger.Instance
         );
         _directory.Claim();
-        var parts = new NodeParts(
+        var parts = new NodeServices(
             _state,
             _progress,
             store,

@@ -11,7 +11,7 @@ public sealed class SnapshotTriggerTests
     [Fact]
     public void A_small_state_waits_for_sixteen_mebibytes()
     {
-        var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 0);
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         trigger.Applied(16 * MiB - 1);
         Assert.False(trigger.Due(0));
         trigger.Applied(1);
@@ -21,7 +21,7 @@ public sealed class SnapshotTriggerTests
     [Fact]
     public void A_snapshot_that_a_peer_fetches_puts_off_the_next_one_but_not_for_ever()
     {
-        var trigger = new SnapshotTrigger(mostSlots: 1, bytes: 100 * MiB);
+        var trigger = new SnapshotTrigger(maxSlots: 1, bytes: 100 * MiB);
         trigger.Serving(new SnapshotRequest(Slot.Zero, new Slot(7), 1));
         trigger.Applied(99 * MiB);
         Assert.False(trigger.Due(0));
@@ -37,7 +37,7 @@ public sealed class SnapshotTriggerTests
     [Fact]
     public void A_large_one_waits_for_half_its_weight()
     {
-        var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 0);
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         trigger.Applied(49 * MiB);
         Assert.False(trigger.Due(100 * MiB));
         trigger.Applied(1 * MiB);
@@ -47,7 +47,7 @@ public sealed class SnapshotTriggerTests
     [Fact]
     public void Many_slots_need_only_an_eighth()
     {
-        var trigger = new SnapshotTrigger(mostSlots: 10, bytes: 0);
+        var trigger = new SnapshotTrigger(maxSlots: 10, bytes: 0);
         for (var i = 0; i < 9; i++)
         {
             trigger.Applied(2 * MiB);
@@ -62,7 +62,7 @@ public sealed class SnapshotTriggerTests
     [Fact]
     public void The_last_snapshots_size_counts_when_the_state_has_shrunk_since()
     {
-        var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 100 * MiB);
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 100 * MiB);
         trigger.Applied(20 * MiB);
         Assert.False(trigger.Due(1 * MiB));
     }
@@ -70,7 +70,7 @@ public sealed class SnapshotTriggerTests
     [Fact]
     public void One_at_a_time_and_what_comes_meanwhile_counts_for_the_next()
     {
-        var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 0);
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         trigger.Applied(17 * MiB);
         trigger.Begun();
         trigger.Applied(17 * MiB);
@@ -94,7 +94,7 @@ public sealed class SnapshotTriggerTests
 
         static int FirstDue(double headStart)
         {
-            var trigger = new SnapshotTrigger(mostSlots: 1_000_000, bytes: 0, headStart: headStart);
+            var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0, headStart: headStart);
             var mebibytes = 0;
             for (; !trigger.Due(0); mebibytes++)
             {

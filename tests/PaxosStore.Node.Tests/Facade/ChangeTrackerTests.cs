@@ -43,7 +43,7 @@ public sealed class ChangeTrackerTests
     }
 
     [Theory]
-    [InlineData(Rejection.NotNext, ChangeOutcome.Overtaken)]
+    [InlineData(Rejection.NotNext, ChangeOutcome.Superseded)]
     [InlineData(Rejection.NotCaughtUp, ChangeOutcome.NotCaughtUp)]
     [InlineData(Rejection.TooFewAlive, ChangeOutcome.TooFewAlive)]
     internal async Task A_refusal_ends_it(Rejection rejection, ChangeOutcome outcome)
@@ -128,11 +128,11 @@ public sealed class ChangeTrackerTests
         _changes.Decided(new ConfigurationDecided(First.With(First.Members, change: 5), Void: true));
         Assert.False(change.Completion.Task.IsCompleted);
         _changes.Decided(new ConfigurationDecided(First.With(First.Members, change: 5), Void: false));
-        Assert.Equal(ChangeOutcome.Overtaken, await change.Completion.Task);
+        Assert.Equal(ChangeOutcome.Superseded, await change.Completion.Task);
 
         var itself = Add(78);
         _changes.Decided(new ConfigurationDecided(itself.Next, Void: true));
-        Assert.Equal(ChangeOutcome.Overtaken, await itself.Completion.Task);
+        Assert.Equal(ChangeOutcome.Superseded, await itself.Completion.Task);
     }
 
     /// <summary>
@@ -147,7 +147,7 @@ public sealed class ChangeTrackerTests
         var change = Add(77);
         _changes.LeaderChanged(One, Seconds(1));
         _changes.Tick(Seconds(2), other);
-        Assert.Equal(ChangeOutcome.Overtaken, await change.Completion.Task.WaitAsync(Seconds(5)));
+        Assert.Equal(ChangeOutcome.Superseded, await change.Completion.Task.WaitAsync(Seconds(5)));
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class ChangeTrackerTests
         var overtaken = Add(78);
         _changes.Tick(Seconds(1), done.Next);
         Assert.Equal(ChangeOutcome.Done, await done.Completion.Task.WaitAsync(Seconds(5)));
-        Assert.Equal(ChangeOutcome.Overtaken, await overtaken.Completion.Task.WaitAsync(Seconds(5)));
+        Assert.Equal(ChangeOutcome.Superseded, await overtaken.Completion.Task.WaitAsync(Seconds(5)));
     }
 
     [Fact]

@@ -16,97 +16,98 @@ public sealed class ChecksumLedgerTests
     [Fact]
     public void Agreement_and_silence_speak_for_the_state()
     {
-        _ledger.Own(At, 7);
-        Assert.Null(Judge(1, Three));
-        Told(2, 7);
-        Assert.Null(Judge(1, Three));
-        Told(3, 7);
-        Assert.Null(Judge(1, Three));
+        _ledger.AddLocal(At, 7);
+        Assert.Null(FindCorruptSlot(1, Three));
+        AddPeer(2, 7);
+        Assert.Null(FindCorruptSlot(1, Three));
+        AddPeer(3, 7);
+        Assert.Null(FindCorruptSlot(1, Three));
     }
 
     [Fact]
     public void One_other_opinion_is_not_enough_and_two_are()
     {
-        _ledger.Own(At, 7);
-        Told(2, 8);
-        Assert.Null(Judge(1, Three));
-        Told(3, 8);
-        Assert.Equal(At, Judge(1, Three));
+        _ledger.AddLocal(At, 7);
+        AddPeer(2, 8);
+        Assert.Null(FindCorruptSlot(1, Three));
+        AddPeer(3, 8);
+        Assert.Equal(At, FindCorruptSlot(1, Three));
     }
 
     [Fact]
     public void Whoever_has_the_majority_with_it_goes_on()
     {
-        _ledger.Own(At, 7);
-        Told(2, 8);
-        Told(3, 7);
-        Assert.Null(Judge(1, Three));
+        _ledger.AddLocal(At, 7);
+        AddPeer(2, 8);
+        AddPeer(3, 7);
+        Assert.Null(FindCorruptSlot(1, Three));
     }
 
     [Fact]
     public void When_all_differ_nobody_can_tell()
     {
-        _ledger.Own(At, 7);
-        Told(2, 8);
-        Told(3, 9);
-        Assert.Equal(At, Judge(1, Three));
+        _ledger.AddLocal(At, 7);
+        AddPeer(2, 8);
+        AddPeer(3, 9);
+        Assert.Equal(At, FindCorruptSlot(1, Three));
     }
 
     [Fact]
     public void Of_two_that_differ_both_are_in_doubt()
     {
-        _ledger.Own(At, 7);
-        Told(2, 8);
-        Assert.Equal(At, Judge(1, Voters(1, 2)));
+        _ledger.AddLocal(At, 7);
+        AddPeer(2, 8);
+        Assert.Equal(At, FindCorruptSlot(1, Voters(1, 2)));
     }
 
     [Fact]
     public void A_non_voting_member_is_judged_by_the_voters_and_judges_nobody()
     {
         var withNonVoting = new Configuration([new NodeId(1), new NodeId(2), new NodeId(3)], [new NodeId(4)]);
-        _ledger.Own(At, 7);
-        Told(4, 8);
-        Told(2, 7);
-        Assert.Null(Judge(1, withNonVoting));
+        _ledger.AddLocal(At, 7);
+        AddPeer(4, 8);
+        AddPeer(2, 7);
+        Assert.Null(FindCorruptSlot(1, withNonVoting));
 
         var nonVoting = new ChecksumLedger();
-        nonVoting.Own(At, 8);
-        nonVoting.Told(new NodeId(1), At, 7);
-        Assert.Null(nonVoting.Judge(new NodeId(4), withNonVoting));
-        nonVoting.Told(new NodeId(2), At, 7);
-        Assert.Equal(At, nonVoting.Judge(new NodeId(4), withNonVoting));
+        nonVoting.AddLocal(At, 8);
+        nonVoting.AddPeer(new NodeId(1), At, 7);
+        Assert.Null(nonVoting.FindCorruptSlot(new NodeId(4), withNonVoting));
+        nonVoting.AddPeer(new NodeId(2), At, 7);
+        Assert.Equal(At, nonVoting.FindCorruptSlot(new NodeId(4), withNonVoting));
     }
 
     [Fact]
     public void What_is_told_before_the_own_state_is_there_counts_when_it_is()
     {
-        Told(2, 8);
-        Told(3, 8);
-        Assert.Null(Judge(1, Three));
-        _ledger.Own(At, 7);
-        Assert.Equal(At, Judge(1, Three));
+        AddPeer(2, 8);
+        AddPeer(3, 8);
+        Assert.Null(FindCorruptSlot(1, Three));
+        _ledger.AddLocal(At, 7);
+        Assert.Equal(At, FindCorruptSlot(1, Three));
     }
 
     [Fact]
     public void Slots_that_nobody_compares_and_all_but_the_newest_are_forgotten()
     {
-        _ledger.Told(new NodeId(2), At.Next, 8);
+        _ledger.AddPeer(new NodeId(2), At.Next, 8);
         for (var i = 1; i <= 1000; i++)
         {
             Assert.True(ChecksumLedger.IsDue(new Slot(i * 256)));
-            _ledger.Told(new NodeId(2), new Slot(i * 256), 8);
-            _ledger.Told(new NodeId(3), new Slot(i * 256), 8);
+            _ledger.AddPeer(new NodeId(2), new Slot(i * 256), 8);
+            _ledger.AddPeer(new NodeId(3), new Slot(i * 256), 8);
         }
 
-        _ledger.Own(At, 7);
-        Assert.Null(Judge(1, Three));
-        _ledger.Own(new Slot(1000 * 256), 7);
-        Assert.Equal(new Slot(1000 * 256), Judge(1, Three));
+        _ledger.AddLocal(At, 7);
+        Assert.Null(FindCorruptSlot(1, Three));
+        _ledger.AddLocal(new Slot(1000 * 256), 7);
+        Assert.Equal(new Slot(1000 * 256), FindCorruptSlot(1, Three));
     }
 
     private static Configuration Voters(params ulong[] ids) => new(ids.Select(id => new NodeId(id)));
 
-    private void Told(ulong node, UInt128 checksum) => _ledger.Told(new NodeId(node), At, checksum);
+    private void AddPeer(ulong node, UInt128 checksum) => _ledger.AddPeer(new NodeId(node), At, checksum);
 
-    private Slot? Judge(ulong self, Configuration configuration) => _ledger.Judge(new NodeId(self), configuration);
+    private Slot? FindCorruptSlot(ulong self, Configuration configuration) =>
+        _ledger.FindCorruptSlot(new NodeId(self), configuration);
 }

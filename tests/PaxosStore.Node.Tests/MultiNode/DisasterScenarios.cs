@@ -179,7 +179,7 @@ public sealed class DisasterScenarios
         );
         // The voters before a change still decide the first slots after it. Those are a and b, and neither can decide
         // alone.
-        await fleet.FillAsync("a", "later", Configuration.UsualAlpha);
+        await fleet.FillAsync("a", "later", Configuration.DefaultAlpha);
         await fleet.StopAsync("b");
         Damage(fleet, "b", "k20");
 

@@ -67,10 +67,13 @@ internal static class Samples
         [
             ("AcceptRecord+Next", new AcceptRecord(new Slot(9), Ballot, Change)),
             ("IdentityRecord+Incarnation", new IdentityRecord(0xAB, 0xCD, "node-1", 0xEF, true)),
-            ("BaseRecord", new BaseRecord(Base, Promised, new Slot(9), [new MetRecord(new NodeId(0x3344), 0x99)])),
+            (
+                "BaseRecord",
+                new BaseRecord(Base, Promised, new Slot(9), [new PeerIncarnationRecord(new NodeId(0x3344), 0x99)])
+            ),
             ("BaseRecord of a node that joined", new BaseRecord(Base, Promised, new Slot(9), [], JoinedAt: 7)),
-            ("MetRecord", new MetRecord(new NodeId(0x3344), 0x99)),
-            ("MetRecord of a changed cluster", new MetRecord(new NodeId(0x3344), 0x99, 7)),
+            ("PeerIncarnationRecord", new PeerIncarnationRecord(new NodeId(0x3344), 0x99)),
+            ("PeerIncarnationRecord of a changed cluster", new PeerIncarnationRecord(new NodeId(0x3344), 0x99, 7)),
             ("AdmittedRecord", new AdmittedRecord()),
         ];
 
@@ -117,7 +120,7 @@ internal static class Samples
                 new Promise(Ballot, new Slot(8), TimeSpan.FromTicks(70), new Slot(9), Slot.End, [], Base.Configurations)
             ),
             ("Accept+Next", new Accept(Ballot, new Slot(9), [Change], new Slot(8))),
-            ("Accept+TellsLearners", new Accept(Ballot, new Slot(9), [Change], new Slot(8), TellsLearners: true)),
+            ("Accept+NotifyLearners", new Accept(Ballot, new Slot(9), [Change], new Slot(8), NotifyLearners: true)),
             ("Confirmed+Chosen", new Confirmed(Ballot, 12, new Slot(8))),
             ("Truncated", new Truncated(new Slot(8), new Slot(9))),
             ("SnapshotRequest", new SnapshotRequest(new Slot(7), new Slot(8), 2)),

@@ -80,7 +80,7 @@ internal sealed partial class Judge
         {
             var hasAnswered = _nodes[(int)voter.Value - 1].MinLag.TryGetValue(m.Ballot, out var behind);
             Check(
-                hasAnswered && behind <= Configuration.UsualAlpha,
+                hasAnswered && behind <= Configuration.DefaultAlpha,
                 "laggard promoted",
                 $"{voter} has {(hasAnswered ? $"lacked {behind} slots or more" : "not answered")} when {next} "
                     + "gives it a vote"
@@ -91,19 +91,25 @@ internal sealed partial class Judge
     /// <summary>
     /// Checks the admission of a node: enough of the nodes that must vouch for it know its incarnation.
     /// </summary>
-    public void Admitted(int node, ulong incarnation, bool forgetful, ImmutableArray<Governing> governing, Slot chosen)
+    public void Admitted(
+        int node,
+        ulong incarnation,
+        bool hasLostRecords,
+        ImmutableArray<Governing> governing,
+        Slot chosen
+    )
     {
         var self = new NodeId((ulong)node + 1);
-        var others = (forgetful ? governing.Voters() : governing[^1].Configuration.Voters)
+        var others = (hasLostRecords ? governing.Voters() : governing[^1].Configuration.Voters)
             .Where(v => v != self)
             .ToArray();
         var know = CountWitnesses(others);
         var enough =
             others.Length == 0
-            || know >= (forgetful ? others.Length : (others.Length / 2) + 1)
-            || (!forgetful && FoundersRecognizeNode());
+            || know >= (hasLostRecords ? others.Length : (others.Length / 2) + 1)
+            || (!hasLostRecords && FoundersRecognizeNode());
         Check(enough, "admitted too early", $"n{node + 1} is known to {know} of {others.Length}");
-        if (!forgetful)
+        if (!hasLostRecords)
         {
             return;
         }

@@ -90,7 +90,7 @@ internal sealed partial class Judge
                     $"n{node + 1} {r.Promised} after {facts.DurablePromise}"
                 );
                 Promised(facts, r.Promised);
-                foreach (var met in r.Met)
+                foreach (var met in r.Peers)
                 {
                     facts.Met.Add((met.Node, met.Incarnation));
                 }
@@ -100,13 +100,13 @@ internal sealed partial class Judge
                 CheckBase(node, r.Base);
                 CheckContiguous(node);
                 break;
-            case MetRecord r:
+            case PeerIncarnationRecord r:
                 facts.Met.Add((r.Node, r.Incarnation));
                 break;
             case AdmittedRecord:
-                var returns = !facts.Admitted && facts.Forgetful;
+                var returns = !facts.Admitted && facts.HasLostRecords;
                 facts.Admitted = true;
-                facts.Forgetful = false;
+                facts.HasLostRecords = false;
                 if (returns)
                 {
                     CheckDisks();
@@ -298,7 +298,7 @@ internal sealed partial class Judge
         }
 
         facts.Wiped |= wiped && facts.Admitted && HadVote(new NodeId((ulong)node + 1));
-        facts.Forgetful = !wiped && (facts.Forgetful || facts.Admitted);
+        facts.HasLostRecords = !wiped && (facts.HasLostRecords || facts.Admitted);
         facts.Forget();
         if (wiped)
         {

@@ -118,7 +118,7 @@ internal sealed class NodeFacts
     public bool Wiped { get; set; }
 
     /// <summary>Gets or sets whether the node has lost journal records since it was admitted.</summary>
-    public bool Forgetful { get; set; }
+    public bool HasLostRecords { get; set; }
 
     /// <summary>
     /// For each other node, the highest slot in which both had voted when this node lost its journal. It must have

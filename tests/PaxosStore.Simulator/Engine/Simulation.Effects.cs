@@ -244,7 +244,7 @@ internal sealed partial class Simulation
 
     /// <summary>Sends from the facade of a node to the leader's proposer.</summary>
     public void SendFromClient(SimNode node, NodeId leader, Message message) =>
-        Send(node, Role.Client, new Outgoing(leader, Role.Proposer, message));
+        Send(node, Role.Facade, new Outgoing(leader, Role.Proposer, message));
 
     /// <summary>Hands a message to a node's own proposer immediately.</summary>
     public void ProposeHere(SimNode node, Message message) =>
@@ -252,7 +252,7 @@ internal sealed partial class Simulation
 
     /// <summary>Sends from the facade of one node to that of another.</summary>
     public void SendToClients(SimNode node, NodeId to, Message message) =>
-        Send(node, Role.Client, new Outgoing(to, Role.Client, message));
+        Send(node, Role.Facade, new Outgoing(to, Role.Facade, message));
 
     // Crashes.
 

@@ -134,7 +134,7 @@ internal sealed partial class Simulation
     }
 
     /// <summary>Returns whether a node has lost its journal, even if it has not restarted yet.</summary>
-    private static bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { Forgetful: true };
+    private static bool HasJustLost(SimNode node) => node.Wiped || node.Identity is { HasLostRecords: true };
 
     /// <summary>
     /// Returns whether a voter in the core knows enough of the log to lead with the promises of the core alone.
@@ -144,13 +144,13 @@ internal sealed partial class Simulation
             (core & Bit(n.Id)) != 0
             && _judge.Newest.IsVoter(n.Id)
             && n.Identity is not null
-            && VotesEverywhere(n)
+            && IsVoterInAll(n)
             && _judge
                 .From(KnownOn(n).Next)
                 .All(g => BitOperations.PopCount(core & Judge.Mask(g.Configuration)) >= g.Configuration.QuorumSize)
         );
 
-    private bool VotesEverywhere(SimNode node) =>
+    private bool IsVoterInAll(SimNode node) =>
         _judge.From(KnownOn(node).Next).All(g => g.Configuration.IsVoter(node.Id));
 
     private Slot KnownOn(SimNode node) =>
@@ -302,7 +302,7 @@ internal sealed partial class Simulation
                 (InCore(n.Index) || n.Gone == StopReason.Removed)
                 && !HasLostItsJournal(n)
                 && !HasForgotten(n)
-                && VotesEverywhere(n)
+                && IsVoterInAll(n)
             )
             .ToArray();
         if (leaders.Length == 0 || _judge.UndecidedAmong(_core).Any(change => !leaders.Any(n => change.IsVoter(n.Id))))
@@ -331,7 +331,7 @@ internal sealed partial class Simulation
         node.Gone == StopReason.JournalLost || (node.Wiped && !InCore(node.Index) && !_judge[node.Index].Admitted);
 
     private bool HasForgotten(SimNode node) =>
-        (node.Identity is { Forgetful: true } && _judge[node.Index] is not { Admitted: true, HasLogGap: false })
+        (node.Identity is { HasLostRecords: true } && _judge[node.Index] is not { Admitted: true, HasLogGap: false })
         || HasLostTruncatedSlots(node);
 
     /// <summary>
@@ -383,7 +383,9 @@ internal sealed partial class Simulation
     /// </summary>
     private bool NoCandidates() =>
         _judge.Newest.Members.All(m =>
-            m.Kind != MemberKind.Candidate || !InCore(Node(m.Id).Index) || Node(m.Id).Identity is { Forgetful: true }
+            m.Kind != MemberKind.Candidate
+            || !InCore(Node(m.Id).Index)
+            || Node(m.Id).Identity is { HasLostRecords: true }
         );
 
     /// <summary>

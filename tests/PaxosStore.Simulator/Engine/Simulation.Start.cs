@@ -27,7 +27,7 @@ internal sealed partial class Simulation
     /// Returns the journal records of the peers that this node vouched for. The incarnations of the founding members
     /// are known in advance.
     /// </summary>
-    private IEnumerable<MetRecord> KnownPeerRecords(SimNode node)
+    private IEnumerable<PeerIncarnationRecord> KnownPeerRecords(SimNode node)
     {
         for (var i = 0; i < _plan.FirstNodes; i++)
         {
@@ -37,7 +37,7 @@ internal sealed partial class Simulation
                 .Select(k => others.Length == 0 ? default : others[k % others.Length]);
             if (vouch.Contains(node.Id))
             {
-                yield return new MetRecord(new NodeId((ulong)i + 1), (ulong)i + 1);
+                yield return new PeerIncarnationRecord(new NodeId((ulong)i + 1), (ulong)i + 1);
             }
         }
     }
@@ -45,7 +45,7 @@ internal sealed partial class Simulation
     private void NoteAdmission(SimNode node)
     {
         node.AdmissionNoted = true;
-        if (node.Identity!.Forgetful)
+        if (node.Identity!.HasLostRecords)
         {
             Counters.Readmitted++;
         }
@@ -54,7 +54,7 @@ internal sealed partial class Simulation
         _judge.Admitted(
             node.Index,
             node.Identity.Incarnation,
-            node.Identity.Forgetful,
+            node.Identity.HasLostRecords,
             node.Acceptor.Configurations,
             node.Acceptor.Chosen
         );

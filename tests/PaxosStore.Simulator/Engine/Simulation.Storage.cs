@@ -292,7 +292,7 @@ internal sealed partial class Simulation
         if (node.Decide(journal, node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Base) is StartPlan plan)
         {
             var file = plan.Identity;
-            node.Identity = new Identity(file.Node.Incarnation, file.Node.Forgetful, file.Start, file.JoinedAt);
+            node.Identity = new Identity(file.Node.Incarnation, file.Node.HasLostRecords, file.Start, file.JoinedAt);
         }
         else
         {

@@ -216,7 +216,7 @@ internal sealed partial class Simulation
         var message = e.Message!;
         _trace.Delivered(_now, e, message);
         var from = new NodeId((ulong)e.From + 1);
-        if (e.Role == Role.Client)
+        if (e.Role == Role.Facade)
         {
             _workload.OnMessage(node, from, message);
             _operator?.OnMessage(message);

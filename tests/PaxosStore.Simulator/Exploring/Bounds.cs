@@ -38,7 +38,7 @@ internal sealed record Bounds
     public bool PromisesInParts { get; init; }
 
     /// <summary>Gets whether leaders have votes reported to learners.</summary>
-    public bool TellsLearners { get; init; }
+    public bool NotifyLearners { get; init; }
 
     /// <summary>
     /// Gets whether state reductions are disabled. This visits many more states and serves to validate the reductions.
@@ -52,7 +52,7 @@ internal sealed record Bounds
     /// Gets the protocol options. The explorer controls time, so the default timeouts are sufficient.
     /// </summary>
     public PaxosOptions Options =>
-        new() { MessageBytes = PromisesInParts ? 1 : 1 << 20, TellsLearnersBelow = TellsLearners ? 5 : 0 };
+        new() { MessageBytes = PromisesInParts ? 1 : 1 << 20, NotifyLearnersBelow = NotifyLearners ? 5 : 0 };
 
     public override string ToString() =>
         $"{Nodes} nodes, {Slots} slots, {Ballots} ballots by "
@@ -60,6 +60,6 @@ internal sealed record Bounds
         + "fetches"
         + (RolesApart ? ", roles apart" : "")
         + (PromisesInParts ? ", promises in parts" : "")
-        + (TellsLearners ? ", learners told" : "")
+        + (NotifyLearners ? ", learners told" : "")
         + (Plain ? ", plain" : "");
 }

@@ -66,7 +66,7 @@ internal static class ExploreCommand
                     bounds = bounds with { PromisesInParts = true };
                     break;
                 case "--told":
-                    bounds = bounds with { TellsLearners = true };
+                    bounds = bounds with { NotifyLearners = true };
                     break;
                 case "--plain":
                     bounds = bounds with { Plain = true };

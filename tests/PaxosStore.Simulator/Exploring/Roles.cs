@@ -225,7 +225,7 @@ internal sealed class Roles
     private Letter[] ToLetters(RoleState state, List<Outgoing> outgoing) =>
         [
             .. outgoing
-                .Where(o => o.Role != Role.Client && IsInBounds(o.Message))
+                .Where(o => o.Role != Role.Facade && IsInBounds(o.Message))
                 .Select(o => _letters.Of(state.Node, state.Role, o)),
         ];
 

@@ -32,7 +32,7 @@ internal static class Small
         ("vote-of-other-ballot-counts", One),
         ("watermark-skips-gap", Two),
         ("part-of-promise-is-enough", Two with { PromisesInParts = true }),
-        ("one-vote-is-chosen", One with { Ballots = 1, TellsLearners = true }),
+        ("one-vote-is-chosen", One with { Ballots = 1, NotifyLearners = true }),
         ("applies-twice", One with { Fetches = 1, Crashes = 0 }),
     ];
 }

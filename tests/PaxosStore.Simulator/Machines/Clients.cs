@@ -187,7 +187,7 @@ internal sealed class Clients : IWorkload
     private void Schedule(Client client, long delay) =>
         _simulation.After(
             delay,
-            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Client, Arg: ++client.Turn)
+            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Facade, Arg: ++client.Turn)
         );
 
     public void OnMessage(SimNode node, NodeId from, Message message)

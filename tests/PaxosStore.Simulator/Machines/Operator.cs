@@ -73,7 +73,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
     private void Schedule(long mean) =>
         simulation.After(
             (mean / 2) + _random.Below((int)mean),
-            new Event(EventKind.OperatorTurn, Role: Role.Client, Arg: ++_turn)
+            new Event(EventKind.OperatorTurn, Role: Role.Facade, Arg: ++_turn)
         );
 
     private void Think()

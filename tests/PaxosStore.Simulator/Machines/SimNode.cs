@@ -10,12 +10,12 @@ namespace PaxosStore.Simulator;
 /// A node's identity, on disk beside the journal. It changes when the journal turns out to be damaged.
 /// </summary>
 /// <param name="Incarnation">The ID generated when the journal was created.</param>
-/// <param name="Forgetful">Whether the journal has lost records.</param>
+/// <param name="HasLostRecords">Whether the journal has lost records.</param>
 /// <param name="Start">The base of the log, unless the journal has another one.</param>
 /// <param name="JoinedAt">
 /// Version of the configuration with which the node joined, or null for a founding member.
 /// </param>
-internal sealed record Identity(ulong Incarnation, bool Forgetful, LogBase Start, long? JoinedAt);
+internal sealed record Identity(ulong Incarnation, bool HasLostRecords, LogBase Start, long? JoinedAt);
 
 /// <summary>
 /// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> executes the work that its replica
@@ -162,13 +162,13 @@ internal sealed class SimNode
         var start = plan.ToReplicaStart(snapshot?.Base) with { Nonce = (ulong)Incarnation, Seed = _seeds.Next() };
         if (_defects.HidesLoss)
         {
-            start = start with { IsForgetful = false };
+            start = start with { HasLostRecords = false };
         }
 
         // Founding members skip the wait for an existing cluster, unless their disk was wiped.
         Replica = new Replica(
             start,
-            Wiped ? _plan.Options : _plan.Options with { Listening = TimeSpan.Zero },
+            Wiped ? _plan.Options : _plan.Options with { BootstrapListenTime = TimeSpan.Zero },
             _defects.Rules
         );
         if (snapshot is not null && !Replica.LacksState)
@@ -184,7 +184,7 @@ internal sealed class SimNode
     public StartOutcome Decide(JournalContents journal, LogBase? snapshot)
     {
         var identity = Identity!;
-        var owner = new NodeIdentity(ClusterId: 1, Id, identity.Incarnation, identity.Forgetful);
+        var owner = new NodeIdentity(ClusterId: 1, Id, identity.Incarnation, identity.HasLostRecords);
         var file = new DirectoryIdentity(owner, $"n{Index + 1}", identity.Start) { JoinedAt = identity.JoinedAt };
         var isNew = _startedAs != identity.Incarnation && !journal.Exists;
         var disk = new DiskFacts

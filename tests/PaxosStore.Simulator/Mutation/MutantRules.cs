@@ -99,7 +99,7 @@ internal sealed partial record Mutant
 
     private sealed class UnheardStamps : SafetyRules
     {
-        public override TimeSpan LogTime(TimeSpan clock, TimeSpan most) => clock;
+        public override TimeSpan LogTime(TimeSpan clock, TimeSpan max) => clock;
     }
 
     private sealed class LogTimeAhead : SafetyRules
@@ -159,13 +159,13 @@ internal sealed partial record Mutant
 
     private sealed class LearnsNothing : SafetyRules
     {
-        public override bool NothingForgotten(Slot chosen, Slot lastElsewhere) => true;
+        public override bool LostVotesAreDecided(Slot chosen, Slot lastElsewhere) => true;
     }
 
     private sealed class MajorityVouches : SafetyRules
     {
-        public override bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) =>
-            base.EnoughVouch(welcomes, others, false, founds);
+        public override bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder) =>
+            base.HasEnoughWelcomes(welcomes, others, false, isFounder);
     }
 
     private sealed class GovernsAtOnce : SafetyRules
@@ -220,28 +220,28 @@ internal sealed partial record Mutant
 
     private sealed class UnadmittedVotes : SafetyRules
     {
-        public override bool TakesPart(bool admitted) => true;
+        public override bool MayVote(bool admitted) => true;
     }
 
     private sealed class OneVouches : SafetyRules
     {
-        public override bool EnoughVouch(int welcomes, int others, bool forgetful, bool founds) =>
+        public override bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder) =>
             welcomes > 0 || others == 0;
     }
 
     private sealed class OtherIncarnation : SafetyRules
     {
-        public override bool IsSame(ulong known, ulong own) => true;
+        public override bool IsSameIncarnation(ulong known, ulong own) => true;
     }
 
     private sealed class StrangersVouch : SafetyRules
     {
-        public override bool MayVouch(bool isNewcomer, bool isFounder, bool forgetful) => true;
+        public override bool MayVouch(bool isNewcomer, bool isFounder, bool hasLostRecords) => true;
     }
 
     private sealed class StampsStandingStill : SafetyRules
     {
-        public override bool MayStamp(bool standsStill) => true;
+        public override bool MayStamp(bool isPaused) => true;
     }
 
     private sealed class OldWelcome : SafetyRules

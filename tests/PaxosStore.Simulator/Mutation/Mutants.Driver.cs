@@ -69,7 +69,7 @@ internal sealed partial record Mutant
 
     private sealed class LeavesTooEarly : SafetyRules
     {
-        public override bool IsDurable(long needed, long durable, int underWay) => needed <= durable + underWay;
+        public override bool IsDurable(long needed, long durable, int inProgress) => needed <= durable + inProgress;
     }
 
     private sealed class RecoversNoPromise : SafetyRules
@@ -89,7 +89,7 @@ internal sealed partial record Mutant
 
     private sealed class ReadsMissLearners : SafetyRules
     {
-        public override Slot ReadsSee(Slot chosen, Slot told) => chosen;
+        public override Slot ReadBarrierSlot(Slot chosen, Slot sentToLearners) => chosen;
     }
 
     private sealed class OneVoteIsChosen : SafetyRules
@@ -105,11 +105,11 @@ internal sealed partial record Mutant
 
     private sealed class VoidsNothing : SafetyRules
     {
-        public override Ballot VoidsBefore(Ballot newest) => Ballot.None;
+        public override Ballot FencingBallot(Ballot newest) => Ballot.None;
     }
 
     private sealed class CutsVotes : SafetyRules
     {
-        public override bool MayDelete(Slot highest, Slot standsFor) => true;
+        public override bool MayDelete(Slot highest, Slot baseSlot) => true;
     }
 }

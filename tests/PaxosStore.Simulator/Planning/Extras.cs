@@ -97,7 +97,7 @@ internal sealed record Extras
         return new Extras
         {
             Churn = churn,
-            Alpha = churn == Churn.None ? Configuration.UsualAlpha : Plan.Pick(r, 1, 2, 4, 16, 64),
+            Alpha = churn == Churn.None ? Configuration.DefaultAlpha : Plan.Pick(r, 1, 2, 4, 16, 64),
             Spares = spares,
             Longer = churn == Churn.None ? 0 : 500_000 + r.Below(1_500_000),
             Pace = Plan.Pick(r, 20_000, 60_000, 150_000),

@@ -179,7 +179,7 @@ internal sealed record Plan
             ElectionTimeout = TimeSpan.FromMicroseconds(ElectionTimeout),
 
             // Shorter than the default, because simulated nodes have no reconnect delay.
-            Listening = TimeSpan.FromMicroseconds(3 * Heartbeat),
+            BootstrapListenTime = TimeSpan.FromMicroseconds(3 * Heartbeat),
             PipelineWindow = Pick(r, 1, 2, 4, 8, 64),
             EagerSlots = Pick(r, 1, 2, 2, 64),
             MessageBytes = Pick(r, 1 << 20, 200, 200, 400),

@@ -85,7 +85,7 @@ internal static class RarePlans
         new()
         {
             Churn = Churn.None,
-            Alpha = Configuration.UsualAlpha,
+            Alpha = Configuration.DefaultAlpha,
             Spares = 0,
             Longer = 0,
             Pace = Plan.Heartbeat,

@@ -89,7 +89,7 @@ internal sealed class Facade
     public NodeId? Leader => _leader;
 
     /// <summary>Decides when this node advances log time.</summary>
-    public LogTimePace Pace { get; } = new();
+    public LogTimeTrigger Pace { get; } = new();
 
     /// <summary>Checksums of this node's state and of the others' states.</summary>
     public ChecksumLedger Checksums { get; } = new();

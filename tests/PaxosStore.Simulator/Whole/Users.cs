@@ -126,7 +126,7 @@ internal sealed class Users : IWorkload
     private void Schedule(Client client, long delay) =>
         _simulation.After(
             delay,
-            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Client, Arg: ++client.Turn)
+            new Event(EventKind.ClientTurn, Node: client.Index, Role: Role.Facade, Arg: ++client.Turn)
         );
 
     private SimNode? Pick(int home) =>
@@ -189,7 +189,7 @@ internal sealed class Users : IWorkload
         }
         else
         {
-            _simulation.SendLocally(node, Role.Client, Role.Client, new RequestHere(client.Call));
+            _simulation.SendLocally(node, Role.Facade, Role.Facade, new RequestHere(client.Call));
         }
     }
 
@@ -328,7 +328,7 @@ internal sealed class Users : IWorkload
     {
         if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(node.Proposer.Leader))
         {
-            _simulation.SendLocally(node, Role.Proposer, Role.Client, new LeaderHere(node.Proposer.Leader));
+            _simulation.SendLocally(node, Role.Proposer, Role.Facade, new LeaderHere(node.Proposer.Leader));
         }
     }
 
@@ -359,7 +359,7 @@ internal sealed class Users : IWorkload
         _simulation.SendLocally(
             node,
             Role.Learner,
-            Role.Client,
+            Role.Facade,
             new AppliedHere(replica.Machine.View, replica.LastApplied)
         );
         if (chosen.Slot.Number % CompareEvery == 0 && _facades[node.Index] is { } facade)
@@ -372,7 +372,7 @@ internal sealed class Users : IWorkload
     private void BroadcastChecksum(Facade facade, long slot, UInt128 checksum)
     {
         var due = new Slot(slot / CompareEvery * LedgerEvery);
-        facade.Checksums.Own(due, checksum);
+        facade.Checksums.AddLocal(due, checksum);
         foreach (var other in facade.Node.Learner.Governing.Nodes().Where(n => n != facade.Node.Id))
         {
             _simulation.SendToClients(facade.Node, other, new StateChecksum(due, checksum));
@@ -383,7 +383,7 @@ internal sealed class Users : IWorkload
 
     private static void CompareChecksums(Facade facade)
     {
-        var damaged = facade.Checksums.Judge(facade.Node.Id, facade.Node.Learner.Governing[^1].Configuration);
+        var damaged = facade.Checksums.FindCorruptSlot(facade.Node.Id, facade.Node.Learner.Governing[^1].Configuration);
         HistoryJudge.Check(damaged is null, "sound state taken for damaged", $"n{facade.Node.Index + 1} at {damaged}");
     }
 
@@ -391,7 +391,7 @@ internal sealed class Users : IWorkload
         _simulation.SendLocally(
             node,
             Role.Learner,
-            Role.Client,
+            Role.Facade,
             new InstalledHere(((KvReplica)node.State).Machine.View)
         );
 
@@ -404,7 +404,7 @@ internal sealed class Users : IWorkload
 
         if (message is StateChecksum other)
         {
-            facade.Checksums.Told(from, other.Slot, other.Checksum);
+            facade.Checksums.AddPeer(from, other.Slot, other.Checksum);
             CompareChecksums(facade);
             return;
         }

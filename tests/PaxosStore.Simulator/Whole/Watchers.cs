@@ -101,7 +101,7 @@ internal sealed class Watchers(
     private void Schedule(Watching watch, long delay) =>
         simulation.After(
             delay,
-            new Event(EventKind.ClientTurn, Node: watch.Index, Role: Role.Client, Arg: ++watch.Turns)
+            new Event(EventKind.ClientTurn, Node: watch.Index, Role: Role.Facade, Arg: ++watch.Turns)
         );
 
     public void OnStopped(SimNode node)

@@ -1,7 +1,7 @@
 namespace PaxosStore.Server.Options;
 
 /// <summary>Suggests corrections for misspelled names.</summary>
-internal static class Nearest
+internal static class NameSuggestions
 {
     /// <summary>The candidate closest to <paramref name="typed"/>, or null if none is close.</summary>
     internal static string? Find(string typed, IEnumerable<string> candidates)

@@ -1,13 +1,13 @@
 namespace PaxosStore.Consensus.Tests;
 
 /// <summary>Truncation deletes only records that a base replaces.</summary>
-public class JournalCutTests
+public class JournalTruncationTests
 {
     private static readonly Ballot Ballot = new(1, new NodeId(1));
     private static readonly Value NoOp = new(1, TimeSpan.Zero, 0, []);
     private static readonly Configuration Alone = new([new NodeId(1)]);
 
-    private readonly JournalCut _cut = new(SafetyRules.Paxos);
+    private readonly JournalTruncation _cut = new(SafetyRules.Paxos);
 
     [Fact]
     public void Nothing_is_deleted_before_a_base_is_durable()

@@ -5,18 +5,18 @@ namespace PaxosStore.Server.Hosting;
 /// wakes a second worker for almost every work item, which wastes CPU. This class adds the second worker temporarily,
 /// when the first is blocked or the process uses most of a core.
 /// </summary>
-internal sealed class WorkerPace
+internal sealed class ThreadPoolTuner
 {
     /// <summary>The sampling interval.</summary>
     internal static readonly TimeSpan Period = TimeSpan.FromMilliseconds(25);
 
-    private const double Busy = 0.75;
-    private static readonly TimeSpan Stretch = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan Relief = TimeSpan.FromSeconds(1);
+    private const double BusyCpuShare = 0.75;
+    private static readonly TimeSpan CpuWindow = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan SecondWorkerDuration = TimeSpan.FromSeconds(1);
 
     private long _completed = -1;
-    private (TimeSpan Time, TimeSpan Cpu) _stretch;
-    private TimeSpan _twoUntil;
+    private (TimeSpan Time, TimeSpan Cpu) _windowStart;
+    private TimeSpan _secondWorkerUntil;
 
     /// <summary>Records a sample and returns the number of workers to use until the next one: 1 or 2.</summary>
     /// <param name="now">Monotonic time.</param>
@@ -25,20 +25,20 @@ internal sealed class WorkerPace
     /// <param name="pending">Waiting work items.</param>
     public int Sample(TimeSpan now, TimeSpan cpu, long completed, long pending)
     {
-        var stands = pending > 0 && completed == _completed;
+        var needsSecondWorker = pending > 0 && completed == _completed;
         _completed = completed;
-        if (now - _stretch.Time >= Stretch)
+        if (now - _windowStart.Time >= CpuWindow)
         {
-            stands |= cpu - _stretch.Cpu > (now - _stretch.Time) * Busy;
-            _stretch = (now, cpu);
+            needsSecondWorker |= cpu - _windowStart.Cpu > (now - _windowStart.Time) * BusyCpuShare;
+            _windowStart = (now, cpu);
         }
 
-        if (stands)
+        if (needsSecondWorker)
         {
-            _twoUntil = now + Relief;
+            _secondWorkerUntil = now + SecondWorkerDuration;
         }
 
-        return now < _twoUntil ? 2 : 1;
+        return now < _secondWorkerUntil ? 2 : 1;
     }
 
     // On larger machines the runtime decides.
@@ -47,7 +47,7 @@ internal sealed class WorkerPace
     /// <summary>
     /// Disables the runtime's hill-climbing algorithm. Call this before the thread pool is first used.
     /// </summary>
-    public static void TakeOver()
+    public static void DisableHillClimbing()
     {
         if (Applies)
         {
@@ -56,16 +56,16 @@ internal sealed class WorkerPace
     }
 
     /// <summary>Starts tuning the thread pool. Dispose the result to stop.</summary>
-    public static IDisposable? Keep() => Applies ? new Keeper() : null;
+    public static IDisposable? Start() => Applies ? new SamplingThread() : null;
 
-    private sealed class Keeper : IDisposable
+    private sealed class SamplingThread : IDisposable
     {
         private readonly ManualResetEvent _stop = new(false);
         private readonly Thread _thread;
 
-        public Keeper()
+        public SamplingThread()
         {
-            _thread = new Thread(Run) { Name = "worker pace", IsBackground = true };
+            _thread = new Thread(Run) { Name = "pool tuner", IsBackground = true };
             _thread.UnsafeStart();
         }
 
@@ -78,12 +78,12 @@ internal sealed class WorkerPace
 
         private void Run()
         {
-            var pace = new WorkerPace();
+            var tuner = new ThreadPoolTuner();
             var start = TimeProvider.System.GetTimestamp();
             var workers = 0;
             while (!_stop.WaitOne(Period))
             {
-                var wanted = pace.Sample(
+                var wanted = tuner.Sample(
                     TimeProvider.System.GetElapsedTime(start),
                     Environment.CpuUsage.TotalTime,
                     ThreadPool.CompletedWorkItemCount,
@@ -91,22 +91,22 @@ internal sealed class WorkerPace
                 );
                 if (wanted != workers)
                 {
-                    Allow(wanted);
+                    SetWorkerCount(wanted);
                 }
 
                 workers = wanted;
             }
 
-            Allow(2);
+            SetWorkerCount(2);
         }
 
         /// <summary>
         /// Sets the number of workers. Raising the minimum wakes a worker immediately, and briefly lowering the maximum
         /// retires one.
         /// </summary>
-        private static void Allow(int workers)
+        private static void SetWorkerCount(int workers)
         {
-            ThreadPool.GetMaxThreads(out var most, out var ports);
+            ThreadPool.GetMaxThreads(out var maxWorkers, out var ports);
             ThreadPool.SetMinThreads(workers, 1);
             if (workers > 1)
             {
@@ -114,7 +114,7 @@ internal sealed class WorkerPace
             }
 
             ThreadPool.SetMaxThreads(workers, ports);
-            ThreadPool.SetMaxThreads(most, ports);
+            ThreadPool.SetMaxThreads(maxWorkers, ports);
         }
     }
 }

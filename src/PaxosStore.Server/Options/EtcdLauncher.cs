@@ -1,7 +1,7 @@
 namespace PaxosStore.Server.Options;
 
 /// <summary>Applies etcd's defaults when the server is started through the <c>etcd</c> launcher.</summary>
-internal static class EtcdPersona
+internal static class EtcdLauncher
 {
     private const string Variable = "PAXOSSTORE_LAUNCHED_AS";
 

@@ -3,9 +3,9 @@ using PaxosStore.Server.Hosting;
 namespace PaxosStore.Server.Tests;
 
 /// <summary>Tests when the thread pool on a small machine adds and removes its second worker.</summary>
-public sealed class WorkerPaceTests
+public sealed class ThreadPoolTunerTests
 {
-    private readonly WorkerPace _pace = new();
+    private readonly ThreadPoolTuner _pace = new();
     private TimeSpan _now;
     private TimeSpan _cpu;
     private long _completed;
@@ -41,8 +41,8 @@ public sealed class WorkerPaceTests
 
     private int Sample(double cores, int completed = 10, int pending = 3)
     {
-        _now += WorkerPace.Period;
-        _cpu += WorkerPace.Period * cores;
+        _now += ThreadPoolTuner.Period;
+        _cpu += ThreadPoolTuner.Period * cores;
         _completed += completed;
         return _pace.Sample(_now, _cpu, _completed, pending);
     }

@@ -6,13 +6,13 @@ using PaxosStore.Node.Actors;
 namespace PaxosStore.Node.Tests.Actors;
 
 /// <summary>Two key leases, of 2 and 5 seconds, both granted at log time 0.</summary>
-public sealed class LogTimePaceTests
+public sealed class LogTimeTriggerTests
 {
     private readonly KvStateMachine _state = new();
-    private readonly LogTimePace _pace = new();
+    private readonly LogTimeTrigger _pace = new();
     private long _slot;
 
-    public LogTimePaceTests()
+    public LogTimeTriggerTests()
     {
         Apply(0, new OpenClientSessionCommand(), new LeaseGrantCommand(7, 2), new LeaseGrantCommand(8, 5));
         Assert.Equal(Seconds(2), _state.View.NextLeaseDeadline);

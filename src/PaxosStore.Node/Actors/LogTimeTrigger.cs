@@ -3,13 +3,13 @@ using PaxosStore.Kv.Machine;
 namespace PaxosStore.Node.Actors;
 
 /// <summary>Decides when an idle leader advances the log time.</summary>
-internal sealed class LogTimePace
+internal sealed class LogTimeTrigger
 {
     // While key leases exist, the leader records the log time at least this often. This limits the log time lost if all
     // acceptors crash.
-    private static readonly TimeSpan LongestQuiet = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(1);
 
-    private TimeSpan _said;
+    private TimeSpan _lastProposed;
 
     /// <summary>
     /// Returns whether the leader must propose an empty batch, because a key lease is due to expire or because leases
@@ -22,7 +22,7 @@ internal sealed class LogTimePace
     {
         if (logTime is null)
         {
-            _said = default;
+            _lastProposed = default;
         }
 
         if (logTime is not { } now || applied.NextLeaseDeadline is not { } deadline)
@@ -30,14 +30,14 @@ internal sealed class LogTimePace
             return false;
         }
 
-        var isUnderWay = applied.LogTime < _said && now - _said < LongestQuiet;
-        var isUpToDate = now >= deadline ? applied.LogTime >= now : now - applied.LogTime < LongestQuiet;
-        if (isUnderWay || isUpToDate)
+        var isInFlight = applied.LogTime < _lastProposed && now - _lastProposed < MaxIdleTime;
+        var isUpToDate = now >= deadline ? applied.LogTime >= now : now - applied.LogTime < MaxIdleTime;
+        if (isInFlight || isUpToDate)
         {
             return false;
         }
 
-        _said = now;
+        _lastProposed = now;
         return true;
     }
 }

@@ -6,7 +6,7 @@ namespace PaxosStore.Consensus;
 /// Finds the journal writes that can be deleted: the longest prefix that precedes a durable <see cref="BaseRecord"/>
 /// and contains no vote after its base.
 /// </summary>
-internal sealed class JournalCut(SafetyRules rules)
+internal sealed class JournalTruncation(SafetyRules rules)
 {
     // The writes not yet deleted, oldest first.
     private readonly Queue<(long Number, Slot Highest)> _writes = new();

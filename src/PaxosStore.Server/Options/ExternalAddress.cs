@@ -5,10 +5,14 @@ using System.Net.Sockets;
 namespace PaxosStore.Server.Options;
 
 /// <summary>Finds the local address that other machines are most likely able to reach.</summary>
-internal static class OutwardAddress
+internal static class ExternalAddress
 {
     // These addresses are reserved for documentation, so they resolve to the default route.
-    private static readonly IPAddress[] Elsewhere = [IPAddress.Parse("198.51.100.1"), IPAddress.Parse("2001:db8::1")];
+    private static readonly IPAddress[] RouteProbeTargets =
+    [
+        IPAddress.Parse("198.51.100.1"),
+        IPAddress.Parse("2001:db8::1"),
+    ];
 
     /// <summary>
     /// Returns the source address of the default route. Without one, as in an internal container network, falls back to
@@ -20,7 +24,7 @@ internal static class OutwardAddress
         AddressFamily[] families = ipv6
             ? [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6]
             : [AddressFamily.InterNetwork];
-        var candidates = Elsewhere.Select(SourceTowards).Concat(OfInterfaces()).OfType<IPAddress>();
+        var candidates = RouteProbeTargets.Select(SourceTowards).Concat(InterfaceAddresses()).OfType<IPAddress>();
         return candidates.FirstOrDefault(address =>
             families.Contains(address.AddressFamily) && !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address)
         ) ?? IPAddress.Loopback;
@@ -41,11 +45,11 @@ internal static class OutwardAddress
         }
     }
 
-    private static IEnumerable<IPAddress> OfInterfaces() =>
+    private static IEnumerable<IPAddress> InterfaceAddresses() =>
         NetworkInterface
             .GetAllNetworkInterfaces()
-            .Where(card => card.OperationalStatus == OperationalStatus.Up)
-            .SelectMany(card => card.GetIPProperties().UnicastAddresses)
+            .Where(adapter => adapter.OperationalStatus == OperationalStatus.Up)
+            .SelectMany(adapter => adapter.GetIPProperties().UnicastAddresses)
             .Select(unicast => unicast.Address)
             .OrderBy(address => address.AddressFamily == AddressFamily.InterNetworkV6);
 }
