@@ -1,7 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Testing.Auth;
+using PaxosStore.Testing.Users;
 using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
 

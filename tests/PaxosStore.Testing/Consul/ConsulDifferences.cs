@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 
-namespace PaxosStore.Testing.Consul;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// Where PaxosStore answers otherwise than Consul, on purpose. What differs is taken out of the answers of both before

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 
-namespace PaxosStore.Testing.Consul;
+namespace PaxosStore.Testing;
 
 /// <summary>Random requests to Consul's API on few keys and sessions, so that they meet.</summary>
 /// <param name="seed">The same seed gives the same requests.</param>

@@ -8,7 +8,7 @@ using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Kv;
 
-namespace PaxosStore.Testing.Consul;
+namespace PaxosStore.Testing;
 
 /// <summary>Consul's API on a real port in front of an in-memory store.</summary>
 public sealed class ConsulHost : IAsyncDisposable

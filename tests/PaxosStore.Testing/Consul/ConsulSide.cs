@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Testing.Consul;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// A request to Consul's API. <c>{name}</c> stands for what an earlier answer gave under that name on the same side.

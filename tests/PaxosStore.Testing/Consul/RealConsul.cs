@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json;
 
-namespace PaxosStore.Testing.Consul;
+namespace PaxosStore.Testing;
 
 /// <summary>A real Consul server on free ports in a temporary folder; ended and removed with the object.</summary>
 public sealed class RealConsul : IAsyncDisposable

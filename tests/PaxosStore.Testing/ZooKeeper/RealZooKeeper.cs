@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// Debian's ZooKeeper as a single server on a free port in a temporary folder; ended and removed with the object.

@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// One connection to a ZooKeeper port. The client does nothing by itself: it does not ping, reconnect or read ahead.

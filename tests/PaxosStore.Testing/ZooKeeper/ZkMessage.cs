@@ -1,4 +1,4 @@
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>The error code of a reply.</summary>
 public enum ZkError

@@ -1,4 +1,4 @@
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// Where PaxosStore answers otherwise than ZooKeeper 3.8.0, on purpose. Every other difference fails the differential

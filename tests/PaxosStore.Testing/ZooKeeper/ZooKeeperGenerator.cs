@@ -1,6 +1,6 @@
 using static PaxosStore.Testing.ZkRequest;
 
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// Random requests of one run, below a root of its own. Few names and short trees make them collide; any field may be

@@ -8,7 +8,7 @@ using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv;
 
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// ZooKeeper's protocol on a real port in front of an in-memory store. Two hosts of one store stand for two members.

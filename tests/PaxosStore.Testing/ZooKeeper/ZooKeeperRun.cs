@@ -1,6 +1,6 @@
 using static PaxosStore.Testing.ZkRequest;
 
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// One random story of three clients, told to a real ZooKeeper and to the store. Clients take turns, so both servers

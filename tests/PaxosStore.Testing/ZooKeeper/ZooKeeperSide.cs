@@ -1,4 +1,4 @@
-namespace PaxosStore.Testing.ZooKeeper;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// The clients of one server in one run. The side writes what they see as lines in which zxids and session ids are

@@ -1,4 +1,4 @@
-using PaxosStore.Testing.Auth;
+using PaxosStore.Testing.Users;
 using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Callers;

@@ -1,4 +1,4 @@
-using PaxosStore.Testing.Auth;
+using PaxosStore.Testing.Users;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Auth;

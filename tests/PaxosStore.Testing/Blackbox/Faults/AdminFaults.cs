@@ -3,7 +3,7 @@ using Grpc.Core;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
-namespace PaxosStore.Testing.Blackbox;
+namespace PaxosStore.Testing.Blackbox.Faults;
 
 /// <summary>Operators' actions while clients use the store.</summary>
 internal static class AdminFaults

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
-namespace PaxosStore.Testing.Blackbox;
+namespace PaxosStore.Testing.Blackbox.Faults;
 
 /// <summary>Faults of disks: strace makes system calls fail, and small disks fill up.</summary>
 internal static class DiskFaults

@@ -1,7 +1,7 @@
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 
-namespace PaxosStore.Testing.Blackbox;
+namespace PaxosStore.Testing.Blackbox.Faults;
 
 /// <summary>Faults of whole processes.</summary>
 internal static class NodeFaults

@@ -3,7 +3,7 @@ using Etcdserverpb;
 using static PaxosStore.Testing.Expect;
 using WirePermission = Authpb.Permission;
 
-namespace PaxosStore.Testing.Auth;
+namespace PaxosStore.Testing.Users;
 
 /// <summary>
 /// Root, and users that may do nothing, read, write or both below <c>k/</c>. Each user's password is its name. Lease 7

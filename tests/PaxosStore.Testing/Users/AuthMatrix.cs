@@ -9,7 +9,7 @@ using V3Lockpb;
 using static PaxosStore.Testing.Expect;
 using AlarmAction = Etcdserverpb.AlarmRequest.Types.AlarmAction;
 
-namespace PaxosStore.Testing.Auth;
+namespace PaxosStore.Testing.Users;
 
 /// <summary>
 /// One row of the authorisation matrix: a request in one shape, and its outcome for each credential, one letter each.
