@@ -5,8 +5,8 @@ using Microsoft.Win32.SafeHandles;
 namespace PaxosStore.Formats;
 
 /// <summary>
-/// File operations that are durable when they return. .NET's own flush hides some errors of the system, so this class
-/// calls the system itself. Windows has no such call for directories; there it uses .NET.
+/// File operations that are durable when they return. They use system calls directly, because .NET's flush ignores some
+/// errors. Windows cannot flush directories, and uses the .NET methods instead.
 /// </summary>
 public static partial class Durable
 {
@@ -14,7 +14,7 @@ public static partial class Durable
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode PrivateDirectory = PrivateFile | UnixFileMode.UserExecute;
 
-    /// <summary>Creates a file that only its owner can read. Replaces a file of that name.</summary>
+    /// <summary>Creates or replaces a file that only its owner can read.</summary>
     public static FileStream Create(string path)
     {
         // An existing file would keep its mode.
@@ -42,7 +42,7 @@ public static partial class Durable
     }
 
     /// <summary>
-    /// Creates a directory and its missing parents for their owner alone. Existing ones keep their mode.
+    /// Creates a directory and any missing parents with owner-only access. Existing directories keep their mode.
     /// </summary>
     public static void CreateDirectory(string path)
     {
@@ -66,7 +66,7 @@ public static partial class Durable
     }
 
     /// <summary>Makes a file's content durable.</summary>
-    /// <exception cref="IOException">The system reports that the content may be lost.</exception>
+    /// <exception cref="IOException">The flush failed, so the data may be lost.</exception>
     public static void Flush(FileStream file)
     {
         if (OperatingSystem.IsWindows())
@@ -117,7 +117,7 @@ public static partial class Durable
     }
 
     /// <summary>Makes written content durable, for a file whose length has not changed.</summary>
-    /// <exception cref="IOException">The system reports that the content may be lost.</exception>
+    /// <exception cref="IOException">The flush failed, so the data may be lost.</exception>
     public static void FlushContent(SafeFileHandle handle, string path)
     {
         if (!OperatingSystem.IsLinux())

@@ -11,7 +11,8 @@ namespace PaxosStore.Kv.Auth;
 public readonly record struct Caller(string User, long AuthRevision)
 {
     /// <summary>
-    /// The store's own nodes, which may do everything. An API never makes this caller from anything that a client sent.
+    /// Gets the identity of the store's own nodes, which have unrestricted access. An API must never derive it from
+    /// client input.
     /// </summary>
     public static Caller Node { get; } = new("", 0);
 

@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Keys;
 
 /// <summary>
-/// An operation on keys, alone in a <see cref="WriteCommand"/> or among others in a <see cref="TxnOp"/>. Like a
-/// command, each operation is one class with one row in <see cref="OperationTable"/>.
+/// A key operation in a <see cref="WriteCommand"/> or a <see cref="TxnOp"/>. Each operation class has an entry in
+/// <see cref="OperationTable"/>.
 /// </summary>
 public abstract record KvOp
 {

@@ -21,7 +21,7 @@ internal static class ByteCodec
     }
 
     /// <summary>Decodes the output of <see cref="Encode(Action{ByteWriter})"/>.</summary>
-    /// <exception cref="FormatException">The bytes are anything else.</exception>
+    /// <exception cref="FormatException">The input is malformed.</exception>
     public static T Decode<T>(ReadOnlyMemory<byte> bytes, ByteReader.Item<T> read)
     {
         var reader = new ByteReader(bytes);
