@@ -3,7 +3,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Options;
 
 namespace PaxosStore.Testing;
 
@@ -143,7 +142,7 @@ public sealed partial class InMemoryKvStore
 
     private void RequireFree(string peerUrl)
     {
-        if (OptionValue.Url(peerUrl) is null)
+        if (!Uri.TryCreate(peerUrl, UriKind.Absolute, out var url) || url is not { Scheme: "http" or "https", IsDefaultPort: false, Port: > 0 } || peerUrl != url.GetLeftPart(UriPartial.Authority))
         {
             throw new KvException(KvErrorCode.InvalidPeerUrl);
         }
