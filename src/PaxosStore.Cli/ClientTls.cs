@@ -28,12 +28,12 @@ internal static class ClientTls
         var key = session.Option("key");
         if (cert is null && key is not null)
         {
-            throw session.Usage("--key is given without --cert: give both");
+            throw session.Usage("--key requires --cert");
         }
 
         if (cert is not null && key is null)
         {
-            throw session.Usage("--cert is given without --key: give both");
+            throw session.Usage("--cert requires --key");
         }
 
         if (cert is not null)
@@ -53,13 +53,13 @@ internal static class ClientTls
         }
         catch (CryptographicException e)
         {
-            throw new CtlException($"--cacert: {path} can't be read as certificates in PEM form ({e.Message})");
+            throw new CtlException($"--cacert: {path} is not a valid PEM certificate file ({e.Message})");
         }
 
         return authorities.Count > 0
             ? authorities
             : throw new CtlException(
-                $"--cacert: {path} holds no certificate in PEM form; one begins with -----BEGIN CERTIFICATE-----"
+                $"--cacert: {path} contains no PEM certificate; expected -----BEGIN CERTIFICATE-----"
             );
     }
 
@@ -78,8 +78,7 @@ internal static class ClientTls
         catch (Exception e) when (e is CryptographicException or ArgumentException or NotSupportedException)
         {
             throw new CtlException(
-                $"{cert} (--cert) and {key} (--key) are not a certificate and its private key, both in PEM "
-                    + $"form and without a passphrase ({e.Message})"
+                $"{cert} (--cert) and {key} (--key) must be a PEM certificate and its unencrypted PEM key ({e.Message})"
             );
         }
     }

@@ -28,7 +28,7 @@ public static class Ctl
         ArgumentNullException.ThrowIfNull(terminal);
         try
         {
-            if (HelpText.Asked(arguments) is { } help)
+            if (HelpText.ForArguments(arguments) is { } help)
             {
                 await terminal.Output.WriteAsync(help);
                 return Success;
@@ -46,7 +46,7 @@ public static class Ctl
         catch (UsageException e)
         {
             await terminal.Error.WriteLineAsync($"error: {e.Message}");
-            await terminal.Error.WriteLineAsync($"Run 'paxosctl {e.Help}--help' to see how it is used.");
+            await terminal.Error.WriteLineAsync($"Run 'paxosctl {e.Help}--help' for usage.");
             return Usage;
         }
         catch (Exception e)

@@ -12,7 +12,7 @@ internal static class HelpText
     /// <summary>
     /// Returns the help for a command, a command group or the program, or null if no help was requested.
     /// </summary>
-    internal static string? Asked(IReadOnlyList<string> arguments)
+    internal static string? ForArguments(IReadOnlyList<string> arguments)
     {
         if (!arguments.Any(a => HelpWords.Contains(a)))
         {
@@ -36,7 +36,7 @@ internal static class HelpText
         var text = new StringBuilder();
         text.Append(
             """
-            paxosctl: operates a PaxosStore cluster.
+            paxosctl: manages a PaxosStore cluster.
 
             Usage: paxosctl COMMAND [--option value]...
 
@@ -50,13 +50,13 @@ internal static class HelpText
 
             """
         );
-        var width = CommandTable.All.Max(command => Shown(command).Length);
+        var width = CommandTable.All.Max(command => Synopsis(command).Length);
         foreach (var command in CommandTable.All)
         {
-            text.Append("  ").Append(Shown(command).PadRight(width + 2)).Append(command.Summary).Append('\n');
+            text.Append("  ").Append(Synopsis(command).PadRight(width + 2)).Append(command.Summary).Append('\n');
         }
 
-        text.Append("\nOptions (each command's help lists its own):\n");
+        text.Append("\nOptions (not every command accepts every option):\n");
         foreach (var option in CommandTable.Options)
         {
             AppendOption(text, option);
@@ -65,11 +65,11 @@ internal static class HelpText
         text.Append(
             """
 
-            Member ids are hexadecimal. paxosctl tries the endpoints in the given order. Most commands use one member;
+            Member IDs are hexadecimal. paxosctl tries the endpoints in the given order. Most commands use one member;
             status, defrag and hashkv use all.
 
-            Exit codes: 0 done, 1 failed, 2 wrong arguments.
-            More about a command: paxosctl COMMAND --help; about operating a cluster: docs/operations.md
+            Exit codes: 0 success, 1 failure, 2 invalid arguments.
+            Run 'paxosctl COMMAND --help' for details. See docs/operations.md for the operations guide.
 
             """
         );
@@ -78,7 +78,7 @@ internal static class HelpText
 
     private static string Of(Command command)
     {
-        var text = new StringBuilder($"Usage: paxosctl {Shown(command)} [--option value]...\n\n");
+        var text = new StringBuilder($"Usage: paxosctl {Synopsis(command)} [--option value]...\n\n");
         AppendWrapped(text, command.Summary);
         if (command.Details.Length > 0)
         {
@@ -86,7 +86,7 @@ internal static class HelpText
             AppendWrapped(text, command.Details);
         }
 
-        var options = CommandTable.Options.Where(command.Takes).ToArray();
+        var options = CommandTable.Options.Where(command.Accepts).ToArray();
         if (options.Length > 0)
         {
             text.Append("\nOptions:\n");
@@ -100,7 +100,7 @@ internal static class HelpText
         return text.Append('\n').ToString();
     }
 
-    private static string Shown(Command command) => string.Join(' ', command.Operands.Prepend(command.Words));
+    private static string Synopsis(Command command) => string.Join(' ', command.Operands.Prepend(command.Words));
 
     private static void AppendOption(StringBuilder text, CtlOption option)
     {

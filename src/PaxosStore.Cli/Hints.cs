@@ -11,43 +11,41 @@ internal static class Hints
     [
         (
             "not enough started members",
-            "start the members that are down ('paxosctl status' shows which) or add one before another goes"
+            "start the members that are down ('paxosctl status' shows which) or add a member before removing one"
         ),
         (
             "in sync with leader",
-            "start it if it does not run, and wait until 'paxosctl status' shows it applied what the leader has"
+            "make sure that the member is running, and wait until 'paxosctl status' shows that it has caught up"
         ),
-        ("can only promote a learner member", "it has its vote already; 'paxosctl member list' shows who has none"),
+        ("can only promote a learner member", "the member is already a voting member; see 'paxosctl member list'"),
         (
             "too many learner members",
-            "promote or remove the one there is ('paxosctl member list'), or start the members with a higher "
-                + "--max-learners"
+            "promote or remove an existing non-voting member ('paxosctl member list'), or start the members "
+                + "with a higher --max-learners"
         ),
-        ("Peer URLs already exists", "'paxosctl member list' shows whose it is"),
-        ("member not found", "'paxosctl member list' shows the ids"),
+        ("Peer URLs already exists", "'paxosctl member list' shows which member uses the URL"),
+        ("member not found", "'paxosctl member list' shows the member IDs"),
         ("given member URLs are invalid", "one address of the form http://host:port or https://host:port is expected"),
-        ("bad leader transferee", "only a member with a vote can lead; 'paxosctl member list' shows them"),
+        ("bad leader transferee", "only a voting member can become the leader; see 'paxosctl member list'"),
         ("not leader", "the leader has just changed: try again"),
-        ("another change of the members", "wait a moment and try again"),
+        ("another membership change", "wait a moment and try again"),
         (
             "database space exceeded",
             "delete keys and compact ('paxosctl compact REVISION'), then 'paxosctl alarm disarm'"
         ),
         ("corrupt cluster", "'paxosctl hashkv' shows which member differs: replace it, then 'paxosctl alarm disarm'"),
-        ("rpc not supported for learner", "this member has no vote: name others with --endpoints"),
-        (
-            "user name is empty",
-            "users are checked by this cluster: name one with --user NAME:PASSWORD or PAXOSCTL_USER"
-        ),
+        ("rpc not supported for learner", "this member is non-voting: specify a voting member with --endpoints"),
+        ("user name is empty", "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"),
         (
             "invalid user ID or password",
-            "is the name right, and the password? 'paxosctl auth-off --help' tells what to do when root's is lost"
+            "check the user name and password. To reset the root password, see 'paxosctl auth-off --help'"
         ),
-        ("permission denied", "this needs a user with the role root: name one with --user"),
-        ("no leader", "a majority of the members must run and reach each other; 'paxosctl status' shows who does"),
+        ("permission denied", "this command requires a user with the root role: specify one with --user"),
+        ("no leader", "a majority of the members must be running and connected; check 'paxosctl status'"),
         (
             "request timed out",
-            "whether it happened is not known: look before trying again; 'paxosctl status' shows how the members are"
+            "the request may have been applied, so check before you retry; 'paxosctl status' shows the state "
+                + "of the members"
         ),
         ("has been compacted", "'paxosctl status' shows the current revision"),
         ("is a future revision", "'paxosctl status' shows the current revision"),
@@ -58,12 +56,13 @@ internal static class Hints
         var detail = refused.Status.Detail;
         if (refused.StatusCode == StatusCode.Unimplemented)
         {
-            return $"the server does not serve this request ({detail}): is it a PaxosStore of this version?";
+            return $"the server does not support this request ({detail}): check that its version matches paxosctl";
         }
 
         if (refused.StatusCode == StatusCode.DeadlineExceeded)
         {
-            return "no answer in time: 'paxosctl status' shows how the members are; --timeout waits longer";
+            return "request timed out: 'paxosctl status' shows the state of the members; increase --timeout to wait "
+                + "longer";
         }
 
         var text = detail.StartsWith(Prefix, StringComparison.Ordinal) ? detail[Prefix.Length..] : detail;
@@ -80,9 +79,9 @@ internal static class Hints
     internal static string Unreachable(RpcException failure) =>
         failure.StatusCode switch
         {
-            StatusCode.DeadlineExceeded => "no answer in time",
+            StatusCode.DeadlineExceeded => "request timed out",
             _ when failure.Status.DebugException?.GetBaseException() is OperationCanceledException =>
-                "no connection in time",
+                "connection timed out",
             _ when failure.Status.DebugException is { } cause => cause.GetBaseException().Message,
             _ => failure.Status.Detail,
         };

@@ -78,7 +78,7 @@ internal sealed record Invocation(
     {
         if (words.Count == 0)
         {
-            return new UsageException("say what to do");
+            return new UsageException("missing command");
         }
 
         var group = CommandTable
@@ -88,7 +88,7 @@ internal sealed record Invocation(
         return new UsageException(
             group.Length > 0
                 ? $"'{words[0]}' needs one of: {string.Join(", ", group)}"
-                : $"there is no command '{string.Join(' ', words)}'"
+                : $"unknown command '{string.Join(' ', words)}'"
         );
     }
 }
@@ -106,10 +106,10 @@ internal static class InvocationOptions
         {
             if (CommandTable.Option(name) is not { } option)
             {
-                throw new UsageException($"there is no option --{name}", command);
+                throw new UsageException($"unknown option --{name}", command);
             }
 
-            if (!command.Takes(option))
+            if (!command.Accepts(option))
             {
                 throw new UsageException($"'{command.Words}' has no option --{option.Name}", command);
             }
@@ -119,10 +119,12 @@ internal static class InvocationOptions
                 throw new UsageException($"--{option.Name} takes no value", command);
             }
 
-            given[option.Name] =
-                option.Placeholder is null ? "true"
-                : value is { Length: > 0 } ? value
-                : throw new UsageException($"--{option.Name} needs a value: {option.Help}", command);
+            if (option.Placeholder is not null && string.IsNullOrEmpty(value))
+            {
+                throw new UsageException($"--{option.Name} needs a value: {option.Help}", command);
+            }
+
+            given[option.Name] = value ?? "true";
         }
 
         return given;

@@ -53,11 +53,11 @@ internal sealed class Member : IDisposable
     internal Maintenance.MaintenanceClient Maintenance { get; }
 
     /// <summary>Gets call options with the deadline from <c>--timeout</c>.</summary>
-    internal CallOptions InTime =>
+    internal CallOptions WithDeadline =>
         new(Headers, TimeProvider.System.GetUtcNow().UtcDateTime + _session.Timeout, _session.Cancellation);
 
     /// <summary>Gets call options without a deadline.</summary>
-    internal CallOptions Patient => new(Headers, cancellationToken: _session.Cancellation);
+    internal CallOptions WithoutDeadline => new(Headers, cancellationToken: _session.Cancellation);
 
     private Metadata? Headers => _session.Token is { } token ? new Metadata { { "token", token } } : null;
 
@@ -66,25 +66,25 @@ internal sealed class Member : IDisposable
     /// status requests are used for probing, so the actual request is sent once.
     /// </summary>
     /// <exception cref="CtlException">No member is reachable.</exception>
-    internal static async Task<Member> AnyAsync(Session session)
+    internal static async Task<Member> ConnectToAnyAsync(Session session)
     {
         var failures = new List<string>();
-        Member? second = null;
+        Member? fallback = null;
         foreach (var url in session.Endpoints)
         {
             var member = new Member(url, session);
             try
             {
-                var status = await member.Maintenance.StatusAsync(new StatusRequest(), member.InTime);
+                var status = await member.Maintenance.StatusAsync(new StatusRequest(), member.WithDeadline);
                 if (status is { Leader: not 0, IsLearner: false })
                 {
-                    second?.Dispose();
+                    fallback?.Dispose();
                     return member;
                 }
 
-                if (second is null)
+                if (fallback is null)
                 {
-                    second = member;
+                    fallback = member;
                 }
                 else
                 {
@@ -103,14 +103,14 @@ internal sealed class Member : IDisposable
             }
         }
 
-        return second ?? throw Nobody(failures);
+        return fallback ?? throw NoneReachable(failures);
     }
 
     /// <summary>Creates the exception that reports that no member is reachable.</summary>
-    internal static CtlException Nobody(IEnumerable<string> failures) =>
+    internal static CtlException NoneReachable(IEnumerable<string> failures) =>
         new(
-            $"no member answers ({string.Join("; ", failures)}): are they running? Name others with "
-                + "--endpoints or PAXOSCTL_ENDPOINTS"
+            $"no member is reachable ({string.Join("; ", failures)}): check that the members are running. "
+                + "Specify other members with --endpoints or PAXOSCTL_ENDPOINTS"
         );
 
     /// <summary>
@@ -133,13 +133,13 @@ internal sealed class Member : IDisposable
             try
             {
                 session.Token = (
-                    await new Auth.AuthClient(member._channel).AuthenticateAsync(request, member.InTime)
+                    await new Auth.AuthClient(member._channel).AuthenticateAsync(request, member.WithDeadline)
                 ).Token;
                 return;
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.FailedPrecondition)
             {
-                await session.WarnAsync("this cluster does not check users: --user has no effect");
+                await session.WarnAsync("authentication is disabled: --user has no effect");
                 return;
             }
             catch (RpcException e) when (!session.Cancellation.IsCancellationRequested && Hints.IsUnreachable(e))
@@ -148,7 +148,7 @@ internal sealed class Member : IDisposable
             }
         }
 
-        throw Nobody(failures);
+        throw NoneReachable(failures);
     }
 
     public void Dispose() => _channel.Dispose();

@@ -6,28 +6,28 @@ namespace PaxosStore.Cli;
 /// <summary>Reports progress. On a terminal it updates one line; otherwise it prints a line periodically.</summary>
 internal sealed class Progress(Terminal terminal) : IDisposable
 {
-    private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan NowAndThen = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan TerminalInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(10);
 
-    private readonly Stopwatch _watch = Stopwatch.StartNew();
-    private TimeSpan _told;
-    private bool _begun;
+    private readonly Stopwatch _stopwatch = Stopwatch.StartNew();
+    private TimeSpan _lastReportAt;
+    private bool _hasReported;
 
     /// <summary>Reports the progress of a download.</summary>
     internal void Report(long received, long remaining) =>
         Report(
-            $"{Shown(received)} of about {Shown(received + remaining)}, "
-                + $"{Shown((long)(received / _watch.Elapsed.TotalSeconds))}/s"
+            $"{FormatBytes(received)} of about {FormatBytes(received + remaining)}, "
+                + $"{FormatBytes((long)(received / _stopwatch.Elapsed.TotalSeconds))}/s"
         );
 
     internal void Report(string line)
     {
-        if (_watch.Elapsed - _told < (terminal.Interactive ? Often : NowAndThen))
+        if (_stopwatch.Elapsed - _lastReportAt < (terminal.Interactive ? TerminalInterval : LogInterval))
         {
             return;
         }
 
-        _told = _watch.Elapsed;
+        _lastReportAt = _stopwatch.Elapsed;
         if (terminal.Interactive)
         {
             terminal.Error.Write($"\r{line, -60}");
@@ -37,16 +37,16 @@ internal sealed class Progress(Terminal terminal) : IDisposable
             terminal.Error.WriteLine(line);
         }
 
-        _begun = true;
+        _hasReported = true;
     }
 
     /// <summary>Formats a size in MiB.</summary>
-    internal static string Shown(long bytes) =>
+    internal static string FormatBytes(long bytes) =>
         string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB");
 
     public void Dispose()
     {
-        if (_begun && terminal.Interactive)
+        if (_hasReported && terminal.Interactive)
         {
             terminal.Error.WriteLine();
         }

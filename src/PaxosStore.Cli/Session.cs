@@ -38,7 +38,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
             );
             return texts.Length > 0
                 ? [.. texts.Select(Endpoint)]
-                : throw Usage("--endpoints: name at least one, such as 127.0.0.1:2379");
+                : throw Usage("--endpoints: specify at least one address, such as 127.0.0.1:2379");
         }
     }
 
@@ -62,11 +62,12 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
         if (!terminal.Interactive)
         {
             throw Usage(
-                "--user: give the password too, as NAME:PASSWORD, or keep it from other users' eyes in PAXOSCTL_USER"
+                "--user: missing password; specify NAME:PASSWORD, or set PAXOSCTL_USER to keep it out of the "
+                    + "process list"
             );
         }
 
-        await terminal.Error.WriteAsync($"Password of {text}: ");
+        await terminal.Error.WriteAsync($"Password for {text}: ");
         return (text, await terminal.Input.ReadLineAsync(cancellation) ?? "");
     }
 
@@ -80,23 +81,23 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     internal bool Has(string name) => invocation.Options.ContainsKey(name);
 
     /// <summary>Parses an option as an integer.</summary>
-    internal long Number(string name, long fallback, long least, long most)
+    internal long Number(string name, long fallback, long min, long max)
     {
         if (Option(name) is not { } text)
         {
             return fallback;
         }
 
-        return Whole(text, least, most)
-            ?? throw Usage($"--{name}: '{text}' is not usable; expected a whole number from {least} to {most}");
+        return ParseInteger(text, min, max)
+            ?? throw Usage($"--{name}: '{text}' is invalid; expected an integer from {min} to {max}");
     }
 
     /// <summary>Parses an operand as an integer.</summary>
-    internal long Number(int index, long least) =>
-        Whole(Operand(index), least, long.MaxValue)
+    internal long Number(int index, long min) =>
+        ParseInteger(Operand(index), min, long.MaxValue)
         ?? throw Usage(
-            $"{invocation.Command.Operands[index]}: '{Operand(index)}' is not usable; expected a whole number "
-                + $"of at least {least}"
+            $"{invocation.Command.Operands[index]}: '{Operand(index)}' is invalid; expected an integer of at "
+                + $"least {min}"
         );
 
     /// <summary>Parses an operand as a hexadecimal member ID.</summary>
@@ -108,21 +109,21 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
             ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) && id != 0
             ? id
             : throw Usage(
-                $"{invocation.Command.Operands[index]}: '{text}' is no member id; expected hexadecimal digits "
-                    + "as 'paxosctl member list' shows them"
+                $"{invocation.Command.Operands[index]}: '{text}' is not a member ID; expected hexadecimal "
+                    + "digits, see 'paxosctl member list'"
             );
     }
 
     internal UsageException Usage(string message) => new(message, invocation.Command);
 
-    internal Task SayAsync(string line) => terminal.Output.WriteLineAsync(line);
+    internal Task PrintAsync(string line) => terminal.Output.WriteLineAsync(line);
 
     internal Task WarnAsync(string line) => terminal.Error.WriteLineAsync(line);
 
-    private static long? Whole(string text, long least, long most) =>
+    private static long? ParseInteger(string text, long min, long max) =>
         long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-        && number >= least
-        && number <= most
+        && number >= min
+        && number <= max
             ? number
             : null;
 
@@ -134,8 +135,8 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
             : $"{(Has("cacert") || Has("cert") ? "https" : "http")}://{text}";
         return OptionValue.Url(full.TrimEnd('/'))
             ?? throw Usage(
-                $"--endpoints: '{text}' is not usable; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 "
-                    + "or https://10.0.0.1:2379"
+                $"--endpoints: '{text}' is invalid; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or "
+                    + "https://10.0.0.1:2379"
             );
     }
 }

@@ -24,10 +24,10 @@ internal sealed class Table(params string[] columns)
 
     private string Text()
     {
-        var shown = _rows.Select(row => row.Select(Shown).ToArray()).Prepend(columns).ToArray();
-        var widths = columns.Select((_, column) => shown.Max(row => row[column].Length)).ToArray();
+        var lines = _rows.Select(row => row.Select(FormatCell).ToArray()).Prepend(columns).ToArray();
+        var widths = columns.Select((_, column) => lines.Max(row => row[column].Length)).ToArray();
         var text = new StringBuilder();
-        foreach (var row in shown)
+        foreach (var row in lines)
         {
             text.AppendJoin("  ", row.Select((cell, column) => cell.PadRight(widths[column])));
             while (text[^1] == ' ')
@@ -73,8 +73,8 @@ internal sealed class Table(params string[] columns)
             writer.WritePropertyName(columns[i].Replace(' ', '_'));
             switch (row[i])
             {
-                case bool yes:
-                    writer.WriteBooleanValue(yes);
+                case bool flag:
+                    writer.WriteBooleanValue(flag);
                     break;
                 case long number:
                     writer.WriteNumberValue(number);
@@ -91,10 +91,10 @@ internal sealed class Table(params string[] columns)
         writer.WriteEndObject();
     }
 
-    private static string Shown(object cell) =>
+    private static string FormatCell(object cell) =>
         cell switch
         {
-            bool yes => yes ? "yes" : "no",
+            bool flag => flag ? "yes" : "no",
             "" => "-",
             _ => Convert.ToString(cell, CultureInfo.InvariantCulture) ?? "-",
         };

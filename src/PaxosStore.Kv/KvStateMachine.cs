@@ -24,7 +24,7 @@ public sealed class KvStateMachine
     private MvccStore _store;
 
     /// <summary>True after the state has been installed in another state machine.</summary>
-    private bool _givenAway;
+    private bool _isTransferred;
 
     /// <summary>Creates an empty state: revision 1, nothing compacted, slot 0.</summary>
     public KvStateMachine()
@@ -50,7 +50,7 @@ public sealed class KvStateMachine
     /// </exception>
     public IReadOnlyList<AppliedCommand> Apply(in LogBatch batch)
     {
-        if (_givenAway)
+        if (_isTransferred)
         {
             throw new InvalidOperationException("The state belongs to another machine now.");
         }
@@ -91,10 +91,10 @@ public sealed class KvStateMachine
     /// Frees part of the compacted history, so that an idle store releases memory. Returns whether there was anything
     /// to free. Call it between batches on the <see cref="Apply"/> thread. It does not change the replicated state.
     /// </summary>
-    public bool GiveBack()
+    public bool TrimHistory()
     {
         var floor = _pins.Floor();
-        if (_givenAway || !_store.HasToTrim(floor))
+        if (_isTransferred || !_store.NeedsTrim(floor))
         {
             return false;
         }
@@ -120,25 +120,25 @@ public sealed class KvStateMachine
     public void Install(KvStateMachine newer)
     {
         ArgumentNullException.ThrowIfNull(newer);
-        if (ReferenceEquals(newer, this) || newer._givenAway)
+        if (ReferenceEquals(newer, this) || newer._isTransferred)
         {
             throw new InvalidOperationException("The state belongs to another machine.");
         }
 
-        var mine = View;
-        var theirs = newer.View;
-        if (theirs.AppliedSlot < mine.AppliedSlot || theirs.Revision < mine.Revision)
+        var current = View;
+        var incoming = newer.View;
+        if (incoming.AppliedSlot < current.AppliedSlot || incoming.Revision < current.Revision)
         {
             throw new InvalidOperationException(
-                $"Slot {theirs.AppliedSlot} at revision {theirs.Revision} is older than slot "
-                    + $"{mine.AppliedSlot} at revision {mine.Revision}."
+                $"Slot {incoming.AppliedSlot} at revision {incoming.Revision} is older than slot "
+                    + $"{current.AppliedSlot} at revision {current.Revision}."
             );
         }
 
-        newer._givenAway = true;
+        newer._isTransferred = true;
         _state = newer._state;
         _store = newer._store;
-        Watches.Install(theirs);
+        Watches.Install(incoming);
     }
 
     private static CommandEnvelope[] Decode(IReadOnlyList<ReadOnlyMemory<byte>> commands)
@@ -160,14 +160,14 @@ public sealed class KvStateMachine
     private void CompactAndExpire()
     {
         // Freeze a possibly corrupt state for inspection. Overdue leases expire after the alarm is disarmed.
-        if (_state.Alarms.IsUp(AlarmKind.Corrupt))
+        if (_state.Alarms.IsActive(AlarmKind.Corrupt))
         {
             return;
         }
 
         // Compaction comes first, so that every revision of this batch is readable on its view.
         _state.Quota.CompactUnderPressure();
-        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FirstDue(_state.LogTime) is { } due; i++)
+        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FirstExpired(_state.LogTime) is { } due; i++)
         {
             _state.EndLease(due);
         }
@@ -209,7 +209,7 @@ public sealed class KvStateMachine
         _state.CommandInBatch = index;
         var result = _state.Run(envelope.Command);
         session.Acknowledge(envelope.AcknowledgedBelow);
-        session.Remember(number, result);
+        session.CacheResult(number, result);
         return new AppliedCommand(client, number, result, Repeat: false);
     }
 

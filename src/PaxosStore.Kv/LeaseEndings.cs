@@ -20,7 +20,7 @@ internal static class LeaseEndings
                 break;
             case LeaseEnding.Catalog:
                 var edit = new CatalogEdit(state);
-                edit.Lapse(lease);
+                edit.Expire(lease);
                 edit.Commit();
                 break;
         }

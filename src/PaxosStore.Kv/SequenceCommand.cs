@@ -35,9 +35,9 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
         writer.Enter().Byte(Tag).List(Commands, static (w, command) => command.Write(w)).Leave();
 
     /// <summary>Requires only a valid user. Permissions and alarms are checked separately for each command.</summary>
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
-    internal override KvErrorCode Refusal(KvState state) => Check(state.Authorise(Caller));
+    internal override KvErrorCode Validate(KvState state) => Check(state.AuthorizerFor(Caller));
 
     internal override KvResult Apply(KvState state) =>
         new SequenceResult([.. Commands.Select(command => state.Run(command with { Caller = Caller }))]);

@@ -24,67 +24,59 @@ public sealed class ArgumentTests
         ];
 
     [Theory]
-    [InlineData("say what to do")]
-    [InlineData("there is no command 'frobnicate'", "frobnicate")]
+    [InlineData("missing command")]
+    [InlineData("unknown command 'frobnicate'", "frobnicate")]
     [InlineData("'member' needs one of: member list, member add", "member")]
     [InlineData("'snapshot' needs one of: snapshot save, snapshot status, snapshot restore", "snapshot", "take")]
     [InlineData("'snapshot save' takes one operand (FILE), not 0", "snapshot", "save")]
     [InlineData("'status' takes no operands, not 1", "status", "x")]
     [InlineData("'member update' takes 2 operands (ID PEER-URL), not 1", "member", "update", "5")]
-    [InlineData("there is no option --colour", "status", "--colour")]
+    [InlineData("unknown option --colour", "status", "--colour")]
     [InlineData("'status' has no option --learner", "status", "--learner")]
     [InlineData("'recover' has no option --endpoints", "recover", "--endpoints=127.0.0.1:1")]
-    [InlineData("--endpoints needs a value: Addresses of members", "status", "--endpoints")]
+    [InlineData("--endpoints needs a value: Member addresses", "status", "--endpoints")]
     [InlineData("--learner takes no value", "member", "add", "http://127.0.0.1:1", "--learner=yes")]
     [InlineData("--write-out: 'xml' is neither table nor json", "snapshot", "status", "f", "-w", "xml")]
     [InlineData(
-        "--timeout: 'soon' is not usable; expected a whole number from 1 to 86400",
+        "--timeout: 'soon' is invalid; expected an integer from 1 to 86400",
         "member",
         "list",
         "--timeout",
         "soon"
     )]
     [InlineData(
-        "--endpoints: '127.0.0.1' is not usable; expected addresses such as 10.0.0.1:2379",
+        "--endpoints: '127.0.0.1' is invalid; expected addresses such as 10.0.0.1:2379",
         "member",
         "list",
         "--endpoints",
         "127.0.0.1"
     )]
     [InlineData(
-        "--endpoints: 'ftp://127.0.0.1:1' is not usable; expected addresses such as",
+        "--endpoints: 'ftp://127.0.0.1:1' is invalid; expected addresses such as",
         "status",
         "--endpoints",
         "ftp://127.0.0.1:1"
     )]
-    [InlineData(
-        "--cert is given without --key: give both",
-        "member",
-        "list",
-        "--endpoints",
-        "https://127.0.0.1:1",
-        "--cert",
-        "x.crt"
-    )]
+    [InlineData("--cert requires --key", "member", "list", "--endpoints", "https://127.0.0.1:1", "--cert", "x.crt")]
     [InlineData("'snapshot status' has no option --cacert", "snapshot", "status", "f", "--cacert", "x.crt")]
-    [InlineData("--endpoints: name at least one", "status", "--endpoints", ",")]
+    [InlineData("--endpoints: specify at least one address", "status", "--endpoints", ",")]
     [InlineData(
-        "ID: 'n1' is no member id; expected hexadecimal digits as 'paxosctl member list' shows them",
+        "ID: 'n1' is not a member ID; expected hexadecimal digits, see 'paxosctl member list'",
         "member",
         "remove",
         "n1"
     )]
-    [InlineData("ID: '0' is no member id", "move-leader", "0")]
+    [InlineData("ID: '0' is not a member ID", "move-leader", "0")]
     [InlineData(
-        "PEER-URL: '127.0.0.1:1' is not usable; expected an address such as http://10.0.0.4:2380",
+        "PEER-URL: '127.0.0.1:1' is invalid; expected an address such as http://10.0.0.4:2380",
         "member",
         "add",
         "127.0.0.1:1"
     )]
-    [InlineData("REVISION: '-1' is not usable; expected a whole number of at least 0", "compact", "-1")]
-    [InlineData("--data-dir is needed", "snapshot", "restore", "f")]
+    [InlineData("REVISION: '-1' is invalid; expected an integer of at least 0", "compact", "-1")]
+    [InlineData("--data-dir is required", "snapshot", "restore", "f")]
     [InlineData(
-        "--revision-bump: '-5' is not usable",
+        "--revision-bump: '-5' is invalid",
         "snapshot",
         "restore",
         "f",
@@ -93,20 +85,20 @@ public sealed class ArgumentTests
         "-5"
     )]
     [InlineData(
-        "--initial-cluster: 'n1' is not usable; expected members as name=http://host:port",
+        "--initial-cluster: 'n1' is invalid; expected members as name=http://host:port",
         "snapshot",
         "restore",
         "f",
         "--data-dir=d",
         "--initial-cluster=n1"
     )]
-    [InlineData("--data-dir is needed", "recover")]
+    [InlineData("--data-dir is required", "recover")]
     public async Task Wrong_arguments_end_with_2_and_say_what_is_expected(string words, params string[] arguments)
     {
         var run = await Run.Async(arguments);
         run.Failed(Ctl.Usage, $"error: {words}");
         Assert.Empty(run.Output);
-        Assert.Matches(@"\nRun 'paxosctl [a-z -]*--help' to see how it is used\.\n$", run.Error);
+        Assert.Matches(@"\nRun 'paxosctl [a-z -]*--help' for usage\.\n$", run.Error);
     }
 
     [Theory]

@@ -48,7 +48,7 @@ public sealed class ClusterTests : IAsyncLifetime
         );
         (await Run.Async(nonVoting, "member", "list")).Failed(
             Ctl.Failure,
-            "this member has no vote: name others with --endpoints"
+            "this member is non-voting: specify a voting member with --endpoints"
         );
     }
 
@@ -59,14 +59,14 @@ public sealed class ClusterTests : IAsyncLifetime
         var run = await Run.Async("member", "list", "--endpoints", $"127.0.0.1:{ports[0]},127.0.0.1:{ports[1]}");
         run.Failed(
             Ctl.Failure,
-            $"no member answers (127.0.0.1:{ports[0]}: Connection refused; 127.0.0.1:{ports[1]}: Connection "
-                + "refused): are they running?"
+            $"no member is reachable (127.0.0.1:{ports[0]}: Connection refused; 127.0.0.1:{ports[1]}: "
+                + "Connection refused): check that the members are running."
         );
     }
 
     [Theory]
-    [InlineData(false, "It gets its vote by itself once it has caught up")]
-    [InlineData(true, "It stays without a vote until: paxosctl member promote 100")]
+    [InlineData(false, "It is promoted to a voting member automatically once it has caught up")]
+    [InlineData(true, "It stays non-voting until you run: paxosctl member promote 100")]
     public async Task A_member_is_added_with_the_command_that_starts_it(bool learner, string then)
     {
         string[] flag = learner ? ["--learner"] : [];
@@ -90,11 +90,11 @@ public sealed class ClusterTests : IAsyncLifetime
         Assert.Equal("http://127.0.0.1:2391", _api.Store.Members[1].PeerUrls[0]);
         (await Run.Async(_api, "member", "promote", "100")).Failed(
             Ctl.Failure,
-            "which is in sync with leader: start it if it does not run, and wait until"
+            "which is in sync with leader: make sure that the member is running, and wait until"
         );
         (await Run.Async(_api, "member", "add", "http://127.0.0.1:2392")).Failed(
             Ctl.Failure,
-            "too many learner members in cluster: promote or remove the one there is"
+            "too many learner members in cluster: promote or remove an existing non-voting member"
         );
         (await Run.Async(_api, "member", "remove", "22")).Failed(
             Ctl.Failure,
@@ -102,7 +102,7 @@ public sealed class ClusterTests : IAsyncLifetime
         );
         (await Run.Async(_api, "member", "remove", "5")).Failed(
             Ctl.Failure,
-            "member not found: 'paxosctl member list' shows the ids"
+            "member not found: 'paxosctl member list' shows the member IDs"
         );
         _api.Store.Members = [.. _api.Store.Members.Select(m => m with { Name = "started" })];
         (await Run.Async(_api, "member", "promote", "100")).Done();
@@ -127,19 +127,19 @@ public sealed class ClusterTests : IAsyncLifetime
         ];
         Assert.Equal("leadership moved from 33 to 44\n", (await Run.Async(_api, "move-leader", "44")).Done().Output);
         Assert.Equal(0x44ul, leader.Store.LeaderId);
-        Assert.Equal("33 leads already\n", (await Run.Async(_api, "move-leader", "33")).Done().Output);
-        (await Run.Async(leader, "move-leader", "55")).Failed(Ctl.Failure, "has not told where clients reach it");
+        Assert.Equal("33 is already the leader\n", (await Run.Async(_api, "move-leader", "33")).Done().Output);
+        (await Run.Async(leader, "move-leader", "55")).Failed(Ctl.Failure, "has not published a client URL");
         leader.Store.LeaderId = InMemoryKvStore.Self;
         (await Run.Async(leader, "move-leader", "55")).Failed(
             Ctl.Failure,
-            "bad leader transferee: only a member with a vote can lead"
+            "bad leader transferee: only a voting member can become the leader"
         );
     }
 
     [Fact]
     public async Task Alarms_are_shown_and_disarmed()
     {
-        Assert.Equal("no alarm is up\n", (await Run.Async(_api, "alarm", "list")).Done().Output);
+        Assert.Equal("no active alarms\n", (await Run.Async(_api, "alarm", "list")).Done().Output);
         await AlarmAsync();
         Assert.Equal(["member alarm", "22 NOSPACE"], (await Run.Async(_api, "alarm", "list")).Done().Lines);
         Assert.Equal("disarmed NOSPACE of 22\n", (await Run.Async(_api, "alarm", "disarm")).Done().Output);
@@ -177,14 +177,14 @@ public sealed class ClusterTests : IAsyncLifetime
         await PutAsync(other, "c");
         (await Run.Async("hashkv", endpoints)).Failed(Ctl.Failure, "members differ at the same revision");
         (await Run.Async(other, "compact", "3")).Done();
-        (await Run.Async("hashkv", endpoints)).Failed(Ctl.Failure, "a compaction came between the answers");
+        (await Run.Async("hashkv", endpoints)).Failed(Ctl.Failure, "a compaction ran during the check");
     }
 
     [Fact]
     public async Task An_answer_that_does_not_come_is_not_waited_for_for_ever()
     {
         _api.Store.Stall = new TaskCompletionSource();
-        (await Run.Async(_api, "compact", "1", "--timeout", "1")).Failed(Ctl.Failure, "no answer in time");
+        (await Run.Async(_api, "compact", "1", "--timeout", "1")).Failed(Ctl.Failure, "request timed out");
         _api.Store.Stall.SetResult();
     }
 

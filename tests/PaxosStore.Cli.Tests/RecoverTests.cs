@@ -41,7 +41,7 @@ public sealed class RecoverTests : IDisposable
         }
         else
         {
-            run.Failed(Ctl.Failure, "nothing was done");
+            run.Failed(Ctl.Failure, "no changes were made");
         }
 
         Assert.Equal(done, File.Exists(_folder.At("recover.json")));
@@ -53,7 +53,7 @@ public sealed class RecoverTests : IDisposable
         AddJournal();
         (await Run.Async("recover", "--data-dir", _folder.Path)).Failed(
             Ctl.Usage,
-            "to go on, add --i-accept-data-loss"
+            "to continue, add --i-accept-data-loss"
         );
         Assert.False(File.Exists(_folder.At("recover.json")));
     }
@@ -63,11 +63,11 @@ public sealed class RecoverTests : IDisposable
     {
         (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(
             Ctl.Failure,
-            "holds neither a journal nor snapshots"
+            "contains no journal or snapshots"
         );
         (await Run.Async("recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).Failed(
             Ctl.Failure,
-            "is not there"
+            "does not exist"
         );
     }
 
@@ -83,7 +83,7 @@ public sealed class RecoverTests : IDisposable
         );
         (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(
             Ctl.Failure,
-            "is in use by a node that runs"
+            "is in use by a running node"
         );
         Assert.False(File.Exists(_folder.At("recover.json")));
     }

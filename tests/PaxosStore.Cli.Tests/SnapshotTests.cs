@@ -57,7 +57,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
             (Number(status, "revision"), Number(status, "keys"), (int)Number(status, "size"))
         );
         Assert.Equal(
-            ("PaxosStore", "right"),
+            ("PaxosStore", "OK"),
             (status.GetProperty("written_by").GetString(), status.GetProperty("hash").GetString())
         );
         var table = (await Run.Async("snapshot", "status", file)).Done().Lines;
@@ -82,7 +82,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public async Task What_is_no_backup_is_not_saved_as_one()
     {
         _api.Store.Backup = () => new PlainBackup(new byte[1000]);
-        (await Run.Async(_api, "snapshot", "save", _folder.At("backup"))).Failed(Ctl.Failure, "it is no etcd database");
+        (await Run.Async(_api, "snapshot", "save", _folder.At("backup"))).Failed(
+            Ctl.Failure,
+            "it is not an etcd database"
+        );
         Assert.Empty(Directory.GetFiles(_folder.Path));
     }
 
@@ -92,15 +95,15 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         (await Run.Async(_api, "snapshot", "save", _folder.Path)).Failed(Ctl.Usage, "is a directory");
         (await Run.Async(_api, "snapshot", "save", _folder.At("no/such"))).Failed(
             Ctl.Failure,
-            "is not there: create it first"
+            "does not exist: create it first"
         );
     }
 
     [Theory]
-    [InlineData(0, "its hash does not fit its content")]
-    [InlineData(16, "its hash does not fit its content")]
-    [InlineData(200_000, "its hash does not fit its content")]
-    [InlineData(-1, "its hash does not fit its content")]
+    [InlineData(0, "its hash does not match its content")]
+    [InlineData(16, "its hash does not match its content")]
+    [InlineData(200_000, "its hash does not match its content")]
+    [InlineData(-1, "its hash does not match its content")]
     public async Task A_changed_byte_is_found(int at, string words)
     {
         var file = await SavedAsync();
@@ -113,9 +116,9 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Theory]
-    [InlineData(1, "is not whole")]
-    [InlineData(512, "is not whole")]
-    [InlineData(int.MaxValue, "it is no etcd database")]
+    [InlineData(1, "is truncated")]
+    [InlineData(512, "is truncated")]
+    [InlineData(int.MaxValue, "it is not an etcd database")]
     public async Task A_file_that_was_cut_off_is_found(int missing, string words)
     {
         var file = await SavedAsync();
@@ -150,7 +153,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Assert.Equal("""{"revisionBump":500}""", await File.ReadAllTextAsync(Path.Combine(directory, "restore.json")));
         Assert.Equal(2, Directory.GetFileSystemEntries(directory).Length);
 
-        Assert.Contains("goes on above revision 504", run.Output, StringComparison.Ordinal);
+        Assert.Contains("starts above revision 504", run.Output, StringComparison.Ordinal);
         Assert.Contains(
             $"paxosctl snapshot restore {file} --data-dir <DIRECTORY>",
             run.Output,
@@ -197,7 +200,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         (await Run.Async("snapshot", "restore", file, "--data-dir", file)).Failed(Ctl.Failure, "is a file");
         (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).Failed(
             Ctl.Failure,
-            "is not there"
+            "does not exist"
         );
     }
 

@@ -34,11 +34,11 @@ public sealed class TreeCopyTests
             SetAcl("/sealed", [ZkAcl.Digest(Ann, ZkAcl.Read | ZkAcl.Admin)])
         );
 
-        (await CopyAsync($"{host.Port}", $"{real.Port}")).Failed(Ctl.Failure, "is no PaxosStore");
+        (await CopyAsync($"{host.Port}", $"{real.Port}")).Failed(Ctl.Failure, "is not a PaxosStore server");
         var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).Done();
 
         Assert.StartsWith("copied 453 znodes with 455 bytes", run.Output, StringComparison.Ordinal);
-        Assert.Contains("left out 1 ephemeral", run.Output, StringComparison.Ordinal);
+        Assert.Contains("skipped 1 ephemeral", run.Output, StringComparison.Ordinal);
         Assert.Equal("", run.Error);
         await theirs.DoAsync(Delete("/owner"));
         foreach (var path in (string[])["/", "/queue", "/queue/n0000000449", "/sealed", "/sealed/ä"])
@@ -54,8 +54,8 @@ public sealed class TreeCopyTests
     [InlineData("/open", "", "/taken exists")]
     [InlineData("/open", "/no/parent", "its parent is missing")]
     [InlineData("/missing", "/new", "does not exist")]
-    [InlineData("/closed", "/new", "can't read /closed/below (NoAuth); give --user")]
-    [InlineData("/masked", "/new", "hides its hashes")]
+    [InlineData("/closed", "/new", "can't read /closed/below (NoAuth); specify --user")]
+    [InlineData("/masked", "/new", "has masked password hashes")]
     public async Task A_copy_that_would_lose_something_writes_nothing(string from, string to, string message)
     {
         using var store = new InMemoryKvStore();
@@ -83,7 +83,7 @@ public sealed class TreeCopyTests
     public async Task A_wrong_address_is_named()
     {
         (await CopyAsync("2181,zk2:2181", "2181")).Failed(Ctl.Usage, "expected one server");
-        (await CopyAsync($"{FreePorts.One()}", "2181")).Failed(Ctl.Failure, "does not answer");
+        (await CopyAsync($"{FreePorts.One()}", "2181")).Failed(Ctl.Failure, "is unreachable");
     }
 
     private static Task<Run> CopyAsync(string from, string to, params string[] more) =>

@@ -39,7 +39,7 @@ public sealed class UserTests : IAsyncLifetime
         (await Run.Async(_api, [.. words, "--user=root:p:w"])).Done();
         (await Run.Async(_api, words)).Failed(
             Ctl.Failure,
-            "users are checked by this cluster: name one with --user NAME:PASSWORD or PAXOSCTL_USER"
+            "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"
         );
     }
 
@@ -50,7 +50,7 @@ public sealed class UserTests : IAsyncLifetime
         (await Run.Async(_api, "snapshot", "save", folder.At("b"), "--user", "root:p:w")).Done();
         (await Run.Async(_api, "snapshot", "save", folder.At("c"), "--user", "ann:p:w")).Failed(
             Ctl.Failure,
-            "this needs a user with the role root"
+            "this command requires a user with the root role"
         );
     }
 
@@ -62,11 +62,11 @@ public sealed class UserTests : IAsyncLifetime
         var asked = (
             await Run.WithAsync([], "p:w\n", "status", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")
         ).Done();
-        Assert.Contains("Password of root: ", asked.Error, StringComparison.Ordinal);
-        (await Run.Async(_api, "status", "--user", "root")).Failed(Ctl.Usage, "--user: give the password too");
+        Assert.Contains("Password for root: ", asked.Error, StringComparison.Ordinal);
+        (await Run.Async(_api, "status", "--user", "root")).Failed(Ctl.Usage, "--user: missing password");
         (await Run.Async(_api, "status", "--user", "root:wrong")).Failed(
             Ctl.Failure,
-            "is the name right, and the password?"
+            "check the user name and password."
         );
     }
 
@@ -85,12 +85,12 @@ public sealed class UserTests : IAsyncLifetime
     public async Task The_way_back_in_is_through_a_data_directory()
     {
         using var folder = new TemporaryFolder();
-        (await Run.Async("auth-off")).Failed(Ctl.Usage, "--data-dir is needed");
-        (await Run.Async("auth-off", "--data-dir", folder.At("x"))).Failed(Ctl.Failure, "is not there");
+        (await Run.Async("auth-off")).Failed(Ctl.Usage, "--data-dir is required");
+        (await Run.Async("auth-off", "--data-dir", folder.At("x"))).Failed(Ctl.Failure, "does not exist");
         var run = (await Run.Async("auth-off", "--data-dir", folder.Path)).Done();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(folder.At("auth-off.json")));
         Assert.Contains("etcdctl auth enable", run.Output, StringComparison.Ordinal);
         using var held = new FileStream(folder.At("LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-        (await Run.Async("auth-off", "--data-dir", folder.Path)).Failed(Ctl.Failure, "is in use by a node that runs");
+        (await Run.Async("auth-off", "--data-dir", folder.Path)).Failed(Ctl.Failure, "is in use by a running node");
     }
 }

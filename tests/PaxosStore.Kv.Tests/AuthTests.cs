@@ -437,7 +437,7 @@ public class AuthTests
         machine.Run(new AuthenticateCommand("ann", machine.View.Auth.Revision, "t", 500));
         using var reader = new KvSnapshotReader();
         reader.Add(Bytes.Snapshot(machine.View));
-        var auth = reader.Complete(new RestoreOptions { RevisionJump = 10 }).View.Auth;
+        var auth = reader.Complete(new RestoreOptions { RevisionBump = 10 }).View.Auth;
         Assert.Equal((true, machine.View.Auth.Revision), (auth.Enabled, auth.Revision));
         Assert.Equal(KvErrorCode.None, auth.Check(As("ann"), Access.Read, Bytes.Range("a", "b")));
         Assert.Null(auth.Token("t", TimeSpan.Zero));

@@ -200,7 +200,7 @@ public class BackupTests
             ),
             new BoltBucket(
                 EtcdBuckets.Meta,
-                [new BoltEntry(Bytes.Of(EtcdBuckets.CompactionBegun), EtcdBuckets.Revision(1002, 0))]
+                [new BoltEntry(Bytes.Of(EtcdBuckets.ScheduledCompaction), EtcdBuckets.Revision(1002, 0))]
             ),
         ]);
         var bytes = new MemoryStream();
@@ -280,7 +280,7 @@ public class BackupTests
     }
 
     internal static KvStateMachine Read(byte[] bytes, RestoreOptions? options = null) =>
-        new KvBackupReader(From(bytes), bytes.Length).Restore(options ?? new RestoreOptions(RevisionJump: 0));
+        new KvBackupReader(From(bytes), bytes.Length).Restore(options ?? new RestoreOptions(RevisionBump: 0));
 
     private static ReadAt From(byte[] bytes) => (offset, into) => bytes.AsSpan((int)offset, into.Length).CopyTo(into);
 

@@ -174,7 +174,7 @@ public class InstallTests
         var range = ((KvWatcher)watcher).Range;
         var expected = truth
             .Where(e =>
-                e.Kv.ModRevision >= reader.Start && range.Contains(KeyRange.Inner(KeySpace.User, e.Kv.Key.Span))
+                e.Kv.ModRevision >= reader.Start && range.Contains(KeyRange.InternalKey(KeySpace.User, e.Kv.Key.Span))
             )
             .ToList();
         var seen = reader.Events.Count;

@@ -102,7 +102,7 @@ public class PinTests
         var slot = machine.View.AppliedSlot;
         var pin = machine.State.PinView();
 
-        while (machine.State.GiveBack())
+        while (machine.State.TrimHistory())
         {
             Assert.Equal(slot, machine.View.AppliedSlot);
         }
@@ -127,10 +127,10 @@ public class PinTests
 
         var pin = machine.State.PinView();
         machine.Run(new CompactCommand(machine.View.Revision));
-        Assert.False(machine.State.GiveBack());
+        Assert.False(machine.State.TrimHistory());
         Assert.True(machine.View.HoldsCompacted);
         pin.Dispose();
-        while (machine.State.GiveBack())
+        while (machine.State.TrimHistory())
         {
             Assert.True(machine.View.HistoryBytes > 0);
         }

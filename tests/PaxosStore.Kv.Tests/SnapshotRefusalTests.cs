@@ -47,25 +47,31 @@ public class SnapshotRefusalTests
         ["log time"] = (d => d.Header = d.Header with { LogTime = TimeSpan.FromTicks(-1) }, "header is damaged"),
 
         ["nothing at all"] = (d => d.Records.Clear(), "counters are missing"),
-        ["no counters"] = (d => d.Records.RemoveAt(0), "counters do not stand first and once"),
-        ["counters twice"] = (d => d.Repeat(SnapshotTag.Counters), "counters do not stand first and once"),
+        ["no counters"] = (d => d.Records.RemoveAt(0), "the counters must appear exactly once, as the first record"),
+        ["counters twice"] = (
+            d => d.Repeat(SnapshotTag.Counters),
+            "the counters must appear exactly once, as the first record"
+        ),
         ["a token first"] = (
             d => (d.Records[^1], d.Records[1]) = (d.Records[1], d.Records[^1]),
-            "users and roles are not announced"
+            "the auth record is missing"
         ),
         ["a lease late"] = (
             d => d.Records.Insert(d.Find(SnapshotTag.Base) + 1, Record(SnapshotTag.Lease, w => Lease(w, 7))),
-            "stands behind records that it must precede"
+            "is out of order"
         ),
         ["a base late"] = (
             d => d.Records.Insert(d.Find(SnapshotTag.Put) + 1, Version(SnapshotTag.Base, "x", 2)),
-            "stands behind records that it must precede"
+            "is out of order"
         ),
         ["an unknown record"] = (d => d.Records.Add([99]), "record 99 is unknown"),
         ["too long a record"] = (d => d.Records[1] = [.. d.Records[1], 0], "bytes are left over"),
 
         ["a lease twice"] = (d => d.Repeat(SnapshotTag.Lease), "leases are not in order"),
-        ["a deadline before all"] = (d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, -1)), "a deadline lies before"),
+        ["a deadline before all"] = (
+            d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, -1)),
+            "a lease deadline is negative"
+        ),
         ["another deadline"] = (
             d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, 0)),
             "the checksum of the live keys and leases"
@@ -91,7 +97,7 @@ public class SnapshotRefusalTests
         ["an event after a later one"] = (d => d.Swap(SnapshotTag.Put, SnapshotTag.Delete), "events are not in order"),
         ["an event of the future"] = (
             d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 6),
-            "an event lies in the future"
+            "an event is newer than the snapshot"
         ),
         ["never created"] = (
             d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, created: 0),
@@ -149,7 +155,7 @@ public class SnapshotRefusalTests
         ),
         ["too many results"] = (
             d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + ClientSession.MaxResults)),
-            "remembers too much"
+            "has too many cached results"
         ),
         ["a member twice"] = (d => d.Repeat(SnapshotTag.Member), "members are not in order"),
         ["a member between"] = (
@@ -168,8 +174,8 @@ public class SnapshotRefusalTests
         ),
         ["an alarm less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Alarm)), "0 of 1 alarms"),
 
-        ["users announced twice"] = (d => d.Repeat(SnapshotTag.Auth), "announced twice"),
-        ["users not announced"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Auth)), "not announced"),
+        ["users announced twice"] = (d => d.Repeat(SnapshotTag.Auth), "appears twice"),
+        ["users not announced"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Auth)), "the auth record is missing"),
         ["another number of users"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, users: 2)), "1 of 2 users"),
         ["another number of roles"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, roles: 1)), "2 of 1 roles"),
         ["another number of tokens"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, tokens: 0)), "1 of 0 tokens"),

@@ -323,7 +323,7 @@ public class SnapshotTests
         var other = Renewed(bytes, new RestoreOptions());
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
 
-        var compacted = machine.View.Revision + RestoreOptions.DefaultRevisionJump;
+        var compacted = machine.View.Revision + RestoreOptions.DefaultRevisionBump;
         Assert.Equal((compacted, compacted), (one.View.Revision, one.View.CompactRevision));
         Assert.Empty(one.View.Members);
         Assert.Empty(one.View.Alarms);

@@ -60,13 +60,13 @@ public class WaitingTests
     [Fact]
     public async Task A_state_is_handed_out_once_it_has_reached_the_revision_asked_for()
     {
-        var reached = _machine.State.Watches.ReachAsync(3, Soon).AsTask();
+        var reached = _machine.State.Watches.WaitForRevisionAsync(3, Soon).AsTask();
         _machine.Put("a", "1");
         Assert.False(reached.IsCompleted);
 
         _machine.Put("a", "2");
 
         Assert.Equal(3, (await reached).Revision);
-        Assert.Equal(3, (await _machine.State.Watches.ReachAsync(2, Soon)).Revision);
+        Assert.Equal(3, (await _machine.State.Watches.WaitForRevisionAsync(2, Soon)).Revision);
     }
 }

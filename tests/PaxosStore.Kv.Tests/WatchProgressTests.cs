@@ -112,9 +112,9 @@ public sealed class WatchProgressTests
 
         _machine.Put("b", "v");
         _machine.Run(new CompactCommand(2));
-        Assert.True(watcher.TryRead(1) is { TellProgress: false, CaughtUp: false, Events.Count: 1 });
-        Assert.True(watcher.TryRead(1000) is { TellProgress: true, Events.Count: 4, Revision: 7 });
-        Assert.True(watcher.TryRead(1000) is { TellProgress: false, Events.Count: 0 });
+        Assert.True(watcher.TryRead(1) is { IsProgressDue: false, CaughtUp: false, Events.Count: 1 });
+        Assert.True(watcher.TryRead(1000) is { IsProgressDue: true, Events.Count: 4, Revision: 7 });
+        Assert.True(watcher.TryRead(1000) is { IsProgressDue: false, Events.Count: 0 });
     }
 
     [Fact]
@@ -128,9 +128,9 @@ public sealed class WatchProgressTests
         _machine.Run(new CompactCommand(5));
         using var resumed = Open("a", start: 6);
         using var future = Open("a", start: 20);
-        Assert.True(resumed.TryRead(1000) is { TellProgress: true, Revision: 10 });
+        Assert.True(resumed.TryRead(1000) is { IsProgressDue: true, Revision: 10 });
         _machine.Run(new CompactCommand(10));
-        Assert.False(future.TryRead(1000).TellProgress);
+        Assert.False(future.TryRead(1000).IsProgressDue);
     }
 
     [Fact]
@@ -141,7 +141,7 @@ public sealed class WatchProgressTests
         watcher.OnReady(() => woken++);
         _machine.Put("b", "v");
         _machine.Run(new CompactCommand(2));
-        Assert.False(watcher.TryRead(1000).TellProgress);
+        Assert.False(watcher.TryRead(1000).IsProgressDue);
         Assert.Equal(0, woken);
     }
 
@@ -157,11 +157,11 @@ public sealed class WatchProgressTests
             heard = batch.Events[^1].Kv.ModRevision;
         }
 
-        if (batch.TellProgress)
+        if (batch.IsProgressDue)
         {
             heard = batch.Revision;
         }
 
-        return batch.TellProgress;
+        return batch.IsProgressDue;
     }
 }

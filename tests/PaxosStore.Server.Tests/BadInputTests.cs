@@ -66,9 +66,9 @@ public sealed class BadInputTests
     [InlineData(
         "--auto-compaction-retention",
         "soon",
-        "'soon' is not usable; expected hours such as 8, or a duration such as 30m or 1h30m"
+        "'soon' is invalid; expected hours such as 8, or a duration such as 30m or 1h30m"
     )]
-    [InlineData("--auto-compaction-retention", "-1", "'-1' is not usable; expected hours")]
+    [InlineData("--auto-compaction-retention", "-1", "'-1' is invalid; expected hours")]
     [InlineData("--max-learners", "0", "expected a whole number of at least 1")]
     [InlineData(
         "--listen-client-urls",
@@ -171,7 +171,7 @@ public sealed class BadInputTests
     [Fact]
     public void A_retention_must_fit_its_mode() =>
         Assert.Equal(
-            "--auto-compaction-retention: '30m' is not usable; expected a number of revisions such as 1000",
+            "--auto-compaction-retention: '30m' is invalid; expected a number of revisions such as 1000",
             Load.ErrorOf("--auto-compaction-mode=revision", "--auto-compaction-retention=30m")
         );
 

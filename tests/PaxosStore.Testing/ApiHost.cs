@@ -68,7 +68,7 @@ public sealed class ApiHost : IAsyncDisposable
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.SetServerLimits();
-            kestrel.WidenLimitsForEtcd();
+            kestrel.ConfigureForEtcd();
             kestrel.ListenShared(IPAddress.Loopback, port);
         });
         var app = builder.Build();

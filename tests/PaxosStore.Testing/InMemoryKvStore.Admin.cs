@@ -99,7 +99,7 @@ public sealed partial class InMemoryKvStore
             var member = Find(id);
             if (!member.IsNonVoting)
             {
-                throw new KvException(KvErrorCode.MemberVotesAlready);
+                throw new KvException(KvErrorCode.MemberAlreadyVoting);
             }
 
             if (member.Name.Length == 0)

@@ -111,7 +111,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     /// <inheritdoc/>
     public ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken) =>
-        machine.Watches.ReachAsync(revision, cancellationToken);
+        machine.Watches.WaitForRevisionAsync(revision, cancellationToken);
 
     /// <inheritdoc/>
     public IKvWatcher Watch(WatchSpec spec) => machine.Watches.Open(spec);

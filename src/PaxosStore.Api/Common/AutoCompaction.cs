@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Common;
 /// <summary>Parses etcd's auto-compaction options.</summary>
 public static class AutoCompaction
 {
-    private const int LongestHours = 10 * 365 * 24;
+    private const int MaxHours = 10 * 365 * 24;
 
     /// <summary>
     /// Parses the options. A number without a unit means hours or revisions, depending on the mode. Zero disables
@@ -21,7 +21,7 @@ public static class AutoCompaction
     {
         if (mode is not ("periodic" or "revision"))
         {
-            throw new FormatException($"the mode is 'periodic' or 'revision', not '{mode}'");
+            throw new FormatException($"the mode must be 'periodic' or 'revision', not '{mode}'");
         }
 
         if (long.TryParse(retention, NumberStyles.None, CultureInfo.InvariantCulture, out var number))
@@ -31,14 +31,14 @@ public static class AutoCompaction
                 return new Retention(Revisions: number);
             }
 
-            if (number <= LongestHours)
+            if (number <= MaxHours)
             {
                 return new Retention(TimeSpan.FromHours(number));
             }
         }
         else if (
             mode == "periodic"
-            && Durations.Parse(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= LongestHours } duration
+            && Durations.Parse(retention) is { TotalSeconds: 0 or >= 1, TotalHours: <= MaxHours } duration
         )
         {
             return new Retention(duration);
@@ -46,9 +46,9 @@ public static class AutoCompaction
 
         throw new FormatException(
             mode == "periodic"
-                ? $"'{retention}' is not usable; expected hours such as 8, or a duration such as 30m or 1h30m, "
-                    + $"of 1s to {LongestHours}h"
-                : $"'{retention}' is not usable; expected a number of revisions such as 1000"
+                ? $"'{retention}' is invalid; expected hours such as 8, or a duration such as 30m or 1h30m, "
+                    + $"from 1s to {MaxHours}h"
+                : $"'{retention}' is invalid; expected a number of revisions such as 1000"
         );
     }
 }

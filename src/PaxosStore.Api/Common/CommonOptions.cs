@@ -45,7 +45,7 @@ internal static class CommonServices
         // Limit the transport's read-ahead, which UnauthenticatedBudget cannot measure.
         services.Configure<SocketTransportOptions>(sockets => sockets.MaxReadBufferSize = 64 << 10);
         services.TryAddSingleton<Passwords>();
-        services.TryAddSingleton<TokenTouches>();
+        services.TryAddSingleton<TokenRenewer>();
         services.TryAddSingleton<GuardedStore>();
         services.TryAddSingleton<LeaderMonitor>();
         services.TryAddSingleton<StreamEnds>();

@@ -41,7 +41,7 @@ internal sealed class LeaderMonitor : IDisposable
 
     private void Check()
     {
-        CancellationTokenSource? fire = null;
+        CancellationTokenSource? toCancel = null;
         lock (_gate)
         {
             if (_store.Status.LeaderId != 0)
@@ -50,13 +50,13 @@ internal sealed class LeaderMonitor : IDisposable
             }
             else if (_time.GetElapsedTime(_lastSeen) >= _grace)
             {
-                fire = _lost;
+                toCancel = _lost;
                 _lost = new CancellationTokenSource();
                 _lastSeen = _time.GetTimestamp();
             }
         }
 
-        fire?.Cancel();
+        toCancel?.Cancel();
     }
 
     public void Dispose()

@@ -10,8 +10,8 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2006,
         Level = LogLevel.Warning,
-        Message = "connections that have not signed in use more than {MaxBytes} bytes, so the member closes some, "
-            + "first that of {Client}; if these clients are yours, give them credentials or raise "
+        Message = "connections that have not signed in use more than {MaxBytes} bytes, so the member is closing some "
+            + "of them, starting with {Client}; if these clients are yours, give them credentials or raise "
             + "--max-unauthenticated-bytes"
     )]
     internal static partial void UnauthenticatedBudgetExceeded(this ILogger logger, long maxBytes, EndPoint? client);
@@ -19,7 +19,7 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2010,
         Level = LogLevel.Debug,
-        Message = "could not renew {Count} tokens ({Code}); their next use tries again"
+        Message = "could not renew {Count} tokens ({Code}); retrying on their next use"
     )]
     internal static partial void TokensNotRenewed(this ILogger logger, int count, KvErrorCode code);
 }

@@ -3,12 +3,12 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Caches this node's status for up to <see cref="Age"/>, because computing it can require system calls. Use it for
+/// Caches this node's status for up to <see cref="MaxAge"/>, because computing it can require system calls. Use it for
 /// values that rarely change, such as whether the node is a voting member or has a leader.
 /// </summary>
 internal sealed class RecentStatus(IKvStore store, TimeProvider time)
 {
-    private static readonly TimeSpan Age = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(100);
 
     private Sample? _last;
 
@@ -16,10 +16,10 @@ internal sealed class RecentStatus(IKvStore store, TimeProvider time)
     {
         get
         {
-            var known = Volatile.Read(ref _last);
-            if (known is not null && time.GetElapsedTime(known.At) < Age)
+            var cached = Volatile.Read(ref _last);
+            if (cached is not null && time.GetElapsedTime(cached.At) < MaxAge)
             {
-                return known.Status;
+                return cached.Status;
             }
 
             return Refresh();

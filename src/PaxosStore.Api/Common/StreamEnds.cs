@@ -10,21 +10,24 @@ internal sealed class StreamEnds(LeaderMonitor leaders, IHostApplicationLifetime
 {
     /// <summary>Creates the cancellation scope for a new stream.</summary>
     /// <param name="requiresLeader">Whether the stream should fail when there is no leader.</param>
-    /// <param name="gone">Cancelled when the client disconnects.</param>
-    internal StreamEnd Begin(bool requiresLeader, CancellationToken gone) =>
+    /// <param name="disconnected">Cancelled when the client disconnects.</param>
+    internal StreamEnd Begin(bool requiresLeader, CancellationToken disconnected) =>
         new(
-            gone,
+            disconnected,
             lifetime?.ApplicationStopping ?? CancellationToken.None,
             requiresLeader ? leaders.LeaderLost : CancellationToken.None
         );
 }
 
 /// <summary>The cancellation scope of one stream.</summary>
-internal sealed class StreamEnd(CancellationToken gone, CancellationToken stopping, CancellationToken leaderLost)
-    : IDisposable
+internal sealed class StreamEnd(
+    CancellationToken disconnected,
+    CancellationToken stopping,
+    CancellationToken leaderLost
+) : IDisposable
 {
     private readonly CancellationTokenSource _any = CancellationTokenSource.CreateLinkedTokenSource(
-        gone,
+        disconnected,
         stopping,
         leaderLost
     );
@@ -37,7 +40,7 @@ internal sealed class StreamEnd(CancellationToken gone, CancellationToken stoppi
     /// </summary>
     internal KvException? Reason()
     {
-        if (gone.IsCancellationRequested)
+        if (disconnected.IsCancellationRequested)
         {
             return null;
         }

@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Etcd;
 internal sealed partial class AuthorityEncoding : Encoding
 {
     // The maximum length of a DNS name and a port, rounded up.
-    private const int LongestHost = 300;
+    private const int MaxHostLength = 300;
 
     private static readonly AuthorityEncoding Instance = new();
 
@@ -45,12 +45,12 @@ internal sealed partial class AuthorityEncoding : Encoding
 
     private static bool IsHost(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length > LongestHost)
+        if (bytes.Length > MaxHostLength)
         {
             return false;
         }
 
-        Span<char> text = stackalloc char[LongestHost];
+        Span<char> text = stackalloc char[MaxHostLength];
         return Host().IsMatch(text[..Latin1.GetChars(bytes, text)]);
     }
 

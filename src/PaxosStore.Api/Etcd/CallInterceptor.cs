@@ -27,11 +27,11 @@ internal sealed class CallInterceptor(
         Func<Task<TReply>> next
     )
     {
-        var needsVote =
+        var needsVotingMember =
             kind == MethodType.Unary
                 ? request is not (StatusRequest or RangeRequest { Serializable: true })
                 : request is not SnapshotRequest;
-        if (needsVote && recent.Value.IsNonVoting)
+        if (needsVotingMember && recent.Value.IsNonVoting)
         {
             throw EtcdErrors.NotForLearner(options.Value.IsAtLeast36);
         }
@@ -44,7 +44,10 @@ internal sealed class CallInterceptor(
         try
         {
             // Lock and election calls are unary, but can wait for days.
-            await guarded.AdmitAsync(context, isLong: kind != MethodType.Unary || EtcdErrors.IsRecipe(context.Method));
+            await guarded.AdmitAsync(
+                context,
+                isLong: kind != MethodType.Unary || EtcdErrors.IsLockOrElection(context.Method)
+            );
             return await next();
         }
         catch (IOException reset) when (kind == MethodType.DuplexStreaming)
@@ -62,7 +65,7 @@ internal sealed class CallInterceptor(
     {
         if (EtcdErrors.Map(exception, context) is { } known)
         {
-            return EtcdErrors.IsRecipe(context.Method) ? EtcdErrors.OfRecipe(known) : known;
+            return EtcdErrors.IsLockOrElection(context.Method) ? EtcdErrors.ForLockOrElection(known) : known;
         }
 
         logger.RequestFailed(context.Method, exception);

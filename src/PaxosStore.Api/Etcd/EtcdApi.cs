@@ -138,7 +138,7 @@ public static class EtcdApi
 
         static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)
         {
-            if (!await EtcdHttp.RefusedAsync(http))
+            if (!await EtcdHttp.RejectIfNotGetAsync(http))
             {
                 await next(http);
             }
@@ -186,7 +186,7 @@ public static class EtcdApi
     /// Configures Kestrel for etcd clients: allows many streams per connection and arbitrary host headers, and enables
     /// keep-alive pings. Kestrel has no per-port limits, so these settings apply to all APIs.
     /// </summary>
-    public static void WidenLimitsForEtcd(this KestrelServerOptions kestrel)
+    public static void ConfigureForEtcd(this KestrelServerOptions kestrel)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
         kestrel.AllowAlternateSchemes = true;

@@ -59,7 +59,7 @@ internal static class EtcdErrors
 
     // etcd has no error for this case.
     internal static RpcException Reconfiguring =>
-        Error(StatusCode.Unavailable, "another change of the members is under way, try again shortly");
+        Error(StatusCode.Unavailable, "another membership change is in progress, try again shortly");
 
     // Authentication and authorization.
     internal static RpcException UserEmpty => Error(StatusCode.InvalidArgument, "user name is empty");
@@ -189,7 +189,7 @@ internal static class EtcdErrors
             KvErrorCode.MemberNotFound => MemberNotFound,
             KvErrorCode.PeerUrlExists => PeerUrlExists,
             KvErrorCode.TooManyNonVoting => TooManyLearners,
-            KvErrorCode.MemberVotesAlready => MemberNotLearner,
+            KvErrorCode.MemberAlreadyVoting => MemberNotLearner,
             KvErrorCode.NonVotingNotReady => LearnerNotReady,
             KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,
             KvErrorCode.NotLeader => NotLeader,
@@ -224,7 +224,7 @@ internal static class EtcdErrors
         };
 
     /// <summary>Returns whether a method belongs to the lock or election service.</summary>
-    internal static bool IsRecipe(string method) =>
+    internal static bool IsLockOrElection(string method) =>
         method.StartsWith("/v3lockpb.", StringComparison.Ordinal)
         || method.StartsWith("/v3electionpb.", StringComparison.Ordinal);
 
@@ -232,7 +232,7 @@ internal static class EtcdErrors
     /// Converts an error for the lock and election services, where etcd reports every error with the code Unknown.
     /// Unlike etcd, this method keeps the codes for retryable, cancelled and unauthorized calls.
     /// </summary>
-    internal static RpcException OfRecipe(RpcException error) =>
+    internal static RpcException ForLockOrElection(RpcException error) =>
         error.StatusCode
             is StatusCode.Unavailable
                 or StatusCode.Cancelled

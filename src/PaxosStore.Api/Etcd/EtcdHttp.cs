@@ -11,7 +11,7 @@ internal static class EtcdHttp
     /// <summary>Handles <c>GET /version</c>.</summary>
     internal static async Task VersionAsync(HttpContext http, EtcdApiOptions options)
     {
-        if (await RefusedAsync(http))
+        if (await RejectIfNotGetAsync(http))
         {
             return;
         }
@@ -31,25 +31,25 @@ internal static class EtcdHttp
     /// </summary>
     internal static async Task HealthAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
     {
-        if (await RefusedAsync(http))
+        if (await RejectIfNotGetAsync(http))
         {
             return;
         }
 
-        var sick = await IllnessAsync(http, store, options);
+        var failure = await FindProblemAsync(http, store, options);
         await (
-            sick is null
+            failure is null
                 ? JsonAsync(http, StatusCodes.Status200OK, """{"health":"true","reason":""}""")
                 : JsonAsync(
                     http,
                     StatusCodes.Status503ServiceUnavailable,
-                    $$"""{"health":"false","reason":"{{sick}}"}"""
+                    $$"""{"health":"false","reason":"{{failure}}"}"""
                 )
         );
     }
 
     /// <summary>Responds with 405 and returns true if the request method is not GET.</summary>
-    internal static async Task<bool> RefusedAsync(HttpContext http)
+    internal static async Task<bool> RejectIfNotGetAsync(HttpContext http)
     {
         if (HttpMethods.IsGet(http.Request.Method))
         {
@@ -61,7 +61,7 @@ internal static class EtcdHttp
         return true;
     }
 
-    private static async Task<string?> IllnessAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
+    private static async Task<string?> FindProblemAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
     {
         if (!store.HasState)
         {

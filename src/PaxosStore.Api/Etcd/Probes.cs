@@ -28,10 +28,10 @@ internal static class Probes
     ];
 
     internal static Task LivezAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
-        AnswerAsync(http, Live, store, options);
+        RunChecksAsync(http, Live, store, options);
 
     internal static Task ReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
-        AnswerAsync(http, Ready, store, options);
+        RunChecksAsync(http, Ready, store, options);
 
     /// <summary>Performs a read with the probe timeout.</summary>
     /// <returns>The etcd error message, or null if the read succeeded.</returns>
@@ -39,10 +39,10 @@ internal static class Probes
         IKvStore store,
         ReadConsistency consistency,
         TimeSpan timeout,
-        CancellationToken gone
+        CancellationToken disconnected
     )
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(gone);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(disconnected);
         limit.CancelAfter(timeout);
         try
         {
@@ -53,23 +53,23 @@ internal static class Probes
         {
             return EtcdErrors.FromStore(e.Code).Status.Detail;
         }
-        catch (OperationCanceledException) when (!gone.IsCancellationRequested)
+        catch (OperationCanceledException) when (!disconnected.IsCancellationRequested)
         {
             return EtcdErrors.RequestTimedOut.Status.Detail;
         }
     }
 
-    private static async Task AnswerAsync(HttpContext http, Check[] all, IKvStore store, EtcdApiOptions options)
+    private static async Task RunChecksAsync(HttpContext http, Check[] all, IKvStore store, EtcdApiOptions options)
     {
-        if (await EtcdHttp.RefusedAsync(http))
+        if (await EtcdHttp.RejectIfNotGetAsync(http))
         {
             return;
         }
 
         var checks = all;
-        if (http.Request.RouteValues["check"] is string one)
+        if (http.Request.RouteValues["check"] is string name)
         {
-            checks = [.. all.Where(check => check.Name == one)];
+            checks = [.. all.Where(check => check.Name == name)];
             if (checks.Length == 0)
             {
                 await PlainText.WriteAsync(http, StatusCodes.Status404NotFound, "404 page not found");
@@ -78,37 +78,41 @@ internal static class Probes
         }
 
         var excluded = http.Request.Query["exclude"];
-        var told = new StringBuilder();
-        var sick = false;
+        var report = new StringBuilder();
+        var failed = false;
         foreach (var check in checks.Where(check => !excluded.Contains(check.Name)))
         {
             var reason = await check.RunAsync(store, options, http.RequestAborted);
-            sick |= reason is not null;
-            told.Append(reason is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {reason}\n");
+            failed |= reason is not null;
+            report.Append(reason is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {reason}\n");
         }
 
-        var verbose = sick || http.Request.Query.ContainsKey("verbose");
-        var status = sick ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK;
-        await PlainText.WriteAsync(http, status, (verbose ? told.ToString() : "") + (sick ? "" : "ok"));
+        var verbose = failed || http.Request.Query.ContainsKey("verbose");
+        var status = failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK;
+        await PlainText.WriteAsync(http, status, (verbose ? report.ToString() : "") + (failed ? "" : "ok"));
     }
 
     /// <summary>Also passes while the member is catching up, because a restart would not help.</summary>
     private static Task<string?> SerializableReadAsync(
         IKvStore store,
         EtcdApiOptions options,
-        CancellationToken gone
+        CancellationToken disconnected
     ) =>
         store.HasState
-            ? ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, gone)
+            ? ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, disconnected)
             : Task.FromResult<string?>(null);
 
     private static Task<string?> LinearizableReadAsync(
         IKvStore store,
         EtcdApiOptions options,
-        CancellationToken gone
-    ) => ReadAsync(store, ReadConsistency.Linearizable, options.HealthTimeout, gone);
+        CancellationToken disconnected
+    ) => ReadAsync(store, ReadConsistency.Linearizable, options.HealthTimeout, disconnected);
 
-    private static Task<string?> DataCorruptionAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone)
+    private static Task<string?> DataCorruptionAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken disconnected
+    )
     {
         if (!store.HasState)
         {
@@ -118,17 +122,20 @@ internal static class Probes
         return Task.FromResult(store.View.HasAlarm(AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
     }
 
-    private static Task<string?> ApplyAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
+    private static Task<string?> ApplyAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
         Task.FromResult(store.Status.StuckSlot is { } slot ? $"applying slot {slot} is stuck; see the log" : null);
 
-    private static Task<string?> NonLearnerAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
-        Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
+    private static Task<string?> NonLearnerAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken disconnected
+    ) => Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
 
-    private static Task<string?> VoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken gone) =>
+    private static Task<string?> VoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
         Task.FromResult(
             store.Status.LacksVote
-                ? "this member's vote does not count until all other members have told it what its journal may "
-                    + "have lost"
+                ? "this member's vote does not count until it has recovered possibly lost journal records from "
+                    + "all other members"
                 : store.Status.DiskProblem
         );
 

@@ -18,9 +18,9 @@ internal static class SnapshotStream
     )
     {
         var remaining = backup.Length;
-        foreach (var piece in backup.Pieces())
+        foreach (var chunk in backup.Pieces())
         {
-            for (var rest = piece; !rest.IsEmpty; )
+            for (var rest = chunk; !rest.IsEmpty; )
             {
                 var blob = rest[..Math.Min(rest.Length, BlobBytes)];
                 rest = rest[blob.Length..];

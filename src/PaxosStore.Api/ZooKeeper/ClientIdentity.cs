@@ -79,7 +79,7 @@ internal sealed class ClientIdentity
         if (!Ids.Contains(id))
         {
             Ids = Ids.Add(id);
-            Bytes = Bytes + id.Size;
+            Bytes += id.Size;
         }
     }
 }

@@ -3,12 +3,12 @@ using System.Net;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>A connection that holds a session.</summary>
-/// <param name="Since">The time when the client connected.</param>
+/// <param name="ConnectedAt">The time when the client connected.</param>
 /// <param name="Abort">Ends the connection.</param>
 internal sealed record Client(
     IPEndPoint Address,
     bool IsTls,
-    DateTimeOffset Since,
+    DateTimeOffset ConnectedAt,
     ClientIdentity Identity,
     SessionLease Lease,
     Traffic Traffic,
@@ -67,7 +67,7 @@ internal sealed class Clients(TimeProvider time)
 }
 
 /// <summary>The frame counts and request latencies since the last reset.</summary>
-internal record struct TrafficFigures(long Received, long Sent, long Answered, long MinMs, long MaxMs, double SumMs)
+internal record struct TrafficStats(long Received, long Sent, long Answered, long MinMs, long MaxMs, double SumMs)
 {
     public readonly double AverageMs => Answered == 0 ? 0 : Math.Round(SumMs / Answered, 4);
 }
@@ -76,15 +76,15 @@ internal record struct TrafficFigures(long Received, long Sent, long Answered, l
 internal sealed class Traffic(TimeProvider time, Traffic? total = null)
 {
     private readonly Lock _gate = new();
-    private TrafficFigures _figures;
+    private TrafficStats _stats;
 
-    public TrafficFigures Figures
+    public TrafficStats Stats
     {
         get
         {
             lock (_gate)
             {
-                return _figures;
+                return _stats;
             }
         }
     }
@@ -92,22 +92,22 @@ internal sealed class Traffic(TimeProvider time, Traffic? total = null)
     /// <summary>Gets the number of requests that await a reply.</summary>
     public int Outstanding { get; private set; }
 
-    /// <summary>Counts a batch of requests, and returns the timestamp for <see cref="Answer"/>.</summary>
-    public long Receive(int requests)
+    /// <summary>Counts a batch of requests, and returns the timestamp for <see cref="RecordAnswered"/>.</summary>
+    public long RecordReceived(int requests)
     {
         Outstanding = requests;
         Count(requests, 0);
         return time.GetTimestamp();
     }
 
-    public void Send(int frames) => Count(0, frames);
+    public void RecordSent(int frames) => Count(0, frames);
 
-    public void Answer(int requests, long received)
+    public void RecordAnswered(int requests, long received)
     {
         Outstanding = 0;
         if (requests > 0)
         {
-            Time(requests, time.GetElapsedTime(received).TotalMilliseconds);
+            RecordLatency(requests, time.GetElapsedTime(received).TotalMilliseconds);
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class Traffic(TimeProvider time, Traffic? total = null)
     {
         lock (_gate)
         {
-            _figures = default;
+            _stats = default;
         }
     }
 
@@ -123,22 +123,23 @@ internal sealed class Traffic(TimeProvider time, Traffic? total = null)
     {
         lock (_gate)
         {
-            (_figures.Received, _figures.Sent) = (_figures.Received + received, _figures.Sent + sent);
+            _stats.Received += received;
+            _stats.Sent += sent;
         }
 
         total?.Count(received, sent);
     }
 
-    private void Time(int requests, double ms)
+    private void RecordLatency(int requests, double ms)
     {
         lock (_gate)
         {
-            _figures.MinMs = _figures.Answered == 0 ? (long)ms : Math.Min(_figures.MinMs, (long)ms);
-            _figures.MaxMs = Math.Max(_figures.MaxMs, (long)ms);
-            _figures.SumMs += ms * requests;
-            _figures.Answered += requests;
+            _stats.MinMs = _stats.Answered == 0 ? (long)ms : Math.Min(_stats.MinMs, (long)ms);
+            _stats.MaxMs = Math.Max(_stats.MaxMs, (long)ms);
+            _stats.SumMs += ms * requests;
+            _stats.Answered += requests;
         }
 
-        total?.Time(requests, ms);
+        total?.RecordLatency(requests, ms);
     }
 }

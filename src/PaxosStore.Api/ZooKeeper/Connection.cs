@@ -21,63 +21,72 @@ internal sealed class Connection(
     Responder responder,
     JuteWriter output,
     ZooKeeperOptions options,
-    CancellationToken end
+    CancellationToken cancellation
 )
 {
-    private const int BatchBytes = 512 << 10;
-    private const int BatchCalls = 1_000;
+    private const int MaxBatchBytes = 512 << 10;
+    private const int MaxBatchCalls = 1_000;
     private const int FlushBytes = 64 << 10;
 
     private readonly RequestFrames _frames = new(options.MaxRequestBytes);
     private readonly List<Call> _calls = [];
     private bool _isAdmitted;
-    private bool _isOver;
+    private bool _isClosing;
 
     /// <summary>Serves requests until the connection closes.</summary>
     /// <exception cref="KvException">A request failed in the store, or the session has expired or moved.</exception>
     public async Task RunAsync()
     {
         await FlushAsync();
-        while (!_isOver)
+        while (!_isClosing)
         {
-            var reading = transport.Input.ReadAsync(end);
-            var isLast = TakeCalls(
-                responder.Watcher is { } watcher ? await SendEventsUntilAsync(reading.AsTask(), watcher) : await reading
-            );
-            var begun = client.Traffic.Receive(_calls.Count);
+            var reading = transport.Input.ReadAsync(cancellation);
+            var read = responder.Watcher is { } watcher
+                ? await SendEventsUntilAsync(reading.AsTask(), watcher)
+                : await reading;
+            var isLastBatch = ParseBatch(read);
             if (_calls.Count > 0)
             {
-                account.BeginRequest();
+                await ServeBatchAsync();
             }
 
-            for (var next = 0; next < _calls.Count && !_isOver; )
-            {
-                var request = _calls[next].Request;
-                using var activity =
-                    request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
-                if (store.View.Auth.Enabled || !_isAdmitted)
-                {
-                    await AdmitAsync();
-                }
-
-                next +=
-                    _isAdmitted && request is Request.Write ? await WriteAsync(next) : await AnswerAsync(_calls[next]);
-                if (output.Length >= FlushBytes)
-                {
-                    await FlushAsync();
-                }
-            }
-
-            await FlushAsync();
-            client.Traffic.Answer(_calls.Count, begun);
-            if (_calls.Count > 0)
-            {
-                account.EndRequest();
-            }
-
-            _calls.Clear();
-            _isOver |= isLast;
+            _isClosing |= isLastBatch;
         }
+    }
+
+    private async ValueTask ServeBatchAsync()
+    {
+        var receivedAt = client.Traffic.RecordReceived(_calls.Count);
+        account.BeginRequest();
+
+        var next = 0;
+        while (next < _calls.Count && !_isClosing)
+        {
+            var request = _calls[next].Request;
+            using var activity =
+                request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
+            if (store.View.Auth.Enabled || !_isAdmitted)
+            {
+                await AdmitAsync();
+            }
+
+            if (_isAdmitted && request is Request.Write)
+            {
+                next += await WriteAsync(next);
+            }
+            else
+            {
+                await AnswerAsync(_calls[next]);
+                next++;
+            }
+
+            await FlushIfFullAsync();
+        }
+
+        await FlushAsync();
+        client.Traffic.RecordAnswered(_calls.Count, receivedAt);
+        account.EndRequest();
+        _calls.Clear();
     }
 
     /// <summary>
@@ -97,22 +106,20 @@ internal sealed class Connection(
     }
 
     /// <summary>Parses the next batch of requests. Returns true if the input has ended or is malformed.</summary>
-    private bool TakeCalls(ReadResult read)
+    private bool ParseBatch(ReadResult read)
     {
         var bytes = read.Buffer;
-        for (
-            var size = 0;
-            size < BatchBytes && _calls.Count < BatchCalls;
-            size += _calls[^1].Bytes + client.Identity.Bytes
-        )
+        var size = 0;
+        while (size < MaxBatchBytes && _calls.Count < MaxBatchCalls)
         {
             if (_frames.Take(ref bytes) is not { } call)
             {
                 transport.Input.AdvanceTo(bytes.Start, bytes.End);
-                return read.IsCompleted || _frames.IsBroken;
+                return read.IsCompleted || _frames.IsMalformed;
             }
 
             _calls.Add(call);
+            size += call.Bytes + client.Identity.Bytes;
         }
 
         transport.Input.AdvanceTo(bytes.Start);
@@ -140,13 +147,12 @@ internal sealed class Connection(
     }
 
     /// <summary>Handles one request without writing to the tree.</summary>
-    private async ValueTask<int> AnswerAsync(Call call)
+    private async ValueTask AnswerAsync(Call call)
     {
         var request = call.Request;
-        if (
-            !_isAdmitted
-            && request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession)
-        )
+        var needsUser =
+            request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession);
+        if (needsUser && !_isAdmitted)
         {
             request = new Request.Refused(ZnodeError.NoAuth);
         }
@@ -157,22 +163,21 @@ internal sealed class Connection(
                 // Send pending events first: they were authorized with the previous identities.
                 responder.Watcher?.Send(output, responder.View.Revision);
                 await FlushAsync();
-                _isOver = !client.Identity.Authenticate(auth);
-                output.Reply(call.Xid, 0, _isOver ? ZnodeError.AuthFailed : ZnodeError.None).End();
-                return 1;
+                _isClosing = !client.Identity.Authenticate(auth);
+                output.Reply(call.Xid, 0, _isClosing ? ZnodeError.AuthFailed : ZnodeError.None).End();
+                return;
             case Request.Sync:
                 await FlushAsync();
-                await store.ReadAsync(ReadConsistency.Linearizable, end);
+                await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
                 break;
             case Request.CloseSession:
                 await FlushAsync();
                 await client.Lease.CloseAsync();
-                _isOver = true;
+                _isClosing = true;
                 break;
         }
 
         responder.Answer(call.Xid, request, new ZnodeTree(responder.View));
-        return 1;
     }
 
     /// <summary>
@@ -181,12 +186,21 @@ internal sealed class Connection(
     /// </summary>
     private async ValueTask<int> WriteAsync(int first)
     {
+        var (commands, last) = CollectWrites(first);
+        await FlushAsync();
+        await SendResultsAsync(first, last, await ExecuteAsync(commands));
+        return last - first + 1;
+    }
+
+    /// <summary>Returns the commands for consecutive writes, and the index of the last write.</summary>
+    private (List<KvCommand> Commands, int Last) CollectWrites(int first)
+    {
         var commands = new List<KvCommand>();
         var last = first;
-        HashSet<string>? copied = null;
+        HashSet<string>? copiedPaths = null;
         for (var i = first; i < _calls.Count; i++)
         {
-            if (Responder.OnlyReads(_calls[i].Request))
+            if (Responder.IsPureRead(_calls[i].Request))
             {
                 continue;
             }
@@ -203,9 +217,13 @@ internal sealed class Connection(
 
             // These small requests copy the znode's data, and the quota is checked only between commands. End the batch
             // when a path repeats.
-            if (write.Ops is [(ZnodeSetAcl or ZnodeRestore) and var op] && !(copied ??= []).Add(op.Path))
+            if (write.Ops is [ZnodeSetAcl or ZnodeRestore])
             {
-                break;
+                copiedPaths ??= [];
+                if (!copiedPaths.Add(write.Ops[0].Path))
+                {
+                    break;
+                }
             }
 
             // End the batch after an expensive subtree count, so that other clients are not starved.
@@ -215,34 +233,38 @@ internal sealed class Connection(
             }
         }
 
-        await FlushAsync();
-        var results = await ExecuteAsync(commands);
+        return (commands, last);
+    }
+
+    private async ValueTask SendResultsAsync(int first, int last, IReadOnlyList<KvResult> results)
+    {
         var view = responder.View;
-        for (var (i, written) = (first, -1); i <= last; i++)
+        var writeIndex = -1;
+        for (var i = first; i <= last; i++)
         {
             var (xid, request, _) = _calls[i];
-            var result = results[request is Request.Write ? ++written : written];
-            if (request is Request.Write && result is RefusedResult { Code: KvErrorCode.NoSpace })
+            if (request is Request.Write)
             {
-                request = new Request.Refused(ZnodeError.ConnectionLoss);
+                writeIndex++;
             }
 
-            if (request is Request.Write write)
+            var result = results[writeIndex];
+            switch (request)
             {
-                responder.Answer(xid, write, (ZnodeWriteResult)result.OrThrow(view));
-            }
-            else
-            {
-                responder.Answer(xid, request, new ZnodeTree(view, result.Revision));
+                case Request.Write when result is RefusedResult { Code: KvErrorCode.NoSpace }:
+                    var refused = new Request.Refused(ZnodeError.ConnectionLoss);
+                    responder.Answer(xid, refused, new ZnodeTree(view, result.Revision));
+                    break;
+                case Request.Write write:
+                    responder.Answer(xid, write, (ZnodeWriteResult)result.OrThrow(view));
+                    break;
+                default:
+                    responder.Answer(xid, request, new ZnodeTree(view, result.Revision));
+                    break;
             }
 
-            if (output.Length >= FlushBytes)
-            {
-                await FlushAsync();
-            }
+            await FlushIfFullAsync();
         }
-
-        return last - first + 1;
     }
 
     private async ValueTask<IReadOnlyList<KvResult>> ExecuteAsync(List<KvCommand> commands)
@@ -251,7 +273,7 @@ internal sealed class Connection(
         {
             var result = await store.ExecuteAsync(
                 commands is [var only] ? only : new SequenceCommand([.. commands]),
-                end
+                cancellation
             );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
@@ -263,6 +285,8 @@ internal sealed class Connection(
         }
     }
 
+    private ValueTask FlushIfFullAsync() => output.Length >= FlushBytes ? FlushAsync() : ValueTask.CompletedTask;
+
     private async ValueTask FlushAsync()
     {
         if (output.Length == 0)
@@ -270,9 +294,9 @@ internal sealed class Connection(
             return;
         }
 
-        if (!_isOver)
+        if (!_isClosing)
         {
-            await client.Lease.SecureAsync();
+            await client.Lease.EnsureRenewedAsync();
         }
 
         await SendAsync();
@@ -284,13 +308,14 @@ internal sealed class Connection(
     /// </summary>
     private async ValueTask SendAsync()
     {
-        client.Traffic.Send(output.Frames);
-        for (var rest = output.Written; !rest.IsEmpty; )
+        client.Traffic.RecordSent(output.Frames);
+        var rest = output.Written;
+        while (!rest.IsEmpty)
         {
             // Send each frame in its own TLS record. kazoo polls the socket before every frame, so it would miss a
             // frame that its TLS library has already buffered.
             var length = client.IsTls ? 4 + BinaryPrimitives.ReadInt32BigEndian(rest.Span) : rest.Length;
-            await transport.Output.WriteAsync(rest[..length], end);
+            await transport.Output.WriteAsync(rest[..length], cancellation);
             rest = rest[length..];
         }
 

@@ -31,47 +31,48 @@ internal sealed class Handshake(
 )
 {
     private const int PasswordBytes = 16;
-    private const int LargestConnect = 4096;
+    private const int MaxConnectBytes = 4096;
 
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     public async Task OnConnectedAsync(ConnectionContext connection)
     {
-        using var end = new CancellationTokenSource(ConnectTimeout, time);
+        using var cancellation = new CancellationTokenSource(ConnectTimeout, time);
         try
         {
-            var first = await ReadAsync(connection.Transport.Input, 4, end.Token);
-            if (BinaryPrimitives.ReadUInt32BigEndian(first) is <= LargestConnect and var length)
+            var first = await ReadAsync(connection.Transport.Input, 4, cancellation.Token);
+            var length = BinaryPrimitives.ReadUInt32BigEndian(first);
+            if (length <= MaxConnectBytes)
             {
                 await ConnectAsync(
                     connection,
-                    ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, end.Token)),
-                    end
+                    ConnectRequest.Decode(await ReadAsync(connection.Transport.Input, (int)length, cancellation.Token)),
+                    cancellation
                 );
             }
             else if (commands.Word(Encoding.Latin1.GetString(first)) is { } answer)
             {
-                await connection.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes(answer), end.Token);
+                await connection.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes(answer), cancellation.Token);
             }
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
             // Close without an error code, so that the client tries another server and keeps its locks.
             logger.ConnectionEnded(connection.RemoteEndPoint, e.Message);
-            if (end.IsCancellationRequested)
+            if (cancellation.IsCancellationRequested)
             {
                 connection.Abort();
             }
         }
         finally
         {
-            await end.CancelAsync();
+            await cancellation.CancelAsync();
         }
     }
 
-    private static async Task<byte[]> ReadAsync(PipeReader input, int length, CancellationToken end)
+    private static async Task<byte[]> ReadAsync(PipeReader input, int length, CancellationToken cancellation)
     {
-        var buffer = length == 0 ? default : (await input.ReadAtLeastAsync(length, end)).Buffer;
+        var buffer = length == 0 ? default : (await input.ReadAtLeastAsync(length, cancellation)).Buffer;
         if (buffer.IsEmpty || buffer.Length < length)
         {
             throw new EndOfStreamException();
@@ -82,7 +83,11 @@ internal sealed class Handshake(
         return bytes;
     }
 
-    private async Task ConnectAsync(ConnectionContext connection, ConnectRequest request, CancellationTokenSource end)
+    private async Task ConnectAsync(
+        ConnectionContext connection,
+        ConnectRequest request,
+        CancellationTokenSource cancellation
+    )
     {
         if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0)
         {
@@ -90,23 +95,23 @@ internal sealed class Handshake(
         }
 
         using var outage = ends.Begin(requiresLeader: true, CancellationToken.None);
-        await using var _ = outage.Token.Register(end.Cancel);
+        await using var _ = outage.Token.Register(cancellation.Cancel);
 
-        var lease = new SessionLease(store, options, time, end);
+        var lease = new SessionLease(store, options, time, cancellation);
         var output = new JuteWriter();
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (
-            !await HasReachedAsync(request.LastZxid, connection, end.Token)
+            !await HasReachedAsync(request.LastZxid, connection, cancellation.Token)
             || !await lease.ConnectAsync(request, password)
         )
         {
             output.Connected(request, timeoutMs: 0, sessionId: 0, new byte[PasswordBytes]);
-            await connection.Transport.Output.WriteAsync(output.Written, end.Token);
+            await connection.Transport.Output.WriteAsync(output.Written, cancellation.Token);
             return;
         }
 
         output.Connected(request, lease.TimeoutMs, lease.Session.Id, password);
-        await ServeAsync(connection, lease, output, end.Token);
+        await ServeAsync(connection, lease, output, cancellation.Token);
     }
 
     /// <summary>
@@ -114,9 +119,16 @@ internal sealed class Handshake(
     /// which means that it comes from another cluster. The session is then reported as expired, because the client
     /// would retry forever if the connection were only closed (kazoo #42).
     /// </summary>
-    private async ValueTask<bool> HasReachedAsync(long zxid, ConnectionContext connection, CancellationToken end)
+    private async ValueTask<bool> HasReachedAsync(
+        long zxid,
+        ConnectionContext connection,
+        CancellationToken cancellation
+    )
     {
-        if (zxid <= store.View.Revision || zxid <= (await store.ReadAsync(ReadConsistency.Linearizable, end)).Revision)
+        if (
+            zxid <= store.View.Revision
+            || zxid <= (await store.ReadAsync(ReadConsistency.Linearizable, cancellation)).Revision
+        )
         {
             return true;
         }
@@ -129,7 +141,7 @@ internal sealed class Handshake(
         ConnectionContext connection,
         SessionLease lease,
         JuteWriter output,
-        CancellationToken end
+        CancellationToken cancellation
     )
     {
         var address = (IPEndPoint)connection.RemoteEndPoint!;
@@ -153,7 +165,7 @@ internal sealed class Handshake(
         clients.Add(client);
         try
         {
-            var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, end);
+            var caller = guarded.For(() => identity.Credentials, isLong: true, connection.Features, cancellation);
             var account = connection.Features.GetRequiredFeature<ConnectionAccount>();
             await new Connection(
                 connection.Transport,
@@ -163,7 +175,7 @@ internal sealed class Handshake(
                 responder,
                 output,
                 options,
-                end
+                cancellation
             ).RunAsync();
         }
         finally

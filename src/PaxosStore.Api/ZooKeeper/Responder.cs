@@ -21,7 +21,7 @@ internal sealed class Responder(
     /// <summary>
     /// The maximum size of a multiRead reply. A small request can name a large znode thousands of times.
     /// </summary>
-    private const int LargestMultiRead = 16 << 20;
+    private const int MaxMultiReadBytes = 16 << 20;
 
     /// <summary>Gets the connection's watcher, or null if it has never set a watch.</summary>
     public Watcher? Watcher { get; private set; }
@@ -30,36 +30,37 @@ internal sealed class Responder(
     public KvView View => Watcher is null ? store.View : watches.CatchUp();
 
     /// <summary>Returns whether the request has no side effects and can be served from an earlier revision.</summary>
-    public static bool OnlyReads(Request request) =>
+    public static bool IsPureRead(Request request) =>
         request is Request.Read { Watches: false } or Request.MultiRead or Request.Ping or Request.Refused;
 
     /// <summary>Answers a request that does not go through the log.</summary>
     /// <param name="tree">
-    /// The tree of <see cref="View"/>, or an earlier tree if <see cref="OnlyReads"/> is true for the request.
+    /// The tree of <see cref="View"/>, or an earlier tree if <see cref="IsPureRead"/> is true for the request.
     /// </param>
-    public void Answer(int xid, Request request, ZnodeTree tree) =>
-        (
-            request switch
-            {
-                Request.Read read => Read(xid, read, read.Watches ? Arm(read) : tree),
-                Request.MultiRead multi => Read(xid, multi, tree),
-                Request.Ping or Request.CloseSession => Reply(xid, tree.Revision),
-                Request.Sync sync => Reply(xid, tree.Revision).Text(sync.Path),
-                Request.AddWatch add => Reply(xid, Arm(add).Revision).Int(0),
-                Request.CheckWatches check => Check(xid, check),
-                Request.SetWatches set => Restore(xid, set),
-                Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
-                Request.WhoAmI => Reply(xid, tree.Revision)
-                    .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
-                Request.Sasl => Reply(xid, 0).Buffer(null),
-                Request.Refused refused => Reply(
-                    xid,
-                    refused.Error == ZnodeError.Unimplemented ? -1 : tree.Revision,
-                    refused.Error
-                ),
-                _ => throw new ArgumentOutOfRangeException(nameof(request)),
-            }
-        ).End();
+    public void Answer(int xid, Request request, ZnodeTree tree)
+    {
+        var reply = request switch
+        {
+            Request.Read read => Read(xid, read, read.Watches ? Register(read) : tree),
+            Request.MultiRead multi => Read(xid, multi, tree),
+            Request.Ping or Request.CloseSession => Reply(xid, tree.Revision),
+            Request.Sync sync => Reply(xid, tree.Revision).Text(sync.Path),
+            Request.AddWatch add => Reply(xid, Register(add).Revision).Int(0),
+            Request.CheckWatches check => Check(xid, check),
+            Request.SetWatches set => Restore(xid, set),
+            Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
+            Request.WhoAmI => Reply(xid, tree.Revision)
+                .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
+            Request.Sasl => Reply(xid, 0).Buffer(null),
+            Request.Refused refused => Reply(
+                xid,
+                refused.Error == ZnodeError.Unimplemented ? -1 : tree.Revision,
+                refused.Error
+            ),
+            _ => throw new ArgumentOutOfRangeException(nameof(request)),
+        };
+        reply.End();
+    }
 
     /// <summary>Replies to a write. Read <see cref="View"/> first, so that the write's events are queued.</summary>
     public void Answer(int xid, Request.Write write, ZnodeWriteResult result)
@@ -76,7 +77,7 @@ internal sealed class Responder(
         }
     }
 
-    private Watcher Watching() => Watcher ??= new Watcher(sessionId, identity);
+    private Watcher GetOrCreateWatcher() => Watcher ??= new Watcher(sessionId, identity);
 
     private JuteWriter Reply(int xid, long revision, ZnodeError error = ZnodeError.None)
     {
@@ -84,7 +85,7 @@ internal sealed class Responder(
         return output.Reply(xid, revision, error);
     }
 
-    private ZnodeError Refusal(Request.Read read, Znode? node) =>
+    private ZnodeError CheckRead(Request.Read read, Znode? node) =>
         read.Type switch
         {
             OpCode.Exists when read.Path.Contains('\0', StringComparison.Ordinal) => ZnodeError.BadArguments,
@@ -97,7 +98,7 @@ internal sealed class Responder(
     private JuteWriter Read(int xid, Request.Read read, ZnodeTree tree)
     {
         var node = tree.Find(read.Path);
-        var error = Refusal(read, node);
+        var error = CheckRead(read, node);
         Reply(xid, tree.Revision, error);
         return error == ZnodeError.None ? Body(output, read, node!, tree) : output;
     }
@@ -107,13 +108,14 @@ internal sealed class Responder(
         var start = Reply(xid, tree.Revision).Length;
         foreach (var read in multi.Reads)
         {
-            if (output.Length - start > LargestMultiRead)
+            if (output.Length - start > MaxMultiReadBytes)
             {
                 return output.Reply(xid, tree.Revision, ZnodeError.Marshalling);
             }
 
             var node = tree.Find(read.Path);
-            if (Refusal(read, node) is not ZnodeError.None and var error)
+            var error = CheckRead(read, node);
+            if (error != ZnodeError.None)
             {
                 output.FailedItem(error);
             }
@@ -161,19 +163,20 @@ internal sealed class Responder(
     /// <summary>
     /// Registers the watch of a read. A failed read sets no watch, except <c>exists</c> on a missing znode.
     /// </summary>
-    private ZnodeTree Arm(Request.Read read) =>
-        watches.Arm(Watching(), tree => (read.Type, Refusal(read, tree.Find(read.Path))) switch
+    private ZnodeTree Register(Request.Read read) =>
+        watches.Register(GetOrCreateWatcher(), tree => (read.Type, CheckRead(read, tree.Find(read.Path))) switch
             {
                 (OpCode.GetChildren or OpCode.GetChildren2, ZnodeError.None) => [(read.Path, WatchKinds.Children)],
                 (_, ZnodeError.None) or (OpCode.Exists, ZnodeError.NoNode) => [(read.Path, WatchKinds.Data)],
                 _ => [],
             });
 
-    private ZnodeTree Arm(Request.AddWatch add) => watches.Arm(Watching(), _ => [(add.Path, add.Kind)]);
+    private ZnodeTree Register(Request.AddWatch add) =>
+        watches.Register(GetOrCreateWatcher(), _ => [(add.Path, add.Kind)]);
 
     private JuteWriter Check(int xid, Request.CheckWatches check)
     {
-        var (isHeld, revision) = watches.Check(Watching(), check);
+        var (isHeld, revision) = watches.Check(GetOrCreateWatcher(), check);
         return Reply(xid, revision, isHeld ? ZnodeError.None : ZnodeError.NoWatcher);
     }
 
@@ -182,10 +185,10 @@ internal sealed class Responder(
     /// </summary>
     private JuteWriter Restore(int xid, Request.SetWatches set)
     {
-        var watcher = Watching();
+        var watcher = GetOrCreateWatcher();
         var all = new List<(string Path, WatchKinds Kind, ZnodeChange Missed)>();
         var revision = watches
-            .Arm(watcher, tree =>
+            .Register(watcher, tree =>
             {
                 all.AddRange(
                     set.Data.Select(path =>
@@ -217,8 +220,11 @@ internal sealed class Responder(
         return Reply(xid, revision);
 
         ZnodeChange Missed(long? changedAt, ZnodeChange change) =>
-            changedAt is null ? ZnodeChange.Deleted
-            : changedAt > set.Zxid ? change
-            : ZnodeChange.None;
+            changedAt switch
+            {
+                null => ZnodeChange.Deleted,
+                { } zxid when zxid > set.Zxid => change,
+                _ => ZnodeChange.None,
+            };
     }
 }

@@ -13,12 +13,12 @@ namespace PaxosStore.Api.ZooKeeper;
 /// the last renewal is older than one tick. A member that cannot renew the lease after a partition or a pause does not
 /// reply.
 /// </summary>
-/// <param name="end">Closes the connection. It is cancelled no later than the session can expire.</param>
+/// <param name="cancellation">Closes the connection. It is cancelled no later than the session can expire.</param>
 internal sealed class SessionLease(
     IKvStore store,
     ZooKeeperOptions options,
     TimeProvider time,
-    CancellationTokenSource end
+    CancellationTokenSource cancellation
 )
 {
     private long _renewed;
@@ -39,12 +39,9 @@ internal sealed class SessionLease(
         TimeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
         try
         {
-            Session = (
-                (ZnodeConnectResult)
-                    await ExtendAsync(
-                        new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs)
-                    )
-            ).Session;
+            var command = new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs);
+            var result = (ZnodeConnectResult)await ExtendAsync(command);
+            Session = result.Session;
             return true;
         }
         catch (KvException e) when (e.Code == KvErrorCode.SessionNotFound)
@@ -55,7 +52,7 @@ internal sealed class SessionLease(
 
     /// <summary>Renews the lease if necessary, so that it is safe to send a reply.</summary>
     /// <exception cref="KvException">The session has expired or moved, or the store is unavailable.</exception>
-    public async ValueTask SecureAsync()
+    public async ValueTask EnsureRenewedAsync()
     {
         // A slow renewal may take a third of the timeout, because clients disconnect after two thirds.
         for (var allowedMs = options.TickMs; AgeMs >= allowedMs; allowedMs = options.TickMs + (TimeoutMs / 3))
@@ -72,7 +69,7 @@ internal sealed class SessionLease(
         var sent = time.GetTimestamp();
         var result = await ExecuteAsync(command);
         _renewed = sent;
-        end.CancelAfter(TimeSpan.FromMilliseconds(Math.Max(0, LifetimeMs - AgeMs)));
+        cancellation.CancelAfter(TimeSpan.FromMilliseconds(Math.Max(0, LifetimeMs - AgeMs)));
         return result;
     }
 
@@ -80,5 +77,5 @@ internal sealed class SessionLease(
     /// Executes a command with the node's identity, because a session exists before its client authenticates.
     /// </summary>
     private ValueTask<KvResult> ExecuteAsync(KvCommand command) =>
-        store.ExecuteAsync(command with { Caller = Caller.Node }, end.Token);
+        store.ExecuteAsync(command with { Caller = Caller.Node }, cancellation.Token);
 }

@@ -32,17 +32,20 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     }
 
     /// <summary>
-    /// Registers the watches that <paramref name="choose"/> returns for the latest tree, and returns that tree.
+    /// Registers the watches that <paramref name="selectWatches"/> returns for the latest tree, and returns that tree.
     /// </summary>
-    public ZnodeTree Arm(Watcher watcher, Func<ZnodeTree, IEnumerable<(string Path, WatchKinds Kind)>> choose)
+    public ZnodeTree Register(
+        Watcher watcher,
+        Func<ZnodeTree, IEnumerable<(string Path, WatchKinds Kind)>> selectWatches
+    )
     {
         lock (_gate)
         {
             _view = MoveTo(store.View);
             var tree = new ZnodeTree(_view);
-            foreach (var (path, kind) in choose(tree))
+            foreach (var (path, kind) in selectWatches(tree))
             {
-                Set(watcher, path, Held(watcher, path) | kind);
+                Set(watcher, path, GetKinds(watcher, path) | kind);
             }
 
             if (!_isFollowing)
@@ -63,7 +66,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         lock (_gate)
         {
             var revision = MoveTo(store.View).Revision;
-            var held = Held(watcher, request.Path);
+            var held = GetKinds(watcher, request.Path);
             if (request.Removes)
             {
                 Set(watcher, request.Path, held & ~request.Kinds);
@@ -156,12 +159,12 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     }
 
     /// <summary>Dispatches an event once per connection, even if several of its watches match.</summary>
-    private void Fire(ZnodeEvent happened)
+    private void Fire(ZnodeEvent znodeEvent)
     {
         Collect(
-            happened.Path,
+            znodeEvent.Path,
             WatchKinds.Persistent
-                | happened.Change switch
+                | znodeEvent.Change switch
                 {
                     ZnodeChange.Children => WatchKinds.Children,
                     ZnodeChange.Deleted => OneShot | WatchKinds.Recursive,
@@ -169,18 +172,18 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
                 }
         );
         for (
-            var above = happened.Path.AsSpan();
-            _recursive > 0 && happened.Change != ZnodeChange.Children && above.Length > 1;
+            var ancestor = znodeEvent.Path.AsSpan();
+            _recursive > 0 && znodeEvent.Change != ZnodeChange.Children && ancestor.Length > 1;
 
         )
         {
-            above = above[..Math.Max(1, above.LastIndexOf('/'))];
-            Collect(above, WatchKinds.Recursive);
+            ancestor = ancestor[..Math.Max(1, ancestor.LastIndexOf('/'))];
+            Collect(ancestor, WatchKinds.Recursive);
         }
 
         foreach (var watcher in _fired)
         {
-            watcher.Tell(happened);
+            watcher.Enqueue(znodeEvent);
         }
 
         _fired.Clear();
@@ -208,12 +211,12 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
     }
 
-    private WatchKinds Held(Watcher watcher, string path) =>
+    private WatchKinds GetKinds(Watcher watcher, string path) =>
         _byPath.GetValueOrDefault(path)?.GetValueOrDefault(watcher) ?? WatchKinds.None;
 
     private void Set(Watcher watcher, string path, WatchKinds kinds)
     {
-        var before = Held(watcher, path);
+        var before = GetKinds(watcher, path);
         if (kinds == before)
         {
             return;

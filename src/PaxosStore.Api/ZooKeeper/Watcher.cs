@@ -28,7 +28,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
         {
             if (_paths.Add(path))
             {
-                Hold(path);
+                ChargeMemory(path);
             }
         }
     }
@@ -45,9 +45,9 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
     }
 
     /// <summary>Queues an event if the connection may read its znode.</summary>
-    public void Tell(in ZnodeEvent happened)
+    public void Enqueue(in ZnodeEvent znodeEvent)
     {
-        if (!happened.Acl.Allows(identity.Ids, ZnodeRights.Read))
+        if (!znodeEvent.Acl.Allows(identity.Ids, ZnodeRights.Read))
         {
             return;
         }
@@ -59,8 +59,8 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
                 return;
             }
 
-            _events.Enqueue(happened with { Acl = [] });
-            Hold(happened.Path);
+            _events.Enqueue(znodeEvent with { Acl = [] });
+            ChargeMemory(znodeEvent.Path);
             _ready?.TrySetResult();
         }
     }
@@ -117,7 +117,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
 
     private static int Size(string path) => 64 + (2 * path.Length);
 
-    private void Hold(string path)
+    private void ChargeMemory(string path)
     {
         if ((_bytes += Size(path)) > MaxBytes)
         {

@@ -73,6 +73,9 @@ public static class ZooKeeperApi
     public static void MapZooKeeperCommands(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
-        endpoints.Map("/commands/{name?}", endpoints.ServiceProvider.GetRequiredService<AdminCommands>().PageAsync);
+        endpoints.Map(
+            "/commands/{name?}",
+            endpoints.ServiceProvider.GetRequiredService<AdminCommands>().HandleHttpAsync
+        );
     }
 }

@@ -7,8 +7,8 @@ internal static class AlarmCommands
 {
     internal static async Task<int> ListAsync(Session session)
     {
-        using var member = await Member.AnyAsync(session);
-        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.InTime);
+        using var member = await Member.ConnectToAnyAsync(session);
+        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.WithDeadline);
         var table = new Table("member", "alarm");
         foreach (var alarm in reply.Alarms)
         {
@@ -21,7 +21,7 @@ internal static class AlarmCommands
         }
         else
         {
-            await session.SayAsync("no alarm is up");
+            await session.PrintAsync("no active alarms");
         }
 
         return Ctl.Success;
@@ -29,8 +29,8 @@ internal static class AlarmCommands
 
     internal static async Task<int> DisarmAsync(Session session)
     {
-        using var member = await Member.AnyAsync(session);
-        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.InTime);
+        using var member = await Member.ConnectToAnyAsync(session);
+        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.WithDeadline);
         foreach (var alarm in reply.Alarms)
         {
             var request = new AlarmRequest
@@ -39,13 +39,13 @@ internal static class AlarmCommands
                 MemberID = alarm.MemberID,
                 Alarm = alarm.Alarm,
             };
-            await member.Maintenance.AlarmAsync(request, member.InTime);
-            await session.SayAsync($"disarmed {Name(alarm)} of {Id(alarm)}");
+            await member.Maintenance.AlarmAsync(request, member.WithDeadline);
+            await session.PrintAsync($"disarmed {Name(alarm)} of {Id(alarm)}");
         }
 
         if (reply.Alarms.Count == 0)
         {
-            await session.SayAsync("no alarm is up");
+            await session.PrintAsync("no active alarms");
         }
 
         return Ctl.Success;

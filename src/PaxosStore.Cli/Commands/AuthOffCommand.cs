@@ -9,21 +9,22 @@ internal static class AuthOffCommand
     {
         var directory = Path.GetFullPath(
             session.Option("data-dir")
-                ?? throw session.Usage("--data-dir is needed: the directory of a member that is stopped")
+                ?? throw session.Usage("--data-dir is required: the directory of a stopped member")
         );
         if (!Directory.Exists(directory))
         {
-            throw new CtlException($"{directory} is not there: name the data directory of a member");
+            throw new CtlException($"{directory} does not exist: specify the data directory of a member");
         }
 
         // Hold the directory lock, so that no node can start during this command.
-        using var held = RecoverCommand.Hold(directory);
+        using var directoryLock = RecoverCommand.LockDirectory(directory);
         var marker = Path.Combine(directory, "auth-off.json");
         Durable.WriteFile(marker, """{"version":1}""");
-        await session.SayAsync(
+        await session.PrintAsync(
             $"""
-            {directory} is marked. When its node starts again and a majority of the members runs, users and roles are switched off on all of them:
-            everybody who reaches the client ports may do everything then. Set a new password and switch them on again at once:
+            {directory} is marked. Authentication will be disabled on all members when this node restarts
+            and the cluster has a quorum. Anyone who can reach a client port will then have full access.
+            Set a new password and enable authentication again immediately:
 
               etcdctl user passwd root
               etcdctl auth enable

@@ -22,7 +22,7 @@ internal sealed record Command(
     public bool Online { get; init; } = true;
 
     /// <summary>Whether the command accepts the option.</summary>
-    internal bool Takes(CtlOption option) =>
+    internal bool Accepts(CtlOption option) =>
         Options.Contains(option.Name)
         || (Online && option.Name is "endpoints" or "timeout" or "user" or "cacert" or "cert" or "key");
 }

@@ -11,80 +11,64 @@ internal static class CommandTable
         new(
             "endpoints",
             "ADDRESSES",
-            "Addresses of members, tried in turn (default 127.0.0.1:2379; also PAXOSCTL_ENDPOINTS)."
+            "Member addresses, tried in order (default 127.0.0.1:2379; env PAXOSCTL_ENDPOINTS)."
         ),
-        new("cacert", "FILE", "Authorities of the members' certificates, for https:// (also PAXOSCTL_CACERT)."),
-        new("cert", "FILE", "Certificate of this client (also PAXOSCTL_CERT)."),
-        new("key", "FILE", "Private key of the certificate (also PAXOSCTL_KEY)."),
-        new("timeout", "SECONDS", "How long to wait for an answer (default 10)."),
-        new(
-            "user",
-            "NAME[:PASSWORD]",
-            "User, if the cluster checks users; asks for a missing password (also PAXOSCTL_USER)."
-        ),
-        new("write-out", "FORMAT", "table (default) or json.", "w"),
-        new("data-dir", "DIR", "Data directory of a node that does not run."),
-        new(
-            "revision-bump",
-            "N",
-            "How far the revision jumps ahead of the backup's (default 1000000000; 0 for data of an etcd)."
-        ),
+        new("cacert", "FILE", "CA bundle for verifying server certificates (env PAXOSCTL_CACERT)."),
+        new("cert", "FILE", "TLS client certificate (env PAXOSCTL_CERT)."),
+        new("key", "FILE", "Private key of the client certificate (env PAXOSCTL_KEY)."),
+        new("timeout", "SECONDS", "Request timeout (default 10)."),
+        new("user", "NAME[:PASSWORD]", "User name; prompts for the password if omitted (env PAXOSCTL_USER)."),
+        new("write-out", "FORMAT", "Output format: table (default) or json.", "w"),
+        new("data-dir", "DIR", "Data directory of a stopped node."),
+        new("revision-bump", "N", "Amount to add to the restored revision (default 1000000000; 0 for etcd data)."),
         new("slot", "N", "The last slot to read (default: the end of the log)."),
-        new("ignore-log", null, "Ignore writes that a killed etcd left only in its log."),
+        new("ignore-log", null, "Discard writes that are in etcd's WAL but not in its database."),
         new(
             "initial-cluster",
             "MEMBERS",
-            "Members of the new cluster as name=http://host:port,..., for the printed commands."
+            "New members as name=http://host:port,...; used in the printed start commands."
         ),
-        new("i-accept-data-loss", null, "Go on without a question."),
-        new("learner", null, "Leave the new member without a vote until 'member promote'."),
-        new("rev", "REVISION", "Revision to compare at (default: the newest one that all members have)."),
+        new("i-accept-data-loss", null, "Skip the confirmation prompt."),
+        new("learner", null, "Keep the new member non-voting until 'member promote'."),
+        new("rev", "REVISION", "Revision to compare at (default: the latest that all members have applied)."),
     ];
 
     /// <summary>All commands, in the order of the help.</summary>
     internal static IReadOnlyList<Command> All { get; } =
     [
-        new("status", [], "Show the role, the progress and the errors of every endpoint.", StatusCommands.StatusAsync)
+        new("status", [], "Show the role, progress and errors of each endpoint.", StatusCommands.StatusAsync)
         {
             Options = ["write-out"],
             Details =
-                "Ends with 1 when an endpoint does not answer or reports an error. 'applied' is the last log "
-                + "entry that a member has executed. A member that stays behind is slow or cut off.",
+                "Exits with code 1 if an endpoint is unreachable or reports an error. 'applied' is the last "
+                + "log slot that the member has applied. A member that keeps lagging is slow or disconnected.",
         },
-        new("member list", [], "Show the members of the cluster.", MemberCommands.ListAsync)
-        {
-            Options = ["write-out"],
-        },
-        new(
-            "member add",
-            ["PEER-URL"],
-            "Add a member with the peer URL PEER-URL, and print the command that starts it.",
-            MemberCommands.AddAsync
-        )
+        new("member list", [], "List the cluster members.", MemberCommands.ListAsync) { Options = ["write-out"] },
+        new("member add", ["PEER-URL"], "Add a member and print the command that starts it.", MemberCommands.AddAsync)
         {
             Options = ["learner"],
             Details =
-                "Add the member first, then start it. It gets its vote by itself once it has caught up; with "
-                + "--learner it waits for 'member promote'. To replace a dead member, remove the old one "
-                + "first. To replace a running member, add the new one first.",
+                "Add the member first, then start it. It is promoted to a voting member automatically once "
+                + "it has caught up; with --learner it waits for 'member promote'. To replace a failed member, "
+                + "remove the old one first. To replace a running member, add the new one first.",
         },
-        new("member promote", ["ID"], "Give a member without a vote its vote.", MemberCommands.PromoteAsync),
+        new("member promote", ["ID"], "Promote a non-voting member to a voting member.", MemberCommands.PromoteAsync),
         new("member update", ["ID", "PEER-URL"], "Change the peer URL of a member.", MemberCommands.UpdateAsync),
-        new("member remove", ["ID"], "Remove a member; its node then stops by itself.", MemberCommands.RemoveAsync)
+        new("member remove", ["ID"], "Remove a member; its node shuts down automatically.", MemberCommands.RemoveAsync)
         {
             Details =
-                "Fails if too few running members with a vote would remain. The removed node's data "
-                + "directory is useless afterwards.",
+                "Fails if too few running voting members would remain. The removed node's data directory "
+                + "cannot be reused.",
         },
-        new("move-leader", ["ID"], "Make another member lead.", StatusCommands.MoveLeaderAsync),
+        new("move-leader", ["ID"], "Transfer leadership to another member.", StatusCommands.MoveLeaderAsync),
         new("snapshot save", ["FILE"], "Write a backup of the cluster's state to FILE.", SnapshotCommands.SaveAsync)
         {
             Details =
-                "The first endpoint that answers sends the backup and keeps serving. FILE appears once it is "
-                + "complete, checked and on the disk; until then its name is FILE.part. An existing FILE is "
-                + "replaced.",
+                "The first reachable endpoint streams the backup while it continues to serve clients. The "
+                + "backup is written to FILE.part, flushed, verified, and then renamed to FILE. An existing "
+                + "FILE is replaced.",
         },
-        new("snapshot status", ["FILE"], "Check a backup and show what is in it.", SnapshotCommands.StatusAsync)
+        new("snapshot status", ["FILE"], "Verify a backup and show a summary.", SnapshotCommands.StatusAsync)
         {
             Options = ["write-out"],
             Online = false,
@@ -92,35 +76,30 @@ internal static class CommandTable
         new(
             "snapshot restore",
             ["FILE"],
-            "Make a data directory for a node of a new cluster from a backup, or from an etcd's data.",
+            "Create a data directory for a new cluster from a backup or from etcd data.",
             SnapshotCommands.RestoreAsync
         )
         {
             Options = ["data-dir", "revision-bump", "initial-cluster", "ignore-log"],
             Online = false,
             Details =
-                "FILE is a backup of PaxosStore, a snapshot of etcd, or the data directory of a stopped "
-                + "etcd. Run the command once for every node of the new cluster, with the same FILE and a new "
-                + "directory each; the nodes load it at their first start. Data of an etcd keeps its revisions "
-                + "and history. With a backup of PaxosStore, the revision jumps ahead of all revisions of the "
-                + "old cluster, and clients load everything anew, so that no client sees time go back; "
-                + "--revision-bump 0 keeps revisions and history there too.",
+                "FILE is a PaxosStore backup, an etcd snapshot, or the data directory of a stopped etcd "
+                + "member. Run the command once per node, with the same FILE and a new directory. Each node "
+                + "loads the data when it first starts. etcd data keeps its revisions and history. For a "
+                + "PaxosStore backup, the revision is increased and the history is compacted, so clients "
+                + "reload their data and never see the revision decrease. Use --revision-bump 0 to keep the "
+                + "revisions and history.",
         },
-        new(
-            "zookeeper copy",
-            ["FROM", "TO"],
-            "Copy a tree of znodes from a ZooKeeper into this store.",
-            TreeCopy.RunAsync
-        )
+        new("zookeeper copy", ["FROM", "TO"], "Copy a tree of znodes from ZooKeeper to PaxosStore.", TreeCopy.RunAsync)
         {
             Options = ["user", "timeout", "cacert", "cert", "key"],
             Online = false,
             Details =
-                "FROM and TO are [tls://]HOST:PORT[/PATH] of ZooKeeper's protocol, such as zk1:2181/kafka. "
-                + "Stop the programs that write first. The copy keeps data, ACLs, versions, times and sequence "
-                + "numbers. It leaves out ephemeral znodes and /zookeeper, and replaces no znode. --user is a "
-                + "digest identity for both sides; at FROM it needs the rights READ and ADMIN, which "
-                + "ZooKeeper's super user has everywhere.",
+                "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as "
+                + "zk1:2181/kafka. Stop all writers first. The copy preserves data, ACLs, versions, timestamps "
+                + "and sequence numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a "
+                + "znode. --user is a digest identity for both servers. On FROM it needs the READ and ADMIN "
+                + "permissions, which ZooKeeper's super user always has.",
         },
         new("log list", [], "List a stopped node's log entries after its snapshot.", LogCommands.ListAsync)
         {
@@ -135,50 +114,54 @@ internal static class CommandTable
         new(
             "recover",
             [],
-            "After the loss of a majority: make a new cluster of one from one surviving node.",
+            "Create a single-member cluster from a surviving node after quorum is lost.",
             RecoverCommand.RunAsync
         )
         {
             Options = ["data-dir", "i-accept-data-loss"],
             Online = false,
             Details =
-                "The last resort: writes that only lost members had are gone. Stop all members first. Take "
-                + "the directory of the member that has applied the most, and never start the others on their "
-                + "old directories again. If you can bring back a majority, do that instead.",
+                "Use this only if you cannot restart a majority of the members. Writes that did not reach "
+                + "the surviving node are lost. Stop all members first, and choose the member with the highest "
+                + "applied slot. Never restart the other members with their old data directories.",
         },
         new(
             "auth-off",
             [],
-            "After the loss of root's password: switch users and roles off at a node's next start.",
+            "Disable authentication at the next start, to reset a lost root password.",
             AuthOffCommand.RunAsync
         )
         {
             Options = ["data-dir"],
             Online = false,
             Details =
-                "Stop one member, run this on its data directory, and start it again. Once the cluster "
-                + "serves, no member checks users and roles any more; the cluster keeps them. Then set a "
-                + "password and switch them on again.",
+                "Stop one member, run this command on its data directory, and restart it. When the cluster "
+                + "has a quorum, authentication is disabled on all members. Users and roles are preserved. "
+                + "Then set a new password and enable authentication again.",
         },
         new("alarm list", [], "Show the active alarms.", AlarmCommands.ListAsync) { Options = ["write-out"] },
-        new("alarm disarm", [], "End all alarms. Remove their cause first.", AlarmCommands.DisarmAsync),
-        new("compact", ["REVISION"], "Delete the history of keys below REVISION.", StorageCommands.CompactAsync),
+        new("alarm disarm", [], "Disarm all alarms. Fix their cause first.", AlarmCommands.DisarmAsync),
+        new("compact", ["REVISION"], "Discard the key history before REVISION.", StorageCommands.CompactAsync),
         new(
             "defrag",
             [],
-            "Return free space of every endpoint to its file system; reads and writes go on.",
+            "Release unused disk space on each endpoint without blocking requests.",
             StorageCommands.DefragAsync
         ),
-        new("hashkv", [], "Compare the keys of all endpoints.", StorageCommands.HashKvAsync)
+        new("hashkv", [], "Compare the key-value hashes of all endpoints.", StorageCommands.HashKvAsync)
         {
             Options = ["rev", "write-out"],
-            Details = "Ends with 1 when two endpoints differ at the same revision, or one does not answer.",
+            Details = "Exits with code 1 if the hashes differ at the same revision or an endpoint is unreachable.",
         },
     ];
 
     /// <summary>Returns the command that the arguments start with, or null.</summary>
     internal static Command? Find(IReadOnlyList<string> words) =>
-        All.FirstOrDefault(command => command.Words.Split(' ') is var own && own.SequenceEqual(words.Take(own.Length)));
+        All.FirstOrDefault(command =>
+        {
+            var name = command.Words.Split(' ');
+            return name.SequenceEqual(words.Take(name.Length));
+        });
 
     /// <summary>Returns the option with the given long or short name, or null.</summary>
     internal static CtlOption? Option(string name) =>

@@ -45,18 +45,20 @@ internal static class LogCommands
 
         if (log.LastSlot > log.ChosenSlot)
         {
-            await session.WarnAsync($"warning: slots after {log.ChosenSlot} may hold writes that clients saw fail");
+            await session.WarnAsync(
+                $"warning: slots after {log.ChosenSlot} may contain writes that were reported as failed"
+            );
         }
 
-        using var backup = Guard(() => log.Export(session.Cancellation));
+        using var backup = TranslateErrors(() => log.Export(session.Cancellation));
         var part = file + ".part";
         try
         {
             await using (var target = Durable.Create(part))
             {
-                foreach (var piece in backup.Pieces())
+                foreach (var chunk in backup.Pieces())
                 {
-                    await target.WriteAsync(piece, session.Cancellation);
+                    await target.WriteAsync(chunk, session.Cancellation);
                 }
 
                 Durable.Flush(target);
@@ -71,16 +73,18 @@ internal static class LogCommands
             File.Delete(part);
         }
 
-        await session.SayAsync($"{file}: the state after slot {log.LastSlot}; give it to 'paxosctl snapshot restore'");
+        await session.PrintAsync(
+            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl snapshot restore'"
+        );
         return Ctl.Success;
     }
 
     private static async Task<OfflineLog> ReadAsync(Session session)
     {
         var directory = session.Option("data-dir")
-            ?? throw session.Usage("--data-dir is needed: a stopped node's directory");
+            ?? throw session.Usage("--data-dir is required: a stopped node's directory");
         var through = session.Number("slot", long.MaxValue, 0, long.MaxValue);
-        var log = Guard(() => OfflineLog.Read(Path.GetFullPath(directory), through));
+        var log = TranslateErrors(() => OfflineLog.Read(Path.GetFullPath(directory), through));
         if (log.Damage is { } damage)
         {
             await session.WarnAsync($"warning: the log ends early: {damage}");
@@ -89,7 +93,7 @@ internal static class LogCommands
         return log;
     }
 
-    private static T Guard<T>(Func<T> read)
+    private static T TranslateErrors<T>(Func<T> read)
     {
         try
         {

@@ -8,8 +8,11 @@ internal static class MemberCommands
 {
     internal static async Task<int> ListAsync(Session session)
     {
-        using var member = await Member.AnyAsync(session);
-        var reply = await member.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true }, member.InTime);
+        using var member = await Member.ConnectToAnyAsync(session);
+        var reply = await member.Cluster.MemberListAsync(
+            new MemberListRequest { Linearizable = true },
+            member.WithDeadline
+        );
         var table = new Table("id", "name", "peer urls", "client urls", "votes", "started");
         foreach (var m in reply.Members)
         {
@@ -31,27 +34,29 @@ internal static class MemberCommands
     {
         var url = PeerUrl(session, 0);
         var learner = session.Has("learner");
-        using var member = await Member.AnyAsync(session);
+        using var member = await Member.ConnectToAnyAsync(session);
         var reply = await member.Cluster.MemberAddAsync(
             new MemberAddRequest { PeerURLs = { url }, IsLearner = learner },
-            member.InTime
+            member.WithDeadline
         );
         var others = reply
             .Members.Where(m => m.ID != reply.Member.ID)
             .Select(m => $"{(m.Name.Length > 0 ? m.Name : "<NAME>")}={m.PeerURLs[0]}");
-        await session.SayAsync(
+        var promotion = learner
+            ? $"It stays non-voting until you run: paxosctl member promote {reply.Member.ID:x}"
+            : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
+        await session.PrintAsync(
             $"""
-            added member {reply.Member.ID:x} at {url}; it has no vote yet
+            added member {reply.Member.ID:x} at {url}; it is not a voting member yet
 
-            Start it on an empty data directory, with a name of its own for <NAME>, and the --initial-cluster-token of the others if they have one:
+            Start it with an empty data directory. Replace <NAME> with a unique name, and add
+            --initial-cluster-token if the other members use it:
 
               PaxosStore.Server --name <NAME> --data-dir <DIR> --initial-cluster-state existing \
                 --initial-advertise-peer-urls {url} --listen-client-urls http://<ADDRESS>:2379 \
                 --initial-cluster {string.Join(',', others)},<NAME>={url}
 
-            {(learner
-                ? $"It stays without a vote until: paxosctl member promote {reply.Member.ID:x}"
-                : "It gets its vote by itself once it has caught up; 'paxosctl member list' shows when.")}
+            {promotion}
             """
         );
         return Ctl.Success;
@@ -60,9 +65,9 @@ internal static class MemberCommands
     internal static async Task<int> PromoteAsync(Session session)
     {
         var id = session.MemberId(0);
-        using var member = await Member.AnyAsync(session);
-        await member.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, member.InTime);
-        await session.SayAsync($"member {id:x} has a vote");
+        using var member = await Member.ConnectToAnyAsync(session);
+        await member.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, member.WithDeadline);
+        await session.PrintAsync($"member {id:x} is now a voting member");
         return Ctl.Success;
     }
 
@@ -70,18 +75,21 @@ internal static class MemberCommands
     {
         var id = session.MemberId(0);
         var url = PeerUrl(session, 1);
-        using var member = await Member.AnyAsync(session);
-        await member.Cluster.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { url } }, member.InTime);
-        await session.SayAsync($"member {id:x} is reached at {url}");
+        using var member = await Member.ConnectToAnyAsync(session);
+        await member.Cluster.MemberUpdateAsync(
+            new MemberUpdateRequest { ID = id, PeerURLs = { url } },
+            member.WithDeadline
+        );
+        await session.PrintAsync($"member {id:x} now has the peer URL {url}");
         return Ctl.Success;
     }
 
     internal static async Task<int> RemoveAsync(Session session)
     {
         var id = session.MemberId(0);
-        using var member = await Member.AnyAsync(session);
-        await member.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, member.InTime);
-        await session.SayAsync($"removed member {id:x}; its data directory is of no further use");
+        using var member = await Member.ConnectToAnyAsync(session);
+        await member.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, member.WithDeadline);
+        await session.PrintAsync($"removed member {id:x}; its data directory can be deleted");
         return Ctl.Success;
     }
 
@@ -91,7 +99,7 @@ internal static class MemberCommands
         return OptionValue.Url(text) is not null
             ? text
             : throw session.Usage(
-                $"PEER-URL: '{session.Operand(index)}' is not usable; expected an address such as "
+                $"PEER-URL: '{session.Operand(index)}' is invalid; expected an address such as "
                     + "http://10.0.0.4:2380 or https://10.0.0.4:2380"
             );
     }

@@ -5,88 +5,86 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Marks a directory for a new cluster, after the loss of a majority.</summary>
 internal static class RecoverCommand
 {
-    private const string Word = "accept";
+    private const string Confirmation = "accept";
 
     internal static async Task<int> RunAsync(Session session)
     {
         var directory = Path.GetFullPath(
             session.Option("data-dir")
-                ?? throw session.Usage("--data-dir is needed: the directory of the member that survived")
+                ?? throw session.Usage("--data-dir is required: the directory of the surviving member")
         );
         if (!Directory.Exists(directory))
         {
-            throw new CtlException($"{directory} is not there: name the data directory of the member that survived");
+            throw new CtlException($"{directory} does not exist: specify the data directory of the surviving member");
         }
 
-        string[] traces = ["identity", "journal", "snapshots"];
-        if (!traces.Any(name => Path.Exists(Path.Combine(directory, name))))
+        string[] dataFiles = ["identity", "journal", "snapshots"];
+        if (!dataFiles.Any(name => Path.Exists(Path.Combine(directory, name))))
         {
             throw new CtlException(
-                $"{directory} holds neither a journal nor snapshots, so there is nothing to recover from: "
-                    + "name the data directory of a member that ran"
+                $"{directory} contains no journal or snapshots, so there is nothing to recover from: specify "
+                    + "the data directory of a member that has been started before"
             );
         }
 
         // Hold the directory lock, so that no node can start during this command.
-        using var held = Hold(directory);
+        using var directoryLock = LockDirectory(directory);
         await session.WarnAsync(Warning(directory));
         if (!session.Has("i-accept-data-loss"))
         {
-            await AskAsync(session);
+            await ConfirmAsync(session);
         }
 
         Durable.WriteFile(Path.Combine(directory, "recover.json"), """{"version":1}""");
-        await session.SayAsync(Next(directory));
+        await session.PrintAsync(NextSteps(directory));
         return Ctl.Success;
     }
 
     private static string Warning(string directory) =>
         $"""
 
-            WARNING: this makes a new cluster of ONE member from {directory}.
+            WARNING: this creates a new SINGLE-MEMBER cluster from {directory}.
 
-              * Writes that were acknowledged by members that are lost, and have not reached this one, ARE LOST.
-              * Writes that clients saw fail may turn out to have happened.
-              * The other members of the old cluster must never be started again on their old directories: stop them and
-                move those directories away. They would go on as the old cluster, beside the new one.
-              * If a majority of the members can be started again, or their disks can be read, do that instead of this.
+              * Acknowledged writes that did not reach this member ARE LOST.
+              * Writes that were reported as failed may take effect.
+              * Stop the other members and move their data directories away. If they restart with their old data,
+                the old cluster will run alongside the new one.
+              * If a majority of the members or their disks can be restored, do that instead.
               * Copy {directory} to a safe place first.
 
             """;
 
-    private static async Task AskAsync(Session session)
+    private static async Task ConfirmAsync(Session session)
     {
         if (!session.Terminal.Interactive)
         {
-            throw session.Usage("nothing was done; to go on, add --i-accept-data-loss");
+            throw session.Usage("no changes were made; to continue, add --i-accept-data-loss");
         }
 
-        await session.Terminal.Error.WriteAsync($"Type '{Word}' to go on: ");
+        await session.Terminal.Error.WriteAsync($"Type '{Confirmation}' to continue: ");
         var answer = await session.Terminal.Input.ReadLineAsync(session.Cancellation);
-        if (answer?.Trim() != Word)
+        if (answer?.Trim() != Confirmation)
         {
-            throw new CtlException("nothing was done");
+            throw new CtlException("no changes were made");
         }
     }
 
-    private static string Next(string directory) =>
+    private static string NextSteps(string directory) =>
         $"""
-            {directory} is marked. The node that starts on it once more forms a new cluster of one, with a cluster id of its own:
+            {directory} is marked. At its next start, the node forms a single-member cluster with a new cluster ID:
 
               PaxosStore.Server --data-dir {directory} <ALL OTHER FLAGS AS BEFORE>
 
             It keeps the old journal and snapshots as *.replaced-N; delete them once the new cluster has a backup.
-            When it serves, add the other members again, each on an empty directory and one after the other:
+            When it is ready, add the other members one at a time, each with an empty data directory:
 
               paxosctl --endpoints <ADDRESS>:2379 member add http://<OTHER ADDRESS>:2380
 
-            which prints the command that starts it. To undo this before the node has started, delete {Path.Combine(
-                directory,
-                "recover.json"
-            )}.
+            This prints the command that starts the new member.
+            To cancel the recovery before the node starts, delete {Path.Combine(directory, "recover.json")}.
             """;
 
-    internal static FileStream? Hold(string directory)
+    internal static FileStream? LockDirectory(string directory)
     {
         var path = Path.Combine(directory, "LOCK");
         if (!File.Exists(path))
@@ -100,7 +98,7 @@ internal static class RecoverCommand
         }
         catch (IOException e)
         {
-            throw new CtlException($"{directory} is in use by a node that runs ({e.Message}): stop it first");
+            throw new CtlException($"{directory} is in use by a running node ({e.Message}): stop it first");
         }
     }
 }

@@ -11,7 +11,7 @@ namespace PaxosStore.Cli.Commands;
 internal static class SnapshotCommands
 {
     private const long DefaultRevisionBump = 1_000_000_000;
-    private const long LargestRevisionBump = long.MaxValue / 4;
+    private const long MaxRevisionBump = long.MaxValue / 4;
     private static readonly RangeOp AllKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))
     {
         CountOnly = true,
@@ -27,10 +27,10 @@ internal static class SnapshotCommands
 
         if (!Directory.Exists(Path.GetDirectoryName(file)))
         {
-            throw new CtlException($"{Path.GetDirectoryName(file)} is not there: create it first");
+            throw new CtlException($"{Path.GetDirectoryName(file)} does not exist: create it first");
         }
 
-        using var member = await Member.AnyAsync(session);
+        using var member = await Member.ConnectToAnyAsync(session);
         var part = file + ".part";
         try
         {
@@ -39,10 +39,10 @@ internal static class SnapshotCommands
             {
                 if (!snapshot.HasHash)
                 {
-                    throw new CtlException($"{member.Name} sent no whole backup: take it again");
+                    throw new CtlException($"{member.Name} sent an incomplete backup: try again");
                 }
 
-                await session.SayAsync(
+                await session.PrintAsync(
                     $"{file}: revision {snapshot.Use(reader => reader.FindRevision())}, "
                         + $"{Bytes(snapshot.Bytes)}, from {member.Name}"
                 );
@@ -83,7 +83,7 @@ internal static class SnapshotCommands
             (long)view.Auth.Users.Count,
             view.AppliedSlot,
             snapshot.Bytes,
-            snapshot.HasHash ? "right" : "none"
+            snapshot.HasHash ? "OK" : "none"
         );
         await session.Terminal.Output.WriteAsync(table.Render(json, single: true));
         return Ctl.Success;
@@ -92,10 +92,10 @@ internal static class SnapshotCommands
     internal static async Task<int> RestoreAsync(Session session)
     {
         var directory = Path.GetFullPath(
-            session.Option("data-dir") ?? throw session.Usage("--data-dir is needed: the directory of the new node")
+            session.Option("data-dir") ?? throw session.Usage("--data-dir is required: the directory of the new node")
         );
         var members = Members(session);
-        var given = session.Number("revision-bump", -1, 0, LargestRevisionBump);
+        var requestedBump = session.Number("revision-bump", -1, 0, MaxRevisionBump);
         using var snapshot = SnapshotFile.Open(session.Operand(0));
         if (!session.Has("ignore-log"))
         {
@@ -105,48 +105,46 @@ internal static class SnapshotCommands
         // A migration from etcd needs no revision bump, because its clients stop writing first. A backup is restored
         // after data loss, when clients may have seen later revisions.
         var etcdMembers = snapshot.Use(reader => reader.EtcdMembers);
-        var bump =
-            given >= 0 ? given
-            : etcdMembers > 0 ? 0
-            : DefaultRevisionBump;
+        var defaultBump = etcdMembers > 0 ? 0 : DefaultRevisionBump;
+        var bump = requestedBump >= 0 ? requestedBump : defaultBump;
         var view = snapshot.Load();
         if (view.Revision > long.MaxValue / 4)
         {
-            throw new CtlException($"the backup's revision {view.Revision} leaves no room for a jump ahead");
+            throw new CtlException($"the backup's revision {view.Revision} is too large for a revision bump");
         }
 
         if (!snapshot.HasHash)
         {
             await session.WarnAsync(
-                $"warning: {snapshot.Path} has no hash behind it, so damage to single values can't be noticed"
+                $"warning: {snapshot.Path} has no integrity hash, so corrupt values cannot be detected"
             );
         }
 
         if (!snapshot.HasHash && etcdMembers > 1)
         {
             await session.WarnAsync(
-                $"warning: this was one of {etcdMembers} members, and the others may hold later writes: "
-                    + "compare the revision below with what 'etcdctl endpoint status -w json' said last, or take a "
-                    + "backup with 'etcdctl snapshot save' from a member that is up to date"
+                $"warning: this data is from one of {etcdMembers} members, and the others may have later "
+                    + "writes: compare the revision below with the last output of 'etcdctl endpoint status -w "
+                    + "json', or take a backup with 'etcdctl snapshot save' from a member that is up to date"
             );
         }
 
         var sha256 = await RestoredDirectory.WriteAsync(directory, snapshot, bump, session.Cancellation);
-        await session.SayAsync(
+        await session.PrintAsync(
             bump > 0
-                ? $"{directory} holds the backup at revision {view.Revision}; the node that starts on it goes "
-                    + $"on above revision {view.Revision + bump}"
+                ? $"{directory} holds the backup at revision {view.Revision}; the restored node starts above "
+                    + $"revision {view.Revision + bump}"
                 : $"{directory} holds revision {view.Revision} with its history; if clients wrote after it was "
                     + $"saved, empty {directory} and add --revision-bump {DefaultRevisionBump}"
         );
-        await session.SayAsync("");
-        await session.SayAsync(StartingText(session, directory, members, $"restored-{sha256[..12]}"));
+        await session.PrintAsync("");
+        await session.PrintAsync(StartInstructions(session, directory, members, $"restored-{sha256[..12]}"));
         return Ctl.Success;
     }
 
     private static async Task ReceiveAsync(Member member, string part, Session session)
     {
-        using var call = member.Maintenance.Snapshot(new SnapshotRequest(), member.Patient);
+        using var call = member.Maintenance.Snapshot(new SnapshotRequest(), member.WithoutDeadline);
         await using var target = Durable.Create(part);
         using var progress = new Progress(session.Terminal);
         long received = 0;
@@ -165,7 +163,7 @@ internal static class SnapshotCommands
     /// Returns the instructions for starting the cluster. A new cluster token prevents members of the old cluster from
     /// joining.
     /// </summary>
-    private static string StartingText(
+    private static string StartInstructions(
         Session session,
         string directory,
         List<(string Name, string Url)> members,
@@ -186,8 +184,8 @@ internal static class SnapshotCommands
             members.Count == 1
                 ? "For more members, restore the same file into one empty directory per node, with "
                     + "--initial-cluster n1=URL,n2=URL,n3=URL."
-                : "Each node needs a directory of its own made from the same file:\n\n"
-                    + $"  paxosctl snapshot restore {Quoted(session.Operand(0))} --data-dir <DIRECTORY>";
+                : "Each node needs its own directory, restored from the same file:\n\n  paxosctl snapshot "
+                    + $"restore {Quoted(session.Operand(0))} --data-dir <DIRECTORY>";
         return $"{single}\n\nThen start {(members.Count == 1 ? "the node" : "the nodes")}:\n\n"
             + $"{string.Join("\n\n", starts)}";
     }
@@ -208,17 +206,17 @@ internal static class SnapshotCommands
             )
             {
                 throw session.Usage(
-                    $"--initial-cluster: '{entry}' is not usable; expected members as name=http://host:port,..."
+                    $"--initial-cluster: '{entry}' is invalid; expected members as name=http://host:port,..."
                 );
             }
 
             members.Add((name, $"{url.Scheme}://{url.Authority}"));
         }
 
-        return members.Count > 0 ? members : throw session.Usage("--initial-cluster names no member");
+        return members.Count > 0 ? members : throw session.Usage("--initial-cluster must list at least one member");
     }
 
     private static string Quoted(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"'{path}'" : path;
 
-    private static string Bytes(long bytes) => bytes < 10_000 ? $"{bytes} bytes" : Progress.Shown(bytes);
+    private static string Bytes(long bytes) => bytes < 10_000 ? $"{bytes} bytes" : Progress.FormatBytes(bytes);
 }

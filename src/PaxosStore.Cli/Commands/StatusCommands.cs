@@ -23,26 +23,30 @@ internal static class StatusCommands
             "quota",
             "errors"
         );
-        var replies = await Task.WhenAll(session.Endpoints.Select(url => AskAsync(url, session)));
-        var sound = true;
+        var replies = await Task.WhenAll(session.Endpoints.Select(url => GetStatusAsync(url, session)));
+        var allHealthy = true;
         foreach (var (url, status, failure) in replies)
         {
             if (status is null)
             {
-                sound = false;
+                allHealthy = false;
                 table.Add(url.Authority, "", "", "unreachable", "", "", "", "", "", "", "", "", failure);
                 continue;
             }
 
-            sound &= status.Errors.Count == 0;
+            allHealthy &= status.Errors.Count == 0;
             var id = status.Header.MemberId;
+            var role = status switch
+            {
+                { IsLearner: true } => "nonVoting",
+                _ when status.Leader == id => "leader",
+                _ => "voter",
+            };
             table.Add(
                 url.Authority,
                 id.ToString("x"),
                 status.Version,
-                status.IsLearner ? "nonVoting"
-                    : status.Leader == id ? "leader"
-                    : "voter",
+                role,
                 status.Leader == 0 ? "" : status.Leader.ToString("x"),
                 status.RaftTerm,
                 status.Header.Revision,
@@ -56,56 +60,62 @@ internal static class StatusCommands
         }
 
         await session.Terminal.Output.WriteAsync(table.Render(session.Json));
-        return sound ? Ctl.Success : Ctl.Failure;
+        return allHealthy ? Ctl.Success : Ctl.Failure;
     }
 
     internal static async Task<int> MoveLeaderAsync(Session session)
     {
         var target = session.MemberId(0);
-        using var any = await Member.AnyAsync(session);
-        var status = await any.Maintenance.StatusAsync(new StatusRequest(), any.InTime);
+        using var any = await Member.ConnectToAnyAsync(session);
+        var status = await any.Maintenance.StatusAsync(new StatusRequest(), any.WithDeadline);
         if (status.Leader == 0)
         {
             throw new CtlException(
-                $"{any.Name} knows no leader: a majority of the members must run and reach each other"
+                $"{any.Name} has no leader: a majority of the members must be running and connected"
             );
         }
 
         if (status.Leader == target)
         {
-            await session.SayAsync($"{target:x} leads already");
+            await session.PrintAsync($"{target:x} is already the leader");
             return Ctl.Success;
         }
 
-        using var leader = await LeaderAsync(any, status, session);
-        await (leader ?? any).Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, any.InTime);
-        await session.SayAsync($"leadership moved from {status.Leader:x} to {target:x}");
+        using var leader = await ConnectToLeaderAsync(any, status, session);
+        await (leader ?? any).Maintenance.MoveLeaderAsync(
+            new MoveLeaderRequest { TargetID = target },
+            any.WithDeadline
+        );
+        await session.PrintAsync($"leadership moved from {status.Leader:x} to {target:x}");
         return Ctl.Success;
     }
 
     /// <summary>Connects to the leader's client URL. Returns null if the given member is the leader.</summary>
-    private static async Task<Member?> LeaderAsync(Member any, StatusResponse status, Session session)
+    private static async Task<Member?> ConnectToLeaderAsync(Member any, StatusResponse status, Session session)
     {
         if (status.Leader == status.Header.MemberId)
         {
             return null;
         }
 
-        var list = await any.Cluster.MemberListAsync(new MemberListRequest(), any.InTime);
+        var list = await any.Cluster.MemberListAsync(new MemberListRequest(), any.WithDeadline);
         var url = list.Members.FirstOrDefault(m => m.ID == status.Leader)?.ClientURLs.FirstOrDefault();
         return url is null
             ? throw new CtlException(
-                $"the leader {status.Leader:x} has not told where clients reach it: name its address with --endpoints"
+                $"the leader {status.Leader:x} has not published a client URL: specify its address with --endpoints"
             )
             : new Member(new Uri(url), session);
     }
 
-    private static async Task<(Uri Url, StatusResponse? Status, string Failure)> AskAsync(Uri url, Session session)
+    private static async Task<(Uri Url, StatusResponse? Status, string Failure)> GetStatusAsync(
+        Uri url,
+        Session session
+    )
     {
         using var member = new Member(url, session);
         try
         {
-            return (url, await member.Maintenance.StatusAsync(new StatusRequest(), member.InTime), "");
+            return (url, await member.Maintenance.StatusAsync(new StatusRequest(), member.WithDeadline), "");
         }
         catch (RpcException e) when (!session.Cancellation.IsCancellationRequested && Hints.IsUnreachable(e))
         {

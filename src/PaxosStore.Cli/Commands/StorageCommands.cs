@@ -9,9 +9,12 @@ internal static class StorageCommands
     internal static async Task<int> CompactAsync(Session session)
     {
         var revision = session.Number(0, 0);
-        using var member = await Member.AnyAsync(session);
-        await member.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, member.InTime);
-        await session.SayAsync($"compacted revision {revision}");
+        using var member = await Member.ConnectToAnyAsync(session);
+        await member.Kv.CompactAsync(
+            new CompactionRequest { Revision = revision, Physical = true },
+            member.WithDeadline
+        );
+        await session.PrintAsync($"compacted revision {revision}");
         return Ctl.Success;
     }
 
@@ -24,8 +27,8 @@ internal static class StorageCommands
             using var member = new Member(url, session);
             try
             {
-                await member.Maintenance.DefragmentAsync(new DefragmentRequest(), member.Patient);
-                await session.SayAsync($"{member.Name}: done");
+                await member.Maintenance.DefragmentAsync(new DefragmentRequest(), member.WithoutDeadline);
+                await session.PrintAsync($"{member.Name}: done");
             }
             catch (RpcException e) when (!session.Cancellation.IsCancellationRequested)
             {
@@ -54,7 +57,7 @@ internal static class StorageCommands
                 {
                     var reply = await member.Maintenance.HashKVAsync(
                         new HashKVRequest { Revision = revision },
-                        member.InTime
+                        member.WithDeadline
                     );
                     table.Add(member.Name, revision, reply.CompactRevision, (long)reply.Hash, "");
                     hashes.Add((reply.CompactRevision, reply.Hash));
@@ -67,7 +70,7 @@ internal static class StorageCommands
             }
 
             await session.Terminal.Output.WriteAsync(table.Render(session.Json));
-            return await VerdictAsync(session, hashes, failed);
+            return await CompareHashesAsync(session, hashes, failed);
         }
         finally
         {
@@ -78,7 +81,7 @@ internal static class StorageCommands
         }
     }
 
-    private static async Task<int> VerdictAsync(
+    private static async Task<int> CompareHashesAsync(
         Session session,
         HashSet<(long Compacted, uint Hash)> hashes,
         bool failed
@@ -97,7 +100,7 @@ internal static class StorageCommands
         if (hashes.Count > 1)
         {
             await session.WarnAsync(
-                "error: a compaction came between the answers, so they can't be compared: try again"
+                "error: a compaction ran during the check, so the hashes cannot be compared: try again"
             );
             return Ctl.Failure;
         }
@@ -114,7 +117,7 @@ internal static class StorageCommands
         {
             try
             {
-                var revision = (await member.Maintenance.StatusAsync(new StatusRequest(), member.InTime))
+                var revision = (await member.Maintenance.StatusAsync(new StatusRequest(), member.WithDeadline))
                     .Header
                     .Revision;
                 lowest = Math.Min(lowest ?? revision, revision);
@@ -125,6 +128,6 @@ internal static class StorageCommands
             }
         }
 
-        return lowest ?? throw Member.Nobody(failures);
+        return lowest ?? throw Member.NoneReachable(failures);
     }
 }

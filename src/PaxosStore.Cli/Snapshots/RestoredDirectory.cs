@@ -11,7 +11,7 @@ namespace PaxosStore.Cli.Snapshots;
 internal static class RestoredDirectory
 {
     private const string SnapshotName = "restore.snapshot";
-    private const string NoteName = "restore.json";
+    private const string MarkerName = "restore.json";
 
     /// <summary>Creates the directory and returns the SHA-256 of the database in it.</summary>
     /// <exception cref="CtlException">The directory is not empty.</exception>
@@ -40,7 +40,7 @@ internal static class RestoredDirectory
         {
             var sha256 = await CopyAsync(snapshot, Path.Combine(directory, SnapshotName), cancellation);
             Durable.FlushDirectory(directory);
-            Durable.WriteFile(Path.Combine(directory, NoteName), JsonSerializer.Serialize(new { revisionBump }));
+            Durable.WriteFile(Path.Combine(directory, MarkerName), JsonSerializer.Serialize(new { revisionBump }));
             return sha256;
         }
         catch
@@ -63,11 +63,11 @@ internal static class RestoredDirectory
         var buffer = new byte[1 << 20];
         for (long at = 0; at < snapshot.ImageBytes; )
         {
-            var piece = buffer.AsMemory(0, (int)Math.Min(buffer.Length, snapshot.ImageBytes - at));
-            snapshot.ReadAt(at, piece.Span);
-            hash.AppendData(piece.Span);
-            await copy.WriteAsync(piece, cancellation);
-            at += piece.Length;
+            var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, snapshot.ImageBytes - at));
+            snapshot.ReadAt(at, chunk.Span);
+            hash.AppendData(chunk.Span);
+            await copy.WriteAsync(chunk, cancellation);
+            at += chunk.Length;
         }
 
         var sha256 = hash.GetHashAndReset();

@@ -45,7 +45,7 @@ internal sealed class SnapshotFile : IDisposable
             var database = System.IO.Path.Combine(path, DatabaseInDirectory);
             if (!File.Exists(database))
             {
-                throw new CtlException($"{path} is no data directory of etcd: it has no {DatabaseInDirectory}");
+                throw new CtlException($"{path} is not an etcd data directory: it has no {DatabaseInDirectory}");
             }
 
             path = database;
@@ -53,7 +53,7 @@ internal sealed class SnapshotFile : IDisposable
 
         if (!File.Exists(path))
         {
-            throw new CtlException($"{path} is not there");
+            throw new CtlException($"{path} does not exist");
         }
 
         var file = new SnapshotFile(path, OpenStream(path));
@@ -64,7 +64,7 @@ internal sealed class SnapshotFile : IDisposable
             // A database consists of whole pages, so any extra bytes are a complete or truncated hash.
             if (file.HasHash || file.Bytes % 512 != 0)
             {
-                file.Guard(() => KvBackupReader.CheckHash(file.ReadAt, file.Bytes));
+                file.TranslateErrors(() => KvBackupReader.CheckHash(file.ReadAt, file.Bytes));
             }
 
             return file;
@@ -78,10 +78,10 @@ internal sealed class SnapshotFile : IDisposable
 
     /// <summary>Reads from the database.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
-    internal T Use<T>(Func<KvBackupReader, T> look)
+    internal T Use<T>(Func<KvBackupReader, T> read)
     {
         var result = default(T);
-        Guard(() => result = look(new KvBackupReader(ReadAt, ImageBytes)));
+        TranslateErrors(() => result = read(new KvBackupReader(ReadAt, ImageBytes)));
         return result!;
     }
 
@@ -90,7 +90,7 @@ internal sealed class SnapshotFile : IDisposable
     internal KvView Load() =>
         Use(reader =>
         {
-            var view = reader.Restore(new RestoreOptions(RevisionJump: 0)).View;
+            var view = reader.Restore(new RestoreOptions(RevisionBump: 0)).View;
 
             // The node will save this state as a snapshot, so verify that the snapshot can be loaded.
             KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
@@ -116,9 +116,9 @@ internal sealed class SnapshotFile : IDisposable
         if (files.Length == 0)
         {
             throw new CtlException(
-                $"{Path} is the database of an etcd without its log, which may hold its last writes: copy or "
+                $"{Path} is an etcd database without its log, which may contain the latest writes: copy or "
                     + $"link the log (etcd's --wal-dir) to {folder}, take a backup with 'etcdctl snapshot save' "
-                    + "instead, or go on without the log with --ignore-log"
+                    + "instead, or skip the log with --ignore-log"
             );
         }
 
@@ -132,9 +132,9 @@ internal sealed class SnapshotFile : IDisposable
         }
 
         throw new CtlException(
-            $"{folder} holds {missing.Count} writes that are not in the database yet: this etcd was killed, "
-                + "or they changed nothing. Start it once more and take a backup with 'etcdctl snapshot save', or "
-                + "go on without them with --ignore-log"
+            $"{folder} holds {missing.Count} writes that are not in the database yet: either etcd was killed "
+                + "or the writes had no effect. Restart etcd and take a backup with 'etcdctl snapshot save', or "
+                + "discard the writes with --ignore-log"
         );
     }
 
@@ -157,17 +157,17 @@ internal sealed class SnapshotFile : IDisposable
         {
             // A running etcd locks its database.
             throw new CtlException(
-                $"{path} can't be read ({e.Message}): if an etcd runs on it, stop it first, or take a backup "
+                $"{path} can't be read ({e.Message}): if etcd is using it, stop it first, or take a backup "
                     + "with 'snapshot save'"
             );
         }
     }
 
-    private void Guard(Action look)
+    private void TranslateErrors(Action read)
     {
         try
         {
-            look();
+            read();
         }
         catch (FormatException e)
         {

@@ -11,13 +11,13 @@ namespace PaxosStore.Cli.ZooKeeper;
 /// </summary>
 internal sealed class TreeCopy(Session session, Progress progress, string? digest)
 {
-    private const int Batch = 200;
+    private const int BatchSize = 200;
 
-    private readonly Place _from = Place.Parse(session, 0, "FROM");
-    private readonly Place _to = Place.Parse(session, 1, "TO");
+    private readonly TreeAddress _from = TreeAddress.Parse(session, 0, "FROM");
+    private readonly TreeAddress _to = TreeAddress.Parse(session, 1, "TO");
 
     // Parents precede their children.
-    private readonly List<Original> _nodes = [];
+    private readonly List<SourceZnode> _nodes = [];
     private readonly List<string> _warnings = [];
     private int _ephemerals;
 
@@ -29,7 +29,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             copy = new TreeCopy(
                 session,
                 progress,
-                await session.UserAsync() is var (user, password) ? $"{user}:{password}" : null
+                await session.UserAsync() is { } user ? $"{user.Name}:{user.Password}" : null
             );
             await copy.ReadAsync();
             await copy.WriteAsync();
@@ -40,10 +40,10 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             await session.WarnAsync($"warning: {warning}");
         }
 
-        await session.SayAsync(
+        await session.PrintAsync(
             $"copied {copy._nodes.Count} znodes with {copy._nodes.Sum(node => (long)node.Stat.DataLength)} "
-                + $"bytes from {copy._from} to {copy._to}; left out {copy._ephemerals} ephemeral znodes, which "
-                + "their owners create again"
+                + $"bytes from {copy._from} to {copy._to}; skipped {copy._ephemerals} ephemeral znodes, which their "
+                + "clients must recreate"
         );
         return Ctl.Success;
     }
@@ -54,7 +54,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     {
         using var client = new ZooKeeperClient(session, _from.Server);
         await client.ConnectAsync(digest);
-        var before = await client.AskAsync(
+        var before = await client.SendAsync(
             new ZnodeRequest(OpCode.Sync, "/"),
             Read(OpCode.GetChildren, "/zookeeper/quota")
         );
@@ -66,17 +66,17 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         List<string> found = [""];
         for (var done = 0; done < found.Count; progress.Report($"read {done} of at least {found.Count} znodes"))
         {
-            var batch = found[done..Math.Min(done + Batch, found.Count)];
-            var replies = await client.AskAsync(
+            var batch = found[done..Math.Min(done + BatchSize, found.Count)];
+            var replies = await client.SendAsync(
                 batch
                     .Select(_from.Path)
                     .SelectMany(path =>
                         new[] { Read(OpCode.GetData, path), new(OpCode.GetAcl, path), Read(OpCode.GetChildren, path) }
                     )
             );
-            foreach (var (below, three) in batch.Zip(replies.Chunk(3)))
+            foreach (var (relativePath, nodeReplies) in batch.Zip(replies.Chunk(3)))
             {
-                found.AddRange(Keep(below, three));
+                found.AddRange(AddNode(relativePath, nodeReplies));
             }
 
             done += batch.Count;
@@ -84,10 +84,10 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
 
         if (_nodes.Count == 0)
         {
-            throw new CtlException($"{_from} does not exist or is ephemeral; name a persistent znode");
+            throw new CtlException($"{_from} does not exist or is ephemeral; specify a persistent znode");
         }
 
-        if ((await client.AskAsync(Read(OpCode.Exists, "/")))[0].Zxid != before[1].Zxid)
+        if ((await client.SendAsync(Read(OpCode.Exists, "/")))[0].Zxid != before[1].Zxid)
         {
             _warnings.Add(
                 $"{_from.Server.Authority} changed while it was read; if a program still writes to this tree, "
@@ -97,11 +97,11 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     }
 
     /// <summary>Validates and records a source znode, and returns the children to read next.</summary>
-    private IEnumerable<string> Keep(string below, ZnodeReply[] replies)
+    private IEnumerable<string> AddNode(string relativePath, ZnodeReply[] replies)
     {
         const string needsRights =
-            "give --user with an identity that has the rights READ and ADMIN there, such as ZooKeeper's super user";
-        var path = _from.Path(below);
+            "specify --user with an identity that has READ and ADMIN permissions, such as ZooKeeper's super user";
+        var path = _from.Path(relativePath);
         var error = Array.Find(replies, reply => reply.Error != ZnodeError.None).Error;
         if (error == ZnodeError.NoNode)
         {
@@ -113,7 +113,12 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             throw new CtlException($"can't read {path} ({error}); {needsRights}");
         }
 
-        var node = new Original(below, replies[0].Body.Buffer(), replies[0].Body.Stat(), replies[1].Body.Acl());
+        var node = new SourceZnode(
+            relativePath,
+            replies[0].Body.Buffer(),
+            replies[0].Body.Stat(),
+            replies[1].Body.Acl()
+        );
         if (node.Stat.EphemeralOwner != 0)
         {
             _ephemerals++;
@@ -124,7 +129,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         {
             if (scheme == "digest" && id.EndsWith(":x", StringComparison.Ordinal))
             {
-                throw new CtlException($"the ACL of {path} hides its hashes; {needsRights}");
+                throw new CtlException($"the ACL of {path} has masked password hashes; {needsRights}");
             }
 
             if (scheme is not ("world" or "ip" or "digest" or "x509"))
@@ -136,7 +141,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         _nodes.Add(node);
         return replies[2]
             .Body.Texts()
-            .Select(name => $"{below}/{name}")
+            .Select(name => $"{relativePath}/{name}")
             .Where(child => _from.Path(child) != "/zookeeper");
     }
 
@@ -144,27 +149,35 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
     {
         using var client = new ZooKeeperClient(session, _to.Server);
         await client.ConnectAsync(digest);
-        await RequireRoomAsync(client);
+        await CheckDestinationAsync(client);
 
         // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
         // source was read without credentials.
-        ImmutableArray<AclEntry> meanwhile =
+        ImmutableArray<AclEntry> temporaryAcl =
             digest is null && !session.Has("cert") ? ZnodeAcl.Open : [new(ZnodeRights.All, new AclId("auth", ""))];
         try
         {
-            await SendAsync(client, "created", (node, path) => path != "/"
-                    ?
+            await WriteBatchesAsync(client, "created", (node, path) =>
+            {
+                if (path != "/")
+                {
+                    return
                     [
                         new(OpCode.Create, path, request =>
-                            request.Buffer(node.Data).Acl(meanwhile).Int((int)CreateMode.Persistent)
+                            request.Buffer(node.Data).Acl(temporaryAcl).Int((int)CreateMode.Persistent)
                         ),
-                    ]
-                : node.Stat.DataLength > 0 ? [new(OpCode.SetData, path, request => request.Buffer(node.Data).Int(0))]
-                : []);
-            await SendAsync(client, "finished", (node, path) =>
+                    ];
+                }
+
+                // The root always exists, so only its data is copied.
+                return node.Stat.DataLength > 0
+                    ? [new(OpCode.SetData, path, request => request.Buffer(node.Data).Int(0))]
+                    : [];
+            });
+            await WriteBatchesAsync(client, "finished", (node, path) =>
                 [
                     new(OpCode.Restore, path, request => request.Stat(node.Stat)),
-                    .. node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : meanwhile)
+                    .. node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : temporaryAcl)
                         ? []
                         : new ZnodeRequest[] { new(OpCode.SetAcl, path, r => r.Acl(node.Acl).Int(0)) },
                 ]
@@ -179,38 +192,47 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         }
     }
 
-    private async Task RequireRoomAsync(ZooKeeperClient client)
+    private async Task CheckDestinationAsync(ZooKeeperClient client)
     {
-        if ((await client.AskAsync(new ZnodeRequest(OpCode.Restore, "")))[0].Error == ZnodeError.Unimplemented)
+        if ((await client.SendAsync(new ZnodeRequest(OpCode.Restore, "")))[0].Error == ZnodeError.Unimplemented)
         {
             throw new CtlException(
-                $"{_to.Server.Authority} is no PaxosStore; name the ZooKeeper first and the store second"
+                $"{_to.Server.Authority} is not a PaxosStore server; FROM must be ZooKeeper and TO must be PaxosStore"
             );
         }
 
-        string[] tops =
+        string[] roots =
             _to.Root.Length > 0
                 ? [_to.Root]
-                : [.. _nodes.Select(node => node.Below).Where(below => below.LastIndexOf('/') == 0)];
-        var taken = Array.FindIndex(await client.AskAsync(tops.Select(path => Read(OpCode.Exists, path))), reply =>
+                :
+                [
+                    .. _nodes
+                        .Select(node => node.RelativePath)
+                        .Where(relativePath => relativePath.LastIndexOf('/') == 0),
+                ];
+        var existing = Array.FindIndex(await client.SendAsync(roots.Select(path => Read(OpCode.Exists, path))), reply =>
             reply.Error == ZnodeError.None
         );
-        if (taken >= 0)
+        if (existing >= 0)
         {
             throw new CtlException(
-                $"{tops[taken]} exists at {_to.Server.Authority} already, so nothing was copied; delete it, "
+                $"{roots[existing]} exists at {_to.Server.Authority} already, so nothing was copied; delete it, "
                     + "or copy to another path"
             );
         }
     }
 
-    private async Task SendAsync(ZooKeeperClient client, string verb, Func<Original, string, ZnodeRequest[]> make)
+    private async Task WriteBatchesAsync(
+        ZooKeeperClient client,
+        string verb,
+        Func<SourceZnode, string, ZnodeRequest[]> createRequests
+    )
     {
         var done = 0;
-        foreach (var batch in _nodes.Chunk(Batch))
+        foreach (var batch in _nodes.Chunk(BatchSize))
         {
-            var requests = batch.SelectMany(node => make(node, _to.Path(node.Below))).ToArray();
-            foreach (var (request, reply) in requests.Zip(await client.AskAsync(requests)))
+            var requests = batch.SelectMany(node => createRequests(node, _to.Path(node.RelativePath))).ToArray();
+            foreach (var (request, reply) in requests.Zip(await client.SendAsync(requests)))
             {
                 if (reply.Error != ZnodeError.None)
                 {
@@ -226,25 +248,25 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
         error switch
         {
             ZnodeError.NoNode => "its parent is missing; create that first",
-            ZnodeError.NoAuth or ZnodeError.InvalidAcl => "give --user with an identity that may write there",
-            ZnodeError.BadVersion => "a client has changed it; copy to a path of its own",
+            ZnodeError.NoAuth or ZnodeError.InvalidAcl => "specify --user with an identity that may write there",
+            ZnodeError.BadVersion => "a client has changed it; copy to an unused path",
             ZnodeError.ConnectionLoss =>
                 "it is too large or the store is full; raise --zookeeper-max-request-bytes or --quota-backend-bytes",
             _ => error.ToString(),
         };
 
-    /// <param name="Below">The path relative to the root of the copied tree; empty for the root.</param>
-    private sealed record Original(
-        string Below,
+    /// <param name="RelativePath">The path relative to the root of the copied tree; empty for the root.</param>
+    private sealed record SourceZnode(
+        string RelativePath,
         ReadOnlyMemory<byte>? Data,
         ZnodeStat Stat,
         ImmutableArray<AclEntry> Acl
     );
 
     /// <param name="Root">The root of the copied tree; empty for <c>/</c>.</param>
-    private sealed record Place(Uri Server, string Root)
+    private sealed record TreeAddress(Uri Server, string Root)
     {
-        public static Place Parse(Session session, int operand, string name)
+        public static TreeAddress Parse(Session session, int operand, string name)
         {
             var text = session.Operand(operand);
             var (scheme, rest) = text.Split("://", 2) switch
@@ -255,11 +277,11 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
             };
             var address = rest.Split('/')[0];
             var server = OptionValue.Url($"{scheme}://{address}")
-                ?? throw session.Usage($"{name}: '{text}' is not usable; expected one server, such as zk1:2181/kafka");
-            return new Place(server, rest[address.Length..].TrimEnd('/'));
+                ?? throw session.Usage($"{name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka");
+            return new TreeAddress(server, rest[address.Length..].TrimEnd('/'));
         }
 
-        public string Path(string below) => Root + below is { Length: > 0 } path ? path : "/";
+        public string Path(string relativePath) => Root + relativePath is { Length: > 0 } path ? path : "/";
 
         public override string ToString() => Server.Authority + Path("");
     }

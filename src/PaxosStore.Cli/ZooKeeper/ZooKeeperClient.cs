@@ -18,7 +18,7 @@ internal readonly record struct ZnodeReply(long Zxid, ZnodeError Error, JuteRead
 /// </summary>
 internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 {
-    private const int LargestReply = 256 << 20;
+    private const int MaxReplyBytes = 256 << 20;
 
     private readonly TcpClient _socket = new() { NoDelay = true };
     private readonly JuteWriter _output = new();
@@ -27,7 +27,7 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 
     /// <param name="digest">The digest credentials as <c>user:password</c>, or null.</param>
     internal Task ConnectAsync(string? digest) =>
-        InTimeAsync(async limit =>
+        WithTimeoutAsync(async limit =>
         {
             await _socket.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
             _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(_socket.GetStream()) : _socket.GetStream();
@@ -48,8 +48,8 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         });
 
     /// <summary>Pipelines the requests, and returns their replies in the same order.</summary>
-    internal Task<ZnodeReply[]> AskAsync(params IEnumerable<ZnodeRequest> requests) =>
-        InTimeAsync(async limit =>
+    internal Task<ZnodeReply[]> SendAsync(params IEnumerable<ZnodeRequest> requests) =>
+        WithTimeoutAsync(async limit =>
         {
             foreach (var (type, path, rest) in requests)
             {
@@ -91,14 +91,14 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
 
     private async Task<JuteReader> ReadAsync(int length, CancellationToken cancellation)
     {
-        var bytes = length is >= 0 and <= LargestReply
+        var bytes = length is >= 0 and <= MaxReplyBytes
             ? new byte[length]
-            : throw new FormatException("it speaks another protocol");
+            : throw new FormatException("the reply is not a ZooKeeper frame");
         await _stream.ReadExactlyAsync(bytes, cancellation);
         return new JuteReader(bytes);
     }
 
-    private async Task<T> InTimeAsync<T>(Func<CancellationTokenSource, Task<T>> step)
+    private async Task<T> WithTimeoutAsync<T>(Func<CancellationTokenSource, Task<T>> step)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(session.Cancellation);
         limit.CancelAfter(session.Timeout);
@@ -118,13 +118,13 @@ internal sealed class ZooKeeperClient(Session session, Uri server) : IDisposable
         {
             var reason = e switch
             {
-                OperationCanceledException => "time-out",
+                OperationCanceledException => "timeout",
                 EndOfStreamException => "it closed the connection",
                 _ => e.Message,
             };
             throw new CtlException(
-                $"{server.Authority} does not answer ({reason}); check that it serves ZooKeeper's protocol "
-                    + "there and has a quorum"
+                $"{server.Authority} is unreachable ({reason}); check that it serves the ZooKeeper protocol "
+                    + "on that port and has a quorum"
             );
         }
     }

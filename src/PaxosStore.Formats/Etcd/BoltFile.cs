@@ -26,7 +26,7 @@ internal sealed class BoltFile
         if (_pages > length / pageBytes)
         {
             throw new FormatException(
-                $"it is not whole: {pages} pages of {pageBytes} bytes are expected, the file has {length} bytes"
+                $"it is truncated: {pages} pages of {pageBytes} bytes are expected, the file has {length} bytes"
             );
         }
 
@@ -109,7 +109,7 @@ internal sealed class BoltFile
             );
         }
 
-        return found ?? throw new FormatException("it is no etcd database: neither of its first pages begins one");
+        return found ?? throw new FormatException("it is not an etcd database: it has no valid meta page");
     }
 
     /// <summary>Enumerates the entries of the tree rooted at a page, in key order.</summary>
@@ -145,7 +145,7 @@ internal sealed class BoltFile
                 }
             }
 
-            while (open.Count > 0 && open.Peek() is var (above, next) && next == Count(above))
+            while (open.Count > 0 && open.Peek().Next == Count(open.Peek().Page))
             {
                 open.Pop();
             }
@@ -180,7 +180,7 @@ internal sealed class BoltFile
             || following >= _pages - id
         )
         {
-            throw new FormatException($"page {id} is damaged: its header belongs to no page of a tree");
+            throw new FormatException($"page {id} is damaged: it has no valid branch or leaf header");
         }
 
         if (Bolt.HeaderBytes + ((long)Count(page) * Bolt.ElementBytes) > (following + 1L) * _pageBytes)
@@ -218,7 +218,7 @@ internal sealed class BoltFile
             var value = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
             if (start + key + value > page.Length)
             {
-                throw new FormatException($"{name} is damaged: entry {i} lies outside it");
+                throw new FormatException($"{name} is damaged: entry {i} is out of bounds");
             }
 
             yield return (

@@ -27,8 +27,8 @@ internal static class EtcdBuckets
     public const string Term = "term";
 
     /// <summary>The meta keys for the scheduled and the finished compaction revision.</summary>
-    public const string CompactionBegun = "scheduledCompactRev";
-    public const string CompactionEnded = "finishedCompactRev";
+    public const string ScheduledCompaction = "scheduledCompactRev";
+    public const string FinishedCompaction = "finishedCompactRev";
 
     public const string AuthEnabled = "authEnabled";
     public const string AuthRevision = "authRevision";
@@ -47,12 +47,12 @@ internal static class EtcdBuckets
     /// </summary>
     public static IReadOnlyList<string> Empty { get; } = [Members, "alarm", "members_removed", "cluster"];
 
-    public static byte[] Revision(long revision, long place, bool isTombstone = false)
+    public static byte[] Revision(long revision, long subRevision, bool isTombstone = false)
     {
         var key = new byte[RevisionBytes + (isTombstone ? 1 : 0)];
         BinaryPrimitives.WriteInt64BigEndian(key, revision);
         key[8] = (byte)'_';
-        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(9), place);
+        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(9), subRevision);
         if (isTombstone)
         {
             key[RevisionBytes] = TombstoneMark;

@@ -26,7 +26,7 @@ public static class EtcdLog
     /// The field that identifies an etcd v2 request, whose other fields have different meanings. Members send such a
     /// request at each start to publish their names.
     /// </summary>
-    private const int SecondApi = 2;
+    private const int V2MethodField = 2;
 
     /// <summary>
     /// Returns the indexes of WAL entries that change keys, users or roles and are missing from the database.
@@ -41,9 +41,9 @@ public static class EtcdLog
         foreach (var (index, changes) in segments.SelectMany(segment => Entries(segment, applied)))
         {
             // A new leader can overwrite an uncommitted entry and all entries after it.
-            while (missing.Count > 0 && missing.Keys.Last() is var last && last >= index)
+            while (missing.Count > 0 && missing.Keys.Last() >= index)
             {
-                missing.Remove(last);
+                missing.Remove(missing.Keys.Last());
             }
 
             if (index > applied)
@@ -73,21 +73,21 @@ public static class EtcdLog
             var record = segment.Slice(FrameBytes, (int)length);
             segment = segment[(FrameBytes + (int)length + padding)..];
             var kind = Field(record, 1).Number;
-            var told = (uint)Field(record, 2).Number;
+            var storedChecksum = (uint)Field(record, 2).Number;
             var entry = Field(record, 3).Bytes;
 
             // The checksums are chained. Each segment starts with the last checksum of the previous segment.
-            checksum = kind == ChecksumRecord ? told : Crc32C.Compute(entry.Span, checksum);
-            if (checksum != told || kind is < 1 or > SnapshotRecord)
+            checksum = kind == ChecksumRecord ? storedChecksum : Crc32C.Compute(entry.Span, checksum);
+            if (checksum != storedChecksum || kind is < 1 or > SnapshotRecord)
             {
                 throw Damaged();
             }
 
             // A lagging member receives a snapshot instead of entries. If it crashed before installing the snapshot,
             // the data is missing.
-            if (kind == SnapshotRecord && Field(entry, 1).Number is var index && index > applied)
+            if (kind == SnapshotRecord && Field(entry, 1).Number > applied)
             {
-                yield return (index, true);
+                yield return (Field(entry, 1).Number, true);
             }
 
             if (kind != EntryRecord)
@@ -110,12 +110,12 @@ public static class EtcdLog
 
     private static FormatException Damaged() =>
         new(
-            "the log beside it is damaged, or its last record is incomplete: start this etcd once more, "
-                + "which repairs an incomplete record"
+            "its write-ahead log is damaged, or its last record is incomplete: restart etcd, which repairs "
+                + "an incomplete record"
         );
 
     private static bool Changes(ReadOnlyMemory<byte> request) =>
-        Field(request, SecondApi).Field == 0
+        Field(request, V2MethodField).Field == 0
         && Protobuf
             .Read(request)
             .Any(f =>

@@ -46,9 +46,9 @@ public sealed class KvBackup : IStoreBackup
                 ? x.ModRevision.CompareTo(y.ModRevision)
                 : ByteOrder.Instance.Compare(x.Key, y.Key)
         );
-        var others = new BoltBucket(EtcdBuckets.OtherKeys, Versions(view, older, ofUsers: false));
+        var others = new BoltBucket(EtcdBuckets.OtherKeys, Versions(view, older, userKeys: false));
         _image = new BoltImage([
-            new BoltBucket(EtcdBuckets.Keys, Versions(view, older, ofUsers: true)),
+            new BoltBucket(EtcdBuckets.Keys, Versions(view, older, userKeys: true)),
             .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
             Small(EtcdBuckets.Meta, Meta(view)),
             Small(EtcdBuckets.Leases, view.Leases.Values.Select(Entry)),
@@ -78,22 +78,22 @@ public sealed class KvBackup : IStoreBackup
     /// <inheritdoc/>
     public void Dispose() => _pin.Dispose();
 
-    private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool ofUsers)
+    private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool userKeys)
     {
         var writer = new ByteWriter(256);
         var revision = 0L;
-        var place = 0L;
+        var subRevision = 0L;
         foreach (var version in older.Concat(SnapshotVersions.Events(view)))
         {
-            place = version.ModRevision == revision ? place + 1 : 0;
+            subRevision = version.ModRevision == revision ? subRevision + 1 : 0;
             revision = version.ModRevision;
-            if (version.Space == KeySpace.User != ofUsers)
+            if (version.Space == KeySpace.User != userKeys)
             {
                 continue;
             }
 
             writer.Clear();
-            Protobuf.Bytes(writer, 1, ofUsers ? version.Name.Span : version.Key);
+            Protobuf.Bytes(writer, 1, userKeys ? version.Name.Span : version.Key);
             if (!version.IsTombstone)
             {
                 Protobuf.Number(writer, 2, version.CreateRevision);
@@ -106,7 +106,7 @@ public sealed class KvBackup : IStoreBackup
             }
 
             yield return new BoltEntry(
-                EtcdBuckets.Revision(revision, place, version.IsTombstone),
+                EtcdBuckets.Revision(revision, subRevision, version.IsTombstone),
                 writer.WrittenMemory,
                 version.Value
             );
@@ -122,8 +122,11 @@ public sealed class KvBackup : IStoreBackup
             yield break;
         }
 
-        yield return new BoltEntry(Name(EtcdBuckets.CompactionBegun), EtcdBuckets.Revision(view.CompactRevision, 0));
-        yield return new BoltEntry(Name(EtcdBuckets.CompactionEnded), EtcdBuckets.Revision(view.CompactRevision, 0));
+        yield return new BoltEntry(
+            Name(EtcdBuckets.ScheduledCompaction),
+            EtcdBuckets.Revision(view.CompactRevision, 0)
+        );
+        yield return new BoltEntry(Name(EtcdBuckets.FinishedCompaction), EtcdBuckets.Revision(view.CompactRevision, 0));
     }
 
     private static IEnumerable<BoltEntry> Auth(AuthState auth)
@@ -188,13 +191,11 @@ public sealed class KvBackup : IStoreBackup
                                 }
                             );
                             Protobuf.Bytes(inner, 2, permission.Range.Start.Span);
-                            Protobuf.Bytes(
-                                inner,
-                                3,
-                                permission.Range.End is not { } end ? default
-                                    : end.IsEmpty ? [0]
-                                    : end.Span
-                            );
+                            if (permission.Range.End is { } end)
+                            {
+                                Protobuf.Bytes(inner, 3, end.IsEmpty ? [0] : end.Span);
+                            }
+
                             Protobuf.Number(inner, 4, (long)permission.Range.Space);
                         })
                     );

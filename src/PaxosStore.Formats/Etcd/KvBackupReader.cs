@@ -54,7 +54,7 @@ public sealed class KvBackupReader
         ArgumentNullException.ThrowIfNull(read);
         if (!HasHash(length))
         {
-            throw new FormatException($"it is not whole: {length} bytes are not a database with a hash behind it");
+            throw new FormatException($"it is truncated: {length} bytes are not a database followed by a hash");
         }
 
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -72,7 +72,7 @@ public sealed class KvBackupReader
         read(end, expected);
         if (!hash.GetHashAndReset().AsSpan().SequenceEqual(expected))
         {
-            throw new FormatException("its hash does not fit its content");
+            throw new FormatException("its hash does not match its content");
         }
     }
 
@@ -80,7 +80,7 @@ public sealed class KvBackupReader
     /// <exception cref="FormatException">The file is damaged.</exception>
     public long FindRevision()
     {
-        var newest = Math.Max(1, Revision(EtcdBuckets.CompactionBegun));
+        var newest = Math.Max(1, Revision(EtcdBuckets.ScheduledCompaction));
         foreach (var (id, _, _) in Versions())
         {
             newest = Math.Max(newest, RevisionOf(id.Span));
@@ -133,14 +133,14 @@ public sealed class KvBackupReader
         }
 
         var revision = ReadVersions(state.Store);
-        var compacted = Math.Max(Revision(EtcdBuckets.CompactionBegun), Revision(EtcdBuckets.CompactionEnded));
+        var compacted = Math.Max(Revision(EtcdBuckets.ScheduledCompaction), Revision(EtcdBuckets.FinishedCompaction));
         state.Store.FinishRestore(Math.Max(1, Math.Max(revision, compacted)), compacted, 0);
         foreach (var key in state.Store.AttachKeys())
         {
             state.Store.ClearLease(key);
         }
 
-        if (options.RevisionJump > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
+        if (options.RevisionBump > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
         {
             throw new FormatException("the revision bump leaves too few revisions; restore with a smaller one");
         }
@@ -154,7 +154,7 @@ public sealed class KvBackupReader
     private long ReadVersions(MvccStore store)
     {
         var revision = 0L;
-        foreach (var (id, value, ofUser) in Versions())
+        foreach (var (id, value, isUserKey) in Versions())
         {
             var isTombstone = id.Length > EtcdBuckets.RevisionBytes;
             revision = RevisionOf(id.Span);
@@ -170,14 +170,14 @@ public sealed class KvBackupReader
                 throw new FormatException($"the revision {revision} of a key is not positive");
             }
 
-            store.RestoreEvent(ReadVersion(value, revision, isTombstone, ofUser));
+            store.RestoreEvent(ReadVersion(value, revision, isTombstone, isUserKey));
         }
 
         return revision;
     }
 
     /// <summary>Merges the versions of both key buckets in revision order.</summary>
-    private IEnumerable<(ReadOnlyMemory<byte> Id, ReadOnlyMemory<byte> Value, bool OfUser)> Versions()
+    private IEnumerable<(ReadOnlyMemory<byte> Id, ReadOnlyMemory<byte> Value, bool IsUserKey)> Versions()
     {
         using var others = _file.Entries(EtcdBuckets.OtherKeys).GetEnumerator();
         var more = others.MoveNext();
@@ -197,7 +197,7 @@ public sealed class KvBackupReader
         }
     }
 
-    private static KeyVersion ReadVersion(ReadOnlyMemory<byte> value, long revision, bool isTombstone, bool ofUser)
+    private static KeyVersion ReadVersion(ReadOnlyMemory<byte> value, long revision, bool isTombstone, bool isUserKey)
     {
         ReadOnlyMemory<byte> name = default;
         byte[] content = [];
@@ -238,7 +238,7 @@ public sealed class KvBackupReader
             }
         }
 
-        var key = KeyRange.Inner(ofUser, name.Span);
+        var key = KeyRange.InternalKey(isUserKey, name.Span);
         if (isTombstone)
         {
             return new KeyVersion(key, default, revision, isTombstone: true);
@@ -246,7 +246,7 @@ public sealed class KvBackupReader
 
         if (modified != revision || created < 1 || created > revision || version < 1)
         {
-            throw new FormatException($"the key at revision {revision} contradicts itself");
+            throw new FormatException($"the key at revision {revision} has inconsistent metadata");
         }
 
         return new KeyVersion(key, content, revision, isTombstone: false)
@@ -394,15 +394,18 @@ public sealed class KvBackupReader
 
     /// <summary>The revision in an entry of the bucket 'meta'; -1 when the entry is missing.</summary>
     private long Revision(string name) =>
-        Find(EtcdBuckets.Meta, name) is not { } value ? -1
-        : value.Length == EtcdBuckets.RevisionBytes ? BinaryPrimitives.ReadInt64BigEndian(value.Span)
-        : throw new FormatException($"'{name}' is no revision");
+        Find(EtcdBuckets.Meta, name) switch
+        {
+            null => -1,
+            { Length: EtcdBuckets.RevisionBytes } value => BinaryPrimitives.ReadInt64BigEndian(value.Span),
+            _ => throw new FormatException($"'{name}' is not a revision"),
+        };
 
     private static long RevisionOf(ReadOnlySpan<byte> id) =>
         id.Length == EtcdBuckets.RevisionBytes
         || (id.Length == EtcdBuckets.RevisionBytes + 1 && id[^1] == EtcdBuckets.TombstoneMark)
             ? BinaryPrimitives.ReadInt64BigEndian(id)
-            : throw new FormatException("the bucket 'key' holds an entry that is no revision");
+            : throw new FormatException("the bucket 'key' holds an entry that is not a revision");
 
     private static long BigEndian(ReadOnlySpan<byte> bytes) =>
         bytes.Length == sizeof(long)

@@ -64,7 +64,7 @@ internal static class Protobuf
             var field =
                 tag <= uint.MaxValue
                     ? (int)(tag >> 3)
-                    : throw new FormatException("a message has an impossible field number");
+                    : throw new FormatException("a message has an invalid field number");
             switch ((int)(tag & 7))
             {
                 case Varint:
@@ -111,6 +111,6 @@ internal static class Protobuf
             return value;
         }
 
-        throw new FormatException("a number in a message does not end");
+        throw new FormatException("a message has an unterminated varint");
     }
 }

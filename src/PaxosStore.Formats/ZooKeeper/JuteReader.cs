@@ -30,12 +30,15 @@ public sealed class JuteReader(ReadOnlyMemory<byte> frame)
     public long Long() => BinaryPrimitives.ReadInt64BigEndian(Take(8).Span);
 
     /// <summary>Returns a slice of the frame.</summary>
-    public ReadOnlyMemory<byte>? Buffer() =>
-        Int() is not -1 and var length ? Take(length) : default(ReadOnlyMemory<byte>?);
+    public ReadOnlyMemory<byte>? Buffer()
+    {
+        var length = Int();
+        return length != -1 ? Take(length) : default(ReadOnlyMemory<byte>?);
+    }
 
     public string? OptionalText() => Buffer() is { } bytes ? Utf8.GetString(bytes.Span) : null;
 
-    public string Text() => OptionalText() ?? throw new FormatException("a text is null");
+    public string Text() => OptionalText() ?? throw new FormatException("A required string is null.");
 
     /// <summary>Reads a vector. A null vector is returned as empty.</summary>
     public ImmutableArray<T> Vector<T>(Func<JuteReader, T> read)
@@ -65,13 +68,26 @@ public sealed class JuteReader(ReadOnlyMemory<byte> frame)
             );
         });
 
-    public ZnodeStat Stat() => new(Long(), Long(), Long(), Long(), Int(), Int(), Int(), Long(), Int(), Int(), Long());
+    public ZnodeStat Stat() =>
+        new(
+            Czxid: Long(),
+            Mzxid: Long(),
+            Ctime: Long(),
+            Mtime: Long(),
+            Version: Int(),
+            Cversion: Int(),
+            Aversion: Int(),
+            EphemeralOwner: Long(),
+            DataLength: Int(),
+            NumChildren: Int(),
+            Pzxid: Long()
+        );
 
     private ReadOnlyMemory<byte> Take(int length)
     {
         if ((uint)length > (uint)frame.Length)
         {
-            throw new FormatException("the frame ends too early");
+            throw new FormatException("The frame is truncated.");
         }
 
         var taken = frame[..length];

@@ -98,7 +98,7 @@ public sealed class AuthState
     /// Updates an authenticated caller to the current auth revision. Returns null if the user was deleted, even if a
     /// new user has the same name.
     /// </summary>
-    public Caller? Newest(Caller caller) =>
+    public Caller? Refresh(Caller caller) =>
         Users.TryGetValue(caller.User, out var user) && user.AddedAt <= caller.AuthRevision
             ? caller with
             {
@@ -128,10 +128,16 @@ public sealed class AuthState
     }
 
     /// <summary>Checks that the caller has the root role.</summary>
-    public KvErrorCode CheckAdmin(Caller? caller) =>
-        CheckUser(caller) is var error && error != KvErrorCode.None ? error
-        : IsRoot(caller) ? KvErrorCode.None
-        : KvErrorCode.PermissionDenied;
+    public KvErrorCode CheckAdmin(Caller? caller)
+    {
+        var error = CheckUser(caller);
+        if (error != KvErrorCode.None)
+        {
+            return error;
+        }
+
+        return IsRoot(caller) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
+    }
 
     /// <summary>Checks that the caller has <paramref name="access"/> to all of <paramref name="range"/>.</summary>
     public KvErrorCode Check(Caller? caller, Access access, in KeyRange range)
@@ -155,10 +161,16 @@ public sealed class AuthState
         _grants.GetOrAdd(caller.User, static (name, state) => Grants.Of(state.Users[name], state.Roles), this);
 
     /// <summary>Checks that the caller may view a user. Users may always view themselves.</summary>
-    public KvErrorCode CheckUserGet(Caller? caller, string user) =>
-        CheckUser(caller) is var error && error != KvErrorCode.None ? error
-        : caller?.User == user ? KvErrorCode.None
-        : CheckAdmin(caller);
+    public KvErrorCode CheckUserGet(Caller? caller, string user)
+    {
+        var error = CheckUser(caller);
+        if (error != KvErrorCode.None)
+        {
+            return error;
+        }
+
+        return caller?.User == user ? KvErrorCode.None : CheckAdmin(caller);
+    }
 
     /// <summary>Checks that the caller may view a role. Users may always view their own roles.</summary>
     public KvErrorCode CheckRoleGet(Caller? caller, string role)
@@ -241,9 +253,12 @@ public sealed class AuthState
             : x.End!.Value.Span.SequenceCompareTo(y.End!.Value.Span);
 
         static int Kind(in KeyRange range) =>
-            range.End is not { } end ? 0
-            : end.IsEmpty ? 2
-            : 1;
+            range.End switch
+            {
+                null => 0,
+                { IsEmpty: false } => 1,
+                _ => 2,
+            };
     }
 
     private UInt128 HashUsersAndRoles()

@@ -61,7 +61,7 @@ internal sealed class AuthTokens
         return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - AuthHash.Of(id, token));
     }
 
-    public AuthTokens RemoveOf(params HashSet<string> users)
+    public AuthTokens RemoveForUsers(params HashSet<string> users)
     {
         var rest = this;
         foreach (var (id, token) in _byId)
@@ -75,11 +75,11 @@ internal sealed class AuthTokens
         return rest;
     }
 
-    /// <summary>Removes up to <paramref name="most"/> tokens that have expired by <paramref name="now"/>.</summary>
-    public AuthTokens Expire(TimeSpan now, int most)
+    /// <summary>Removes up to <paramref name="max"/> tokens that have expired by <paramref name="now"/>.</summary>
+    public AuthTokens Expire(TimeSpan now, int max)
     {
         var rest = this;
-        for (var i = 0; i < most && rest.Count > 0 && rest._byDeadline.Min.Deadline <= now; i++)
+        for (var i = 0; i < max && rest.Count > 0 && rest._byDeadline.Min.Deadline <= now; i++)
         {
             rest = rest.Remove(rest._byDeadline.Min.Id);
         }

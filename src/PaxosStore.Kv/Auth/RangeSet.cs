@@ -58,20 +58,21 @@ internal sealed class RangeSet
     /// </summary>
     public bool Covers(in KeyRange range)
     {
-        var asked = Interval.Of(range);
-        if (asked.IsEmpty)
+        var requested = Interval.Of(range);
+        if (requested.IsEmpty)
         {
-            return Last(asked.End!, orAt: false) is { } around
-                && (around.End is null || around.End.AsSpan().SequenceCompareTo(asked.Start) > 0);
+            return Last(requested.End!, inclusive: false) is { } around
+                && (around.End is null || around.End.AsSpan().SequenceCompareTo(requested.Start) > 0);
         }
 
         // Only the last interval that begins at or before the start can hold the range.
-        if (Last(asked.Start, orAt: true) is not { } found)
+        if (Last(requested.Start, inclusive: true) is not { } found)
         {
             return false;
         }
 
-        return found.End is null || (asked.End is not null && asked.End.AsSpan().SequenceCompareTo(found.End) <= 0);
+        return found.End is null
+            || (requested.End is not null && requested.End.AsSpan().SequenceCompareTo(found.End) <= 0);
     }
 
     /// <summary>Returns whether the set intersects a non-empty range.</summary>
@@ -82,16 +83,16 @@ internal sealed class RangeSet
             return false;
         }
 
-        var asked = Interval.Of(range);
-        var last = asked.End is null ? _intervals[^1] : Last(asked.End, orAt: false);
-        return last is { } found && (found.End is null || found.End.AsSpan().SequenceCompareTo(asked.Start) > 0);
+        var requested = Interval.Of(range);
+        var last = requested.End is null ? _intervals[^1] : Last(requested.End, inclusive: false);
+        return last is { } found && (found.End is null || found.End.AsSpan().SequenceCompareTo(requested.Start) > 0);
     }
 
     /// <summary>
-    /// Returns the last interval that starts before <paramref name="key"/>, or at it if <paramref name="orAt"/> is
+    /// Returns the last interval that starts before <paramref name="key"/>, or at it if <paramref name="inclusive"/> is
     /// true.
     /// </summary>
-    private Interval? Last(byte[] key, bool orAt)
+    private Interval? Last(byte[] key, bool inclusive)
     {
         var low = 0;
         var high = _intervals.Length;
@@ -99,7 +100,7 @@ internal sealed class RangeSet
         {
             var middle = (low + high) / 2;
             var order = _intervals[middle].Start.AsSpan().SequenceCompareTo(key);
-            if (order < 0 || (order == 0 && orAt))
+            if (order < 0 || (order == 0 && inclusive))
             {
                 low = middle + 1;
             }
@@ -123,7 +124,7 @@ internal sealed class RangeSet
         /// </summary>
         public static Interval Of(in KeyRange keys)
         {
-            var range = keys.ToInner();
+            var range = keys.ToInternal();
             var start = range.Start.ToArray();
             if (range.End is not { } end)
             {

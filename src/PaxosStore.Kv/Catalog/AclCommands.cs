@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Catalog;
 /// </summary>
 public abstract record AclCommand : CatalogCommand
 {
-    internal sealed override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Acl, "");
+    internal sealed override bool IsAllowed(CatalogRights rights) => rights.Write(AclResource.Acl, "");
 
     internal sealed override KvResult Change(CatalogEdit edit)
     {
@@ -20,13 +20,13 @@ public abstract record AclCommand : CatalogCommand
         }
 
         var acl = new AclEdit(edit);
-        var refusal = Change(acl);
-        if (refusal == KvErrorCode.None)
+        var error = Change(acl);
+        if (error == KvErrorCode.None)
         {
             acl.Commit();
         }
 
-        return KvResult.Of(refusal);
+        return KvResult.Of(error);
     }
 
     internal abstract KvErrorCode Change(AclEdit acl);
@@ -103,18 +103,18 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
             return KvErrorCode.InvalidAuthManagement;
         }
 
-        var known = acl.Token(Token.Accessor);
+        var existing = acl.Token(Token.Accessor);
         if (Mode == AclTokenMode.Bootstrap && !acl.TryBootstrap())
         {
             return KvErrorCode.InvalidAuthManagement;
         }
 
-        if (Mode == AclTokenMode.Update && known is null)
+        if (Mode == AclTokenMode.Update && existing is null)
         {
             return KvErrorCode.UserNotFound;
         }
 
-        if (Mode != AclTokenMode.Update && (known is not null || acl.IsTaken(Token)))
+        if (Mode != AclTokenMode.Update && (existing is not null || acl.IsTaken(Token)))
         {
             return KvErrorCode.UserExists;
         }
@@ -125,7 +125,7 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
         }
 
         acl.Put(
-            known is null ? Token : known with { Description = Token.Description, Policies = Token.Policies },
+            existing is null ? Token : existing with { Description = Token.Description, Policies = Token.Policies },
             Roles
         );
         return KvErrorCode.None;

@@ -60,7 +60,7 @@ internal sealed class AclEdit
     /// </summary>
     public void SetPolicy(string id, AclPolicy? policy)
     {
-        var concernsAll = policy?.Name == AclPolicy.DefaultName || Policy(id)?.Name == AclPolicy.DefaultName;
+        var affectsAllTokens = policy?.Name == AclPolicy.DefaultName || Policy(id)?.Name == AclPolicy.DefaultName;
         if (policy is null)
         {
             _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Policies, id));
@@ -72,7 +72,7 @@ internal sealed class AclEdit
 
         var defaults = Defaults;
         foreach (
-            var token in Tokens.Where(token => HasRole(token.User) && (concernsAll || token.Policies.Contains(id)))
+            var token in Tokens.Where(token => HasRole(token.User) && (affectsAllTokens || token.Policies.Contains(id)))
         )
         {
             WriteRole(token, defaults);
@@ -112,7 +112,7 @@ internal sealed class AclEdit
         }
 
         var names = tokens.Select(token => token.User).ToHashSet(StringComparer.Ordinal);
-        _signedIn = _signedIn.RemoveOf(names);
+        _signedIn = _signedIn.RemoveForUsers(names);
         foreach (var user in _users.Values.Where(user => names.Overlaps(user.Roles)))
         {
             _users = _users.SetItem(

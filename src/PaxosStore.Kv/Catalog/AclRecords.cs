@@ -25,7 +25,13 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
         );
 
     internal static AclPolicy Read(ref ByteReader reader) =>
-        new(reader.Text(), reader.Text(), reader.Text(), reader.Text(), reader.List(AclRule.Read));
+        new(
+            Id: reader.Text(),
+            Name: reader.Text(),
+            Description: reader.Text(),
+            Source: reader.Text(),
+            Rules: reader.List(AclRule.Read)
+        );
 
     internal void Write(ByteWriter writer) =>
         writer.Text(Id).Text(Name).Text(Description).Text(Source).List(Rules, static (w, rule) => rule.Write(w));
@@ -56,7 +62,15 @@ public sealed record AclToken(
 {
     /// <summary>Gets the built-in token for clients that send no token.</summary>
     public static AclToken Anonymous { get; } =
-        new("00000000-0000-0000-0000-000000000002", "", "Anonymous Token", [], false, 0, 0);
+        new(
+            Accessor: "00000000-0000-0000-0000-000000000002",
+            Digest: "",
+            Description: "Anonymous Token",
+            Policies: [],
+            IsLocal: false,
+            CreatedUnixMs: 0,
+            ExpiresUnixMs: 0
+        );
 
     /// <summary>Gets the name of the token's user and role.</summary>
     public string User => "consul-" + Accessor;
@@ -66,13 +80,13 @@ public sealed record AclToken(
 
     internal static AclToken Read(ref ByteReader reader) =>
         new(
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            reader.Texts(),
-            reader.Flag(),
-            reader.Signed(),
-            reader.Signed()
+            Accessor: reader.Text(),
+            Digest: reader.Text(),
+            Description: reader.Text(),
+            Policies: reader.Texts(),
+            IsLocal: reader.Flag(),
+            CreatedUnixMs: reader.Signed(),
+            ExpiresUnixMs: reader.Signed()
         );
 
     internal void Write(ByteWriter writer) =>

@@ -99,7 +99,7 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
         {
             foreach (var rule in rules)
             {
-                var key = KeyOf(rule.Resource, rule.Name).ToInner().Start.ToArray();
+                var key = KeyOf(rule.Resource, rule.Name).ToInternal().Start.ToArray();
                 var table = rule.IsPrefix ? _prefixes : _exact;
                 var known = table.GetValueOrDefault(key, rule.Access);
                 table[key] = known == Access.None || rule.Access == Access.None ? Access.None : known | rule.Access;

@@ -28,12 +28,12 @@ public abstract record CatalogCommand : KvCommand
         static long KeySize(params ReadOnlySpan<string> names) => RecordBytes + CatalogKeys.Of(0, names).Length;
     }
 
-    internal sealed override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal sealed override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal sealed override KvResult Apply(KvState state)
     {
         var edit = new CatalogEdit(state);
-        var caller = state.Authorise(Caller);
+        var caller = state.AuthorizerFor(Caller);
         if (!caller.IsRoot && !IsAllowed(new CatalogRights(edit, caller)))
         {
             return new RefusedResult(KvErrorCode.PermissionDenied);
@@ -49,7 +49,7 @@ public abstract record CatalogCommand : KvCommand
     }
 
     /// <summary>Whether a caller other than <c>root</c> may run the command.</summary>
-    internal virtual bool IsAllowed(CatalogRights may) => false;
+    internal virtual bool IsAllowed(CatalogRights rights) => false;
 
     /// <summary>Stages the change and returns the result, which may be an error.</summary>
     internal abstract KvResult Change(CatalogEdit edit);
@@ -101,14 +101,16 @@ public sealed record CatalogRegisterCommand(
         writer.List(Checks, static (w, check) => check.Write(w)).Flag(KeepsStatus).Flag(ReplacesChecks);
     }
 
-    internal override bool IsAllowed(CatalogRights may)
+    internal override bool IsAllowed(CatalogRights rights)
     {
         // For agent requests, the server chooses the node and creates it with its first service, check or session.
-        var bringsNode =
+        var createsNodeImplicitly =
             KeepsStatus
             && KeepsNode
-            && (Service is not null || !Checks.IsEmpty || may.Write(AclResource.Session, Node.Name));
-        return (bringsNode || may.Put(Node, KeepsNode)) && (Service is null || may.Put(Service)) && Checks.All(may.Put);
+            && (Service is not null || !Checks.IsEmpty || rights.Write(AclResource.Session, Node.Name));
+        return (createsNodeImplicitly || rights.Put(Node, KeepsNode))
+            && (Service is null || rights.Put(Service))
+            && Checks.All(rights.Put);
     }
 
     internal override KvResult Change(CatalogEdit edit)
@@ -148,13 +150,13 @@ public sealed record CatalogRegisterCommand(
                 return new RefusedResult(KvErrorCode.ServiceNotFound);
             }
 
-            var known = KeepsStatus ? edit.Check(check.Node, check.Id) : null;
+            var existing = KeepsStatus ? edit.Check(check.Node, check.Id) : null;
             edit.Put(
                 check with
                 {
                     ServiceName = service?.Name ?? "",
-                    Status = known?.Status ?? check.Status,
-                    Output = known?.Output ?? check.Output,
+                    Status = existing?.Status ?? check.Status,
+                    Output = existing?.Output ?? check.Output,
                 }
             );
         }
@@ -182,12 +184,12 @@ public sealed record CatalogDeregisterCommand(string Node, string ServiceId, str
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Text(Node).Text(ServiceId).Text(CheckId);
 
-    internal override bool IsAllowed(CatalogRights may) =>
-        may.Write(AclResource.Node, Node)
+    internal override bool IsAllowed(CatalogRights rights) =>
+        rights.Write(AclResource.Node, Node)
         || (
             CheckId.Length > 0
-                ? may.ChangeCheck(Node, CheckId)
-                : ServiceId.Length > 0 && may.ChangeService(Node, ServiceId)
+                ? rights.ChangeCheck(Node, CheckId)
+                : ServiceId.Length > 0 && rights.ChangeService(Node, ServiceId)
         );
 
     internal override KvResult Change(CatalogEdit edit)
@@ -232,7 +234,7 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
     internal override void Write(ByteWriter writer) =>
         writer.Byte(Tag).Text(Node).Text(CheckId).Byte((byte)Status).Text(Output).Signed(Definition);
 
-    internal override bool IsAllowed(CatalogRights may) => may.ChangeCheck(Node, CheckId);
+    internal override bool IsAllowed(CatalogRights rights) => rights.ChangeCheck(Node, CheckId);
 
     internal override KvResult Change(CatalogEdit edit)
     {

@@ -18,7 +18,7 @@ internal sealed class CatalogEdit
 
     // The staged deadlines by lease ID. Null removes the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
-    private readonly SortedDictionary<byte[], CatalogTopic> _marks = new(ByteOrder.Instance);
+    private readonly SortedDictionary<byte[], CatalogTopic> _changedTopics = new(ByteOrder.Instance);
     private readonly SortedSet<byte[]> _markedNodes = new(ByteOrder.Instance);
 
     // Caches large decoded records, which a cascade would otherwise decode once per item.
@@ -65,7 +65,7 @@ internal sealed class CatalogEdit
     /// <summary>Writes all staged changes.</summary>
     public void Commit()
     {
-        foreach (var (key, topic) in _marks)
+        foreach (var (key, topic) in _changedTopics)
         {
             var isGone = topic.Subject is { } subject && Keys.IsEmptyUnder(subject);
             if (isGone)
@@ -191,7 +191,7 @@ internal sealed class CatalogEdit
     {
         var prefix = CatalogKeys.Of(CatalogKeys.ServiceChecks, node, service);
         return Keys.KeysUnder(prefix)
-            .Select(key => Find(CatalogKeys.Found(key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
+            .Select(key => Find(CatalogKeys.FromIndexKey(key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
     }
 
     /// <summary>Adds or updates a check and restarts its TTL. Its node and service must exist.</summary>
@@ -228,7 +228,7 @@ internal sealed class CatalogEdit
 
         if (before?.Definition != check.Definition)
         {
-            Doubt(check, runner: 0);
+            SetSuspicion(check, runner: 0);
         }
 
         if (before is not null && !IsSame(before.ServiceId, check.ServiceId))
@@ -262,9 +262,12 @@ internal sealed class CatalogEdit
     /// service, but not a node.
     /// </summary>
     private static TimeSpan LimitOf(CatalogCheck check) =>
-        check.Status != CheckStatus.Critical ? check.Ttl
-        : check.ServiceId.Length > 0 ? check.DeregisterAfter
-        : TimeSpan.Zero;
+        check switch
+        {
+            { Status: not CheckStatus.Critical } => check.Ttl,
+            { ServiceId.Length: > 0 } => check.DeregisterAfter,
+            _ => TimeSpan.Zero,
+        };
 
     public void RemoveCheck(string node, string id)
     {
@@ -279,7 +282,7 @@ internal sealed class CatalogEdit
             _leases[lease] = null;
         }
 
-        Doubt(check, runner: 0);
+        SetSuspicion(check, runner: 0);
         Keys.Delete(key);
         Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, node, check.ServiceId, id));
         MarkChecks(check);
@@ -288,7 +291,7 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>Registers or renews a check runner. A renewal does not change any key.</summary>
-    public void KeepRunner(ulong member, TimeSpan lifetime)
+    public void RenewRunner(ulong member, TimeSpan lifetime)
     {
         var key = CatalogKeys.Runner(member);
         var lease = Keys.Find(key)?.Lease ?? NewLease();
@@ -297,9 +300,9 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>Records the runner that suspects a check of being critical. Runner 0 clears the suspicion.</summary>
-    public void Doubt(CatalogCheck check, ulong runner)
+    public void SetSuspicion(CatalogCheck check, ulong runner)
     {
-        var key = CatalogKeys.Of(CatalogKeys.Doubts, check.Node, check.Id);
+        var key = CatalogKeys.Of(CatalogKeys.Suspicions, check.Node, check.Id);
         if (runner == 0)
         {
             Keys.Delete(key);
@@ -379,7 +382,7 @@ internal sealed class CatalogEdit
     public bool IsDelayed(byte[] key) => Keys.Find(CatalogKeys.Delay(key.AsSpan(1))) is not null;
 
     /// <summary>Stores an event, and evicts the oldest events if the limit is exceeded.</summary>
-    public void Add(CatalogEvent told)
+    public void Add(CatalogEvent userEvent)
     {
         var known = Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events));
         foreach (var old in known.Take(known.Count + 1 - MaxEvents))
@@ -387,12 +390,12 @@ internal sealed class CatalogEdit
             Keys.Delete(old);
         }
 
-        Write(CatalogKeys.Event(Keys.Revision), told.Write);
+        Write(CatalogKeys.Event(Keys.Revision), userEvent.Write);
         Mark(CatalogTopic.Events);
     }
 
     /// <summary>Expires the record that owns the lease.</summary>
-    public void Lapse(KeyLease lease)
+    public void Expire(KeyLease lease)
     {
         _leases[lease.Id] = null;
         foreach (var key in lease.Keys)
@@ -413,7 +416,7 @@ internal sealed class CatalogEdit
                     End(Read(key, content, CatalogSession.Read));
                     return;
                 case CatalogKeys.Checks:
-                    Lapse(Read(key, content, CatalogCheck.Read));
+                    Expire(Read(key, content, CatalogCheck.Read));
                     break;
                 case CatalogKeys.Delays or CatalogKeys.Runners:
                     Keys.Delete(key);
@@ -422,7 +425,7 @@ internal sealed class CatalogEdit
         }
     }
 
-    private void Lapse(CatalogCheck check)
+    private void Expire(CatalogCheck check)
     {
         if (check.Status == CheckStatus.Critical)
         {
@@ -442,7 +445,7 @@ internal sealed class CatalogEdit
     {
         for (var attempt = _leases.Count; ; attempt++)
         {
-            var id = State.DrawLeaseId(attempt);
+            var id = State.GenerateLeaseId(attempt);
             if (!_leases.ContainsKey(id))
             {
                 return id;
@@ -530,7 +533,7 @@ internal sealed class CatalogEdit
         Mark(CatalogTopic.Health(service.Name));
     }
 
-    public void Mark(CatalogTopic changed) => _marks[changed.Key] = changed;
+    public void Mark(CatalogTopic changed) => _changedTopics[changed.Key] = changed;
 
     /// <summary>
     /// Compares names by their encoded keys. Any other comparison could leave dangling index entries.

@@ -42,7 +42,7 @@ internal static class CatalogKeys
     /// Suspected failures that a second runner should verify, keyed by node and check ID. The value is the first
     /// runner.
     /// </summary>
-    public const byte Doubts = (byte)'q';
+    public const byte Suspicions = (byte)'q';
 
     /// <summary>ACL policies, keyed by ID.</summary>
     public const byte Policies = (byte)'p';
@@ -59,7 +59,7 @@ internal static class CatalogKeys
     /// <summary>
     /// Change markers, keyed by topic. Every change updates them, so a blocking query watches only one key.
     /// </summary>
-    public const byte Marks = (byte)'m';
+    public const byte Markers = (byte)'m';
 
     public static byte[] Of(byte table, params ReadOnlySpan<string> names)
     {
@@ -76,7 +76,7 @@ internal static class CatalogKeys
     /// <summary>
     /// Converts an index key to a record key by replacing <paramref name="prefix"/> with the record's table and names.
     /// </summary>
-    public static byte[] Found(byte[] key, byte[] prefix, byte table, params ReadOnlySpan<string> names) =>
+    public static byte[] FromIndexKey(byte[] key, byte[] prefix, byte table, params ReadOnlySpan<string> names) =>
         [.. Of(table, names), .. key.AsSpan(prefix.Length)];
 
     public static byte[] Session(long id) => Of(Sessions, id);

@@ -23,25 +23,25 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
 
     internal override ConsulFailure? Run(
         CatalogEdit edit,
-        in Authorisation caller,
+        in Authorizer caller,
         ImmutableArray<TxnEntry>.Builder entries
     )
     {
-        var may = new CatalogRights(edit, caller);
-        var known = Find(edit);
-        if ((Puts || Deletes) && !MayChange(may))
+        var rights = new CatalogRights(edit, caller);
+        var existing = Find(edit);
+        if ((Puts || Deletes) && !MayChange(rights))
         {
-            return Fails(ConsulError.PermissionDenied);
+            return Failure(ConsulError.PermissionDenied);
         }
 
-        if (Verb == ConsulVerb.Cas && Index != (known?.ModRevision ?? 0))
+        if (Verb == ConsulVerb.Cas && Index != (existing?.ModRevision ?? 0))
         {
-            return Fails(ConsulError.StaleIndex);
+            return Failure(ConsulError.StaleIndex);
         }
 
-        if (Verb == ConsulVerb.DeleteCas && Index != known?.ModRevision)
+        if (Verb == ConsulVerb.DeleteCas && Index != existing?.ModRevision)
         {
-            return Fails(ConsulError.StaleIndex);
+            return Failure(ConsulError.StaleIndex);
         }
 
         if (Deletes)
@@ -52,15 +52,15 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
 
         if (Puts && Put(edit) is { } error)
         {
-            return Fails(error);
+            return Failure(error);
         }
 
         if (Find(edit) is not { } entry)
         {
-            return Fails(ConsulError.KeyMissing);
+            return Failure(ConsulError.KeyMissing);
         }
 
-        if (MayRead(may, entry.Item))
+        if (MayRead(rights, entry.Item))
         {
             entries.Add(entry);
         }
@@ -130,19 +130,19 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
         }
     }
 
-    private bool MayChange(CatalogRights may) =>
+    private bool MayChange(CatalogRights rights) =>
         Item switch
         {
-            CatalogService service => Puts ? may.Put(service) : may.ChangeService(service.Node, service.Id),
-            CatalogCheck check => Puts ? may.Put(check) : may.ChangeCheck(check.Node, check.Id),
-            _ => may.Write(AclResource.Node, Item.NodeName),
+            CatalogService service => Puts ? rights.Put(service) : rights.ChangeService(service.Node, service.Id),
+            CatalogCheck check => Puts ? rights.Put(check) : rights.ChangeCheck(check.Node, check.Id),
+            _ => rights.Write(AclResource.Node, Item.NodeName),
         };
 
-    private static bool MayRead(CatalogRights may, CatalogItem item) =>
+    private static bool MayRead(CatalogRights rights, CatalogItem item) =>
         item switch
         {
-            CatalogService service => may.Read(AclResource.Service, service.Name),
-            CatalogCheck { ServiceId.Length: > 0 } check => may.Read(AclResource.Service, check.ServiceName),
-            _ => may.Read(AclResource.Node, item.NodeName),
+            CatalogService service => rights.Read(AclResource.Service, service.Name),
+            CatalogCheck { ServiceId.Length: > 0 } check => rights.Read(AclResource.Service, check.ServiceName),
+            _ => rights.Read(AclResource.Node, item.NodeName),
         };
 }

@@ -56,7 +56,14 @@ public sealed record CatalogNode(
     internal override string NodeName => Name;
 
     internal static CatalogNode Read(ref ByteReader reader) =>
-        new(reader.Text(), reader.Text(), reader.Text(), reader.NamedTexts(), reader.NamedTexts(), reader.Flag());
+        new(
+            Name: reader.Text(),
+            Id: reader.Text(),
+            Address: reader.Text(),
+            TaggedAddresses: reader.NamedTexts(),
+            Meta: reader.NamedTexts(),
+            IsImplied: reader.Flag()
+        );
 
     internal override void Write(ByteWriter writer) =>
         writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied);
@@ -92,17 +99,17 @@ public sealed record CatalogService(
 
     internal static CatalogService Read(ref ByteReader reader) =>
         new(
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            reader.Texts(),
-            reader.Text(),
-            reader.Signed(),
-            reader.NamedTexts(),
-            reader.NamedTexts(),
-            reader.Signed(),
-            reader.Signed(),
-            reader.Flag()
+            Node: reader.Text(),
+            Id: reader.Text(),
+            Name: reader.Text(),
+            Tags: reader.Texts(),
+            Address: reader.Text(),
+            Port: reader.Signed(),
+            TaggedAddresses: reader.NamedTexts(),
+            Meta: reader.NamedTexts(),
+            PassingWeight: reader.Signed(),
+            WarningWeight: reader.Signed(),
+            EnableTagOverride: reader.Flag()
         );
 
     internal override void Write(ByteWriter writer) =>
@@ -175,18 +182,18 @@ public sealed record CatalogCheck(
 
     internal static CatalogCheck Read(ref ByteReader reader) =>
         new(
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            reader.Enum<CheckStatus>(),
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            reader.Text(),
-            new TimeSpan(reader.Signed()),
-            new TimeSpan(reader.Signed())
+            Node: reader.Text(),
+            Id: reader.Text(),
+            Name: reader.Text(),
+            ServiceId: reader.Text(),
+            ServiceName: reader.Text(),
+            Status: reader.Enum<CheckStatus>(),
+            Notes: reader.Text(),
+            Output: reader.Text(),
+            Kind: reader.Text(),
+            Definition: reader.Text(),
+            Ttl: new TimeSpan(reader.Signed()),
+            DeregisterAfter: new TimeSpan(reader.Signed())
         );
 
     internal override void Write(ByteWriter writer) =>
@@ -229,15 +236,15 @@ public sealed record CatalogSession(
 {
     internal static CatalogSession Read(ref ByteReader reader) =>
         new(
-            reader.Signed(),
-            reader.Text(),
-            reader.Text(),
-            new TimeSpan(reader.Signed()),
-            reader.Flag(),
-            reader.Text(),
-            new TimeSpan(reader.Signed()),
-            reader.Texts(),
-            reader.Texts()
+            Id: reader.Signed(),
+            Name: reader.Text(),
+            Node: reader.Text(),
+            LockDelay: new TimeSpan(reader.Signed()),
+            DeletesKeys: reader.Flag(),
+            Ttl: reader.Text(),
+            Lifetime: new TimeSpan(reader.Signed()),
+            NodeChecks: reader.Texts(),
+            ServiceChecks: reader.Texts()
         );
 
     internal void Write(ByteWriter writer) =>

@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Catalog;
 /// Checks a caller's catalog permissions. The checks read records, because commands refer to IDs whereas permissions
 /// refer to service names.
 /// </summary>
-internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
+internal sealed class CatalogRights(CatalogEdit edit, Authorizer caller)
 {
     public bool Read(AclResource resource, string name) =>
         caller.Check(Access.Read, AclRule.KeyOf(resource, name)) == KvErrorCode.None;
@@ -18,11 +18,11 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
     /// <summary>
     /// Returns whether the caller may register a node. No permission is needed if the node is unchanged.
     /// </summary>
-    public bool Put(CatalogNode node, bool keepsKnown) =>
+    public bool Put(CatalogNode node, bool keepsExisting) =>
         Write(AclResource.Node, node.Name)
         || (
-            edit.Node(node.Name) is { } known
-            && (keepsKnown || ByteCodec.Encode(known.Write).AsSpan().SequenceEqual(ByteCodec.Encode(node.Write)))
+            edit.Node(node.Name) is { } existing
+            && (keepsExisting || ByteCodec.Encode(existing.Write).AsSpan().SequenceEqual(ByteCodec.Encode(node.Write)))
         );
 
     /// <summary>Returns whether the caller may write a service, and any existing service with the same ID.</summary>
@@ -50,8 +50,8 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorisation caller)
         check.ServiceId.Length == 0
             ? Write(AclResource.Node, check.Node)
             : ChangeService(check.Node, check.ServiceId)
-                && (!IsOfNode(check.Id) || Write(AclResource.Node, check.Node));
+                && (!IsReservedNodeCheck(check.Id) || Write(AclResource.Node, check.Node));
 
-    private static bool IsOfNode(string id) =>
+    private static bool IsReservedNodeCheck(string id) =>
         CatalogEdit.IsSame(id, CatalogCheck.NodeAlive) || CatalogEdit.IsSame(id, CatalogCheck.NodeMaintenance);
 }

@@ -19,7 +19,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     internal override void Write(ByteWriter writer) =>
         writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
 
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
 
@@ -36,13 +36,13 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 
         KvResult.Of(view.Check(caller, this)).OrThrow(view);
         var edit = new CatalogEdit(view.Reader, new WorkBudget());
-        return (CatalogTxnResult)Prepare(edit, new Authorisation(view.Auth, view.Leases, caller), Ops);
+        return (CatalogTxnResult)Prepare(edit, new Authorizer(view.Auth, view.Leases, caller), Ops);
     }
 
     internal static KvResult Run(KvState state, Caller? by, IReadOnlyList<ConsulOp> ops)
     {
         var edit = new CatalogEdit(state);
-        var result = Prepare(edit, state.Authorise(by), ops);
+        var result = Prepare(edit, state.AuthorizerFor(by), ops);
         if (result is CatalogTxnResult { Failures.IsEmpty: true })
         {
             edit.Commit();
@@ -51,7 +51,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         return result;
     }
 
-    private static KvResult Prepare(CatalogEdit edit, in Authorisation caller, IReadOnlyList<ConsulOp> ops)
+    private static KvResult Prepare(CatalogEdit edit, in Authorizer caller, IReadOnlyList<ConsulOp> ops)
     {
         var entries = ImmutableArray.CreateBuilder<TxnEntry>();
         var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
@@ -88,11 +88,11 @@ public abstract record ConsulOp(ConsulVerb Verb)
     /// <summary>Stages the change and adds its result entries. Returns the failure, or null on success.</summary>
     internal abstract ConsulFailure? Run(
         CatalogEdit edit,
-        in Authorisation caller,
+        in Authorizer caller,
         ImmutableArray<TxnEntry>.Builder entries
     );
 
-    private protected static ConsulFailure Fails(ConsulError error, long found = 0) => new(0, error, found);
+    private protected static ConsulFailure Failure(ConsulError error, long found = 0) => new(0, error, found);
 }
 
 /// <summary>A result entry of a Consul transaction.</summary>

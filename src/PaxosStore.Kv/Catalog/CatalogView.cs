@@ -54,12 +54,12 @@ public sealed class CatalogView(KvView view)
     public long LastChangeOfDuties =>
         Math.Max(
             LastChange(CatalogKeys.Checks),
-            Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Doubts))
+            Math.Max(LastChange(CatalogKeys.Runners), LastChange(CatalogKeys.Suspicions))
         );
 
     /// <summary>Returns the runner that suspects a check of being critical, or 0.</summary>
     public ulong Doubter(string node, string id) =>
-        view.Find(CatalogKeys.Of(CatalogKeys.Doubts, node, id)) is { } doubt
+        view.Find(CatalogKeys.Of(CatalogKeys.Suspicions, node, id)) is { } doubt
             ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(doubt).Value.Span)
             : 0;
 
@@ -75,7 +75,7 @@ public sealed class CatalogView(KvView view)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.Secrets, digest);
         return view.Under(prefix) is [var version]
-            ? Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Tokens), AclToken.Read)
+            ? Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Tokens), AclToken.Read)
             : null;
     }
 
@@ -107,7 +107,7 @@ public sealed class CatalogView(KvView view)
         var prefix = CatalogKeys.Of(CatalogKeys.ServiceChecks, node, service);
         return view.Under(prefix)
             .Select(version =>
-                Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!
+                Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!
             );
     }
 
@@ -116,7 +116,9 @@ public sealed class CatalogView(KvView view)
     {
         var prefix = CatalogKeys.Of(CatalogKeys.Addresses, address);
         return view.Under(prefix)
-            .Select(version => Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Nodes), CatalogNode.Read)!);
+            .Select(version =>
+                Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Nodes), CatalogNode.Read)!
+            );
     }
 
     /// <summary>The instances of a service.</summary>
@@ -125,7 +127,7 @@ public sealed class CatalogView(KvView view)
         var prefix = CatalogKeys.Of(CatalogKeys.Instances, service);
         return view.Under(prefix)
             .Select(version =>
-                Find(CatalogKeys.Found(version.Key, prefix, CatalogKeys.Services), CatalogService.Read)!
+                Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Services), CatalogService.Read)!
             );
     }
 
@@ -142,11 +144,11 @@ public sealed class CatalogView(KvView view)
 
     /// <summary>Returns a user key as a Consul entry, or null.</summary>
     public ConsulEntry? Key(ReadOnlyMemory<byte> key) =>
-        view.Find(KeyRange.Inner(KeySpace.User, key.Span)) is { } version ? Entry(version) : null;
+        view.Find(KeyRange.InternalKey(KeySpace.User, key.Span)) is { } version ? Entry(version) : null;
 
     /// <summary>All user keys that begin with <paramref name="prefix"/>.</summary>
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) =>
-        view.Under(KeyRange.Inner(KeySpace.User, prefix.Span)).Select(Entry);
+        view.Under(KeyRange.InternalKey(KeySpace.User, prefix.Span)).Select(Entry);
 
     /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>
     public long LastChange(CatalogTopic topic)
@@ -197,7 +199,7 @@ public sealed class CatalogView(KvView view)
 /// </summary>
 public readonly struct CatalogTopic
 {
-    private CatalogTopic(params ReadOnlySpan<string> names) => Key = CatalogKeys.Of(CatalogKeys.Marks, names);
+    private CatalogTopic(params ReadOnlySpan<string> names) => Key = CatalogKeys.Of(CatalogKeys.Markers, names);
 
     /// <summary>Changes to any node.</summary>
     public static CatalogTopic Nodes { get; } = new("nodes");

@@ -87,11 +87,11 @@ public sealed record ConsulKvOp(
 
     internal override ConsulFailure? Run(
         CatalogEdit edit,
-        in Authorisation caller,
+        in Authorizer caller,
         ImmutableArray<TxnEntry>.Builder entries
     )
     {
-        var key = KeyRange.Inner(KeySpace.User, Key.Span);
+        var key = KeyRange.InternalKey(KeySpace.User, Key.Span);
         if (Verb == ConsulVerb.GetTree)
         {
             if (!caller.MayReadAny(Range))
@@ -112,36 +112,43 @@ public sealed record ConsulKvOp(
 
         if (caller.Check(Reads ? Access.Read : Access.Write, Range) != KvErrorCode.None)
         {
-            return Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.PermissionDenied);
+            return Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty ? null : Failure(ConsulError.PermissionDenied);
         }
 
-        return Reads ? Query(edit, key, entries)
-            : Verb >= ConsulVerb.Delete ? Delete(edit, key)
-            : Put(edit, key, entries);
+        if (Reads)
+        {
+            return Query(edit, key, entries);
+        }
+
+        return Verb >= ConsulVerb.Delete ? Delete(edit, key) : Put(edit, key, entries);
     }
 
     private ConsulFailure? Query(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
-        var now = edit.Keys.Find(key);
+        var current = edit.Keys.Find(key);
         if (Verb == ConsulVerb.CheckNotExists)
         {
-            return now is null ? null : Fails(ConsulError.KeyExists);
+            return current is null ? null : Failure(ConsulError.KeyExists);
         }
 
-        if (now is not { } content)
+        if (current is not { } content)
         {
-            return Verb == ConsulVerb.GetOrEmpty ? null : Fails(ConsulError.KeyMissing);
+            return Verb == ConsulVerb.GetOrEmpty ? null : Failure(ConsulError.KeyMissing);
         }
 
         var mod = edit.Keys.Revisions(key).Mod;
         if (Verb == ConsulVerb.CheckIndex && mod != Index)
         {
-            return Fails(ConsulError.StaleIndex, mod);
+            return Failure(ConsulError.StaleIndex, mod);
         }
 
-        if (Verb == ConsulVerb.CheckSession && edit.HolderOf(content) is var holder && holder != Session)
+        if (Verb == ConsulVerb.CheckSession)
         {
-            return Fails(ConsulError.OtherSession, holder);
+            var holder = edit.HolderOf(content);
+            if (holder != Session)
+            {
+                return Failure(ConsulError.OtherSession, holder);
+            }
         }
 
         entries.Add(Entry(edit, key, withValue: Verb is ConsulVerb.Get or ConsulVerb.GetOrEmpty));
@@ -150,30 +157,30 @@ public sealed record ConsulKvOp(
 
     private ConsulFailure? Put(CatalogEdit edit, byte[] key, ImmutableArray<TxnEntry>.Builder entries)
     {
-        var now = edit.Keys.Find(key);
-        var lease = now?.Lease ?? 0;
-        var lockIndex = now?.Attributes?.LockIndex ?? 0;
-        var holder = now is { } held ? edit.HolderOf(held) : 0;
+        var current = edit.Keys.Find(key);
+        var lease = current?.Lease ?? 0;
+        var lockIndex = current?.Attributes?.LockIndex ?? 0;
+        var holder = current is { } held ? edit.HolderOf(held) : 0;
         switch (Verb)
         {
-            case ConsulVerb.Cas when Index != (now is null ? 0 : edit.Keys.Revisions(key).Mod):
-                return Fails(ConsulError.StaleIndex);
+            case ConsulVerb.Cas when Index != (current is null ? 0 : edit.Keys.Revisions(key).Mod):
+                return Failure(ConsulError.StaleIndex);
             case ConsulVerb.Set or ConsulVerb.Cas:
                 lockIndex = 0;
                 break;
             case ConsulVerb.Lock when edit.Session(Session) is null:
-                return Fails(ConsulError.InvalidSession);
+                return Failure(ConsulError.InvalidSession);
             case ConsulVerb.Lock when holder != Session:
                 if (lease != 0 || edit.IsDelayed(key))
                 {
-                    return Fails(ConsulError.LockHeld, holder);
+                    return Failure(ConsulError.LockHeld, holder);
                 }
 
                 lease = Session;
-                lockIndex = lockIndex + 1;
+                lockIndex++;
                 break;
             case ConsulVerb.Unlock when holder == 0 || holder != Session:
-                return Fails(ConsulError.NotHolder, holder);
+                return Failure(ConsulError.NotHolder, holder);
             case ConsulVerb.Unlock:
                 lease = 0;
                 break;
@@ -203,7 +210,7 @@ public sealed record ConsulKvOp(
 
         if (Verb == ConsulVerb.DeleteCas && edit.Keys.Revisions(key).Mod != Index)
         {
-            return Fails(ConsulError.StaleIndex);
+            return Failure(ConsulError.StaleIndex);
         }
 
         edit.Keys.Delete(key);
@@ -216,13 +223,13 @@ public sealed record ConsulKvOp(
         var revisions = edit.Keys.Revisions(key);
         edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
         return new ConsulEntry(
-            key.AsMemory(1),
-            withValue ? content.Value : (ReadOnlyMemory<byte>?)null,
-            content.Attributes?.Flags ?? 0,
-            content.Attributes?.LockIndex ?? 0,
-            edit.HolderOf(content),
-            revisions.Create,
-            revisions.Mod
+            Key: key.AsMemory(1),
+            Value: withValue ? content.Value : (ReadOnlyMemory<byte>?)null,
+            Flags: content.Attributes?.Flags ?? 0,
+            LockIndex: content.Attributes?.LockIndex ?? 0,
+            Session: edit.HolderOf(content),
+            CreateRevision: revisions.Create,
+            ModRevision: revisions.Mod
         );
     }
 }

@@ -23,7 +23,7 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
     /// <summary>
     /// Requires only a valid user. Operations are authorized individually, and reads omit inaccessible keys.
     /// </summary>
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
     {
@@ -72,13 +72,13 @@ public sealed record ConsulEntry(
 {
     internal static ConsulEntry Read(ref ByteReader reader) =>
         new(
-            reader.Bytes(),
-            reader.Flag() ? reader.Bytes() : (ReadOnlyMemory<byte>?)null,
-            reader.Unsigned(),
-            reader.Signed(),
-            reader.Signed(),
-            reader.Signed(),
-            reader.Signed()
+            Key: reader.Bytes(),
+            Value: reader.Flag() ? reader.Bytes() : (ReadOnlyMemory<byte>?)null,
+            Flags: reader.Unsigned(),
+            LockIndex: reader.Signed(),
+            Session: reader.Signed(),
+            CreateRevision: reader.Signed(),
+            ModRevision: reader.Signed()
         );
 
     internal override void Write(ByteWriter writer)

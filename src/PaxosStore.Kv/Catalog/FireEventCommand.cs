@@ -13,7 +13,7 @@ public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
 
     internal override void Write(ByteWriter writer) => Event.Write(writer.Byte(Tag));
 
-    internal override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Event, Event.Name);
+    internal override bool IsAllowed(CatalogRights rights) => rights.Write(AclResource.Event, Event.Name);
 
     internal override KvResult Change(CatalogEdit edit)
     {

@@ -27,7 +27,7 @@ public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : Catal
 
     internal override KvResult Change(CatalogEdit edit)
     {
-        edit.KeepRunner(Member, Lifetime);
+        edit.RenewRunner(Member, Lifetime);
         return new DoneResult();
     }
 }
@@ -73,22 +73,25 @@ public sealed record ProbeCommand(CatalogRunner Runner, ProbeVerdict Verdict, Ch
 
     internal override KvResult Change(CatalogEdit edit)
     {
-        var counts =
+        var isCurrent =
             edit.Keys.Before(CatalogKeys.Runner(Runner.Member))?.CreateRevision == Runner.Since
             && edit.Keys.Before(CatalogKeys.Of(CatalogKeys.Checks, Result.Node, Result.CheckId))?.ModRevision
                 == Result.Definition
             && (
                 Verdict != ProbeVerdict.Second
-                || edit.Keys.Find(CatalogKeys.Of(CatalogKeys.Doubts, Result.Node, Result.CheckId)) is not null
+                || edit.Keys.Find(CatalogKeys.Of(CatalogKeys.Suspicions, Result.Node, Result.CheckId)) is not null
             );
-        if (!counts)
+        if (!isCurrent)
         {
             return new DoneResult();
         }
 
         if (Verdict != ProbeVerdict.Second)
         {
-            edit.Doubt(edit.Check(Result.Node, Result.CheckId)!, Verdict == ProbeVerdict.Doubt ? Runner.Member : 0);
+            edit.SetSuspicion(
+                edit.Check(Result.Node, Result.CheckId)!,
+                Verdict == ProbeVerdict.Doubt ? Runner.Member : 0
+            );
         }
 
         return Result.Change(edit);

@@ -15,7 +15,7 @@ public sealed record SessionCreateCommand(CatalogSession Session) : CatalogComma
 
     internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));
 
-    internal override bool IsAllowed(CatalogRights may) => may.Write(AclResource.Session, Session.Node);
+    internal override bool IsAllowed(CatalogRights rights) => rights.Write(AclResource.Session, Session.Node);
 
     internal override KvResult Change(CatalogEdit edit)
     {
@@ -56,7 +56,7 @@ public sealed record SessionRenewCommand(long Id) : CatalogCommand
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
 
-    internal override bool IsAllowed(CatalogRights may) => may.ChangeSession(Id);
+    internal override bool IsAllowed(CatalogRights rights) => rights.ChangeSession(Id);
 
     internal override KvResult Change(CatalogEdit edit)
     {
@@ -82,7 +82,7 @@ public sealed record SessionDestroyCommand(long Id) : CatalogCommand
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
 
-    internal override bool IsAllowed(CatalogRights may) => may.ChangeSession(Id);
+    internal override bool IsAllowed(CatalogRights rights) => rights.ChangeSession(Id);
 
     internal override KvResult Change(CatalogEdit edit)
     {

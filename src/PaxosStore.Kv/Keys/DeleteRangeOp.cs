@@ -16,20 +16,20 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Range(Range).Flag(PreviousKvs);
 
-    internal override KvErrorCode Check(in Authorisation caller) =>
+    internal override KvErrorCode Check(in Authorizer caller) =>
         caller.Check(PreviousKvs ? Access.ReadWrite : Access.Write, Range);
 
     internal override KvOpResult Run(Transaction transaction)
     {
-        var doomed = transaction.Now.Live(Range);
-        foreach (var version in doomed)
+        var deleted = transaction.Now.Live(Range);
+        foreach (var version in deleted)
         {
             transaction.Store.Delete(version);
         }
 
         return new DeleteRangeResult(
-            doomed.Count,
-            PreviousKvs ? [.. doomed.Select(version => version.ToKeyValue())] : []
+            deleted.Count,
+            PreviousKvs ? [.. deleted.Select(version => version.ToKeyValue())] : []
         );
     }
 }

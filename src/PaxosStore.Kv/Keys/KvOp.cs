@@ -22,13 +22,13 @@ public abstract record KvOp
     /// Authorizes the operation. Both branches of a transaction are checked, so that the outcome cannot leak data that
     /// the caller may not read.
     /// </summary>
-    internal abstract KvErrorCode Check(in Authorisation caller);
+    internal abstract KvErrorCode Check(in Authorizer caller);
 
     /// <summary>
     /// Validates the operation against the state before the transaction. Operations must not fail once writing has
     /// begun.
     /// </summary>
-    internal virtual KvErrorCode Refusal(Transaction transaction) => KvErrorCode.None;
+    internal virtual KvErrorCode Validate(Transaction transaction) => KvErrorCode.None;
 
     /// <summary>Executes the operation, which sees the changes of earlier operations in the transaction.</summary>
     internal abstract KvOpResult Run(Transaction transaction);

@@ -32,11 +32,11 @@ public static class KvViewExtensions
         var transaction = new Transaction(view);
 
         // This pass only charges the budget. An invalid range throws later, when it runs.
-        op.Refusal(transaction);
+        op.Validate(transaction);
         return transaction.IsTooCostly ? throw new KvException(KvErrorCode.TooCostly) : op.Run(transaction);
     }
 
     /// <summary>Checks that the caller has all permissions that <paramref name="op"/> requires.</summary>
     public static KvErrorCode Check(this KvView view, Caller? caller, KvOp op) =>
-        op.Check(new Authorisation(view.Auth, view.Leases, caller));
+        op.Check(new Authorizer(view.Auth, view.Leases, caller));
 }

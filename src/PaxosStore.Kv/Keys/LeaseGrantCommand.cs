@@ -18,7 +18,7 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id).Signed(TtlSeconds);
 
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
     {
@@ -27,7 +27,7 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
             return new RefusedResult(KvErrorCode.LeaseExists);
         }
 
-        var id = Id != 0 ? Id : state.DrawLeaseId();
+        var id = Id != 0 ? Id : state.GenerateLeaseId();
         state.Store.Leases.Grant(id, TtlSeconds, state.LogTime);
         return new LeaseGrantResult(id, TtlSeconds);
     }

@@ -18,11 +18,11 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Numbers(Ids);
 
     /// <summary>Requires only a valid user. Permissions are checked per lease when the command is applied.</summary>
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
     {
-        var caller = state.Authorise(Caller);
+        var caller = state.AuthorizerFor(Caller);
         var ttls = ImmutableArray.CreateBuilder<long>(Ids.Length);
         foreach (var id in Ids)
         {

@@ -13,10 +13,10 @@ public sealed record LeaseRevokeCommand(long Id) : KvCommand
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);
 
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckLease(Id, Access.Write);
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckLease(Id, Access.Write);
 
     internal override KvResult Apply(KvState state) =>
-        state.Store.Leases.IsOfClient(Id) && state.Store.Revoke(Id) is { } deleted
+        state.Store.Leases.IsClientLease(Id) && state.Store.Revoke(Id) is { } deleted
             ? new LeaseRevokeResult(deleted)
             : new RefusedResult(KvErrorCode.LeaseNotFound);
 }

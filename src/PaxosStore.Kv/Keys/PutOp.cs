@@ -56,7 +56,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
             .Signed(Lease)
             .Byte((byte)(((int)Space << 3) | (PreviousKv ? 1 : 0) | (IgnoreValue ? 2 : 0) | (IgnoreLease ? 4 : 0)));
 
-    internal override KvErrorCode Check(in Authorisation caller)
+    internal override KvErrorCode Check(in Authorizer caller)
     {
         // These options reveal whether the key exists, so they also require read permission.
         var reads = PreviousKv || IgnoreValue || IgnoreLease;
@@ -72,17 +72,18 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
         return error != KvErrorCode.None || Lease == 0 ? error : caller.CheckLease(Lease, Access.Write);
     }
 
-    internal override KvErrorCode Refusal(Transaction transaction)
+    internal override KvErrorCode Validate(Transaction transaction)
     {
         if (transaction.HasBranches)
         {
             transaction.Reads.Add(this);
         }
 
-        var lacksLease = Lease != 0 && !transaction.Store.Leases.IsOfClient(Lease);
+        var lacksLease = Lease != 0 && !transaction.Store.Leases.IsClientLease(Lease);
         var lacksKey =
             (IgnoreValue || IgnoreLease)
-            && KeyTree.Find(transaction.Before.Root, KeyRange.Inner(Space, Key.Span)) is not { IsTombstone: false };
+            && KeyTree.Find(transaction.Before.Root, KeyRange.InternalKey(Space, Key.Span))
+                is not { IsTombstone: false };
 
         // If both are missing, etcd reports the lease for a standalone put, and the key inside a transaction.
         if (lacksLease && !(lacksKey && transaction.HasBranches))
@@ -95,7 +96,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 
     internal override KvOpResult Run(Transaction transaction)
     {
-        var key = KeyRange.Inner(Space, Key.Span);
+        var key = KeyRange.InternalKey(Space, Key.Span);
 
         // If an earlier operation of the transaction deleted the key, it has no value or lease to keep.
         var current = IgnoreValue || IgnoreLease ? transaction.Store.Find(key) : null;

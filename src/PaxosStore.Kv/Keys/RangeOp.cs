@@ -94,9 +94,9 @@ public sealed record RangeOp(KeyRange Range) : KvOp
             .Signed(MinCreateRevision)
             .Signed(MaxCreateRevision);
 
-    internal override KvErrorCode Check(in Authorisation caller) => caller.Check(Access.Read, Range);
+    internal override KvErrorCode Check(in Authorizer caller) => caller.Check(Access.Read, Range);
 
-    internal override KvErrorCode Refusal(Transaction transaction)
+    internal override KvErrorCode Validate(Transaction transaction)
     {
         var error = transaction.Before.Check(Revision);
         return error == KvErrorCode.None && !transaction.TryCharge(this) ? KvErrorCode.TooCostly : error;

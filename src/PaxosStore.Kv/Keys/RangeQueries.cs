@@ -28,7 +28,7 @@ internal static class RangeQueries
 
     private static RangeResult Range(this MvccReader reader, RangeOp op, long at)
     {
-        var range = op.Range.ToInner();
+        var range = op.Range.ToInternal();
         if (range.IsSingle && !HasFilters(op))
         {
             var version = KeyTree.Find(reader.Root, range.Start.Span)?.LiveAt(at);
@@ -73,7 +73,7 @@ internal static class RangeQueries
     public static bool Holds(this MvccReader reader, Comparison comparison)
     {
         var check = new ComparisonCheck(comparison);
-        KeyTree.Walk(reader.Root, comparison.Range.ToInner(), MvccReader.Newest, ref check);
+        KeyTree.Walk(reader.Root, comparison.Range.ToInternal(), MvccReader.Newest, ref check);
         if (check.Seen)
         {
             return !check.Failed;
@@ -89,7 +89,7 @@ internal static class RangeQueries
         if (op.Revision > 0)
         {
             // A count at an old revision may also visit keys that were created later.
-            var range = op.Range.ToInner();
+            var range = op.Range.ToInternal();
             return Math.Max(
                 KeyTree.Count(reader.Root, range, op.Revision),
                 KeyTree.Count(reader.Root, range, MvccReader.Newest)
@@ -101,7 +101,7 @@ internal static class RangeQueries
             return 1;
         }
 
-        var count = KeyTree.Count(reader.Root, op.Range.ToInner(), MvccReader.Newest);
+        var count = KeyTree.Count(reader.Root, op.Range.ToInternal(), MvccReader.Newest);
         var stopsEarly = op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
         return stopsEarly ? Math.Min(count, op.Limit) : count;
     }

@@ -17,7 +17,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
     private const int UnloggedDiscount = 16;
 
     private readonly List<PutOp> _puts = [];
-    private RangeOp? _unpriced;
+    private RangeOp? _unchargedRead;
 
     /// <summary>Records a put, which the transaction's reads may return.</summary>
     public void Add(PutOp put) => _puts.Add(put);
@@ -25,14 +25,14 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
     /// <summary>Returns false if the reads before this one have exhausted the budget.</summary>
     public bool TryAdd(RangeOp read)
     {
-        if (_unpriced is { } previous && !budget.IsExhausted)
+        if (_unchargedRead is { } previous && !budget.IsExhausted)
         {
             budget.Charge(before.CostOf(previous) + NewerVersions(previous) + _puts.Count);
             var bytes = previous.CountOnly ? 0 : StoredBytes(previous) + WrittenBytes(previous.Range);
             budget.ChargeBytes(isLogged ? bytes : bytes / UnloggedDiscount);
         }
 
-        _unpriced = read;
+        _unchargedRead = read;
         return !budget.IsExhausted;
     }
 
@@ -50,7 +50,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
         }
 
         var count = 0L;
-        var version = KeyTree.Find(before.Root, read.Range.ToInner().Start.Span);
+        var version = KeyTree.Find(before.Root, read.Range.ToInternal().Start.Span);
         for (; version?.ModRevision > read.Revision; version = version.Previous)
         {
             count++;

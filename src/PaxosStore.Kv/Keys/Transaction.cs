@@ -42,7 +42,7 @@ internal sealed class Transaction
 
     /// <summary>The store that operations write to.</summary>
     public MvccStore Store =>
-        _store ?? throw new InvalidOperationException("A transaction that writes goes through the log.");
+        _store ?? throw new InvalidOperationException("A transaction that writes must go through the log.");
 
     /// <summary>Whether the request is a transaction with branches, as opposed to a single operation.</summary>
     public bool HasBranches => _outcomes is not null;

@@ -28,9 +28,9 @@ public sealed record TxnOp(
     /// <summary>Whether no branch writes, at any depth.</summary>
     public bool IsReadOnly => !Writes;
 
-    internal override bool Writes => Both.Any(op => op.Writes);
+    internal override bool Writes => AllOps.Any(op => op.Writes);
 
-    private IEnumerable<KvOp> Both => Success.Concat(Failure);
+    private IEnumerable<KvOp> AllOps => Success.Concat(Failure);
 
     /// <summary>
     /// Returns the size of the larger branch, so that the estimate does not depend on the comparisons.
@@ -58,7 +58,7 @@ public sealed record TxnOp(
             .List(Failure, static (w, op) => op.Write(w))
             .Leave();
 
-    internal override KvErrorCode Check(in Authorisation caller)
+    internal override KvErrorCode Check(in Authorizer caller)
     {
         var error = caller.CheckUser();
         if (error != KvErrorCode.None || caller.IsRoot)
@@ -74,7 +74,7 @@ public sealed record TxnOp(
             }
         }
 
-        foreach (var op in Both)
+        foreach (var op in AllOps)
         {
             if (error == KvErrorCode.None)
             {
@@ -86,14 +86,15 @@ public sealed record TxnOp(
     }
 
     /// <summary>Reports the errors of writes before those of reads, as etcd does.</summary>
-    internal override KvErrorCode Refusal(Transaction transaction) =>
-        Refusal(transaction, ofWrites: true) is var error && error != KvErrorCode.None
-            ? error
-            : Refusal(transaction, ofWrites: false);
+    internal override KvErrorCode Validate(Transaction transaction)
+    {
+        var error = Validate(transaction, writes: true);
+        return error != KvErrorCode.None ? error : Validate(transaction, writes: false);
+    }
 
     internal override KvOpResult Run(Transaction transaction)
     {
-        var ops = Taken(transaction);
+        var ops = SelectedBranch(transaction);
         var results = ImmutableArray.CreateBuilder<KvOpResult>(ops.Length);
         foreach (var op in ops)
         {
@@ -103,14 +104,16 @@ public sealed record TxnOp(
         return new TxnResult(transaction.Holds(this), results.MoveToImmutable());
     }
 
-    private KvErrorCode Refusal(Transaction transaction, bool ofWrites)
+    private KvErrorCode Validate(Transaction transaction, bool writes)
     {
-        foreach (var op in Taken(transaction))
+        foreach (var op in SelectedBranch(transaction))
         {
-            var error =
-                op is TxnOp nested ? nested.Refusal(transaction, ofWrites)
-                : op.Writes == ofWrites ? op.Refusal(transaction)
-                : KvErrorCode.None;
+            var error = op switch
+            {
+                TxnOp nested => nested.Validate(transaction, writes),
+                _ when op.Writes == writes => op.Validate(transaction),
+                _ => KvErrorCode.None,
+            };
             if (error != KvErrorCode.None)
             {
                 return error;
@@ -131,7 +134,7 @@ public sealed record TxnOp(
         return sum;
     }
 
-    private ImmutableArray<KvOp> Taken(Transaction transaction) => transaction.Holds(this) ? Success : Failure;
+    private ImmutableArray<KvOp> SelectedBranch(Transaction transaction) => transaction.Holds(this) ? Success : Failure;
 }
 
 /// <summary>The result of <see cref="TxnOp"/>.</summary>

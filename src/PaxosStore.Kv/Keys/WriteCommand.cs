@@ -24,20 +24,20 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
 
     internal override void Write(ByteWriter writer) => Op.Write(writer.Byte(Tag));
 
-    internal override KvErrorCode Check(in Authorisation caller) => Op.Check(caller);
+    internal override KvErrorCode Check(in Authorizer caller) => Op.Check(caller);
 
     internal override KvResult Apply(KvState state)
     {
         var transaction = new Transaction(state.Store, state.Budget);
-        var refusal = Op.Refusal(transaction);
+        var error = Op.Validate(transaction);
         if (transaction.IsTooCostly)
         {
             return new RefusedResult(KvErrorCode.TooCostly);
         }
 
-        if (refusal != KvErrorCode.None)
+        if (error != KvErrorCode.None)
         {
-            return new RefusedResult(refusal);
+            return new RefusedResult(error);
         }
 
         state.Store.Begin();

@@ -33,14 +33,14 @@ public readonly record struct AlarmInfo(ulong MemberId, AlarmKind Kind)
 /// <summary>The effect of alarms on commands.</summary>
 internal static class Alarm
 {
-    public static ImmutableSortedSet<AlarmInfo> NoneUp { get; } =
+    public static ImmutableSortedSet<AlarmInfo> Empty { get; } =
         ImmutableSortedSet.Create<AlarmInfo>(
             Comparer<AlarmInfo>.Create(
                 (x, y) => x.MemberId != y.MemberId ? x.MemberId.CompareTo(y.MemberId) : x.Kind.CompareTo(y.Kind)
             )
         );
 
-    public static bool IsUp(this ImmutableSortedSet<AlarmInfo> alarms, AlarmKind kind)
+    public static bool IsActive(this ImmutableSortedSet<AlarmInfo> alarms, AlarmKind kind)
     {
         foreach (var alarm in alarms)
         {
@@ -64,12 +64,12 @@ internal static class Alarm
             return KvErrorCode.None;
         }
 
-        if (alarms.IsUp(AlarmKind.Corrupt) && !command.RunsWhenCorrupt)
+        if (alarms.IsActive(AlarmKind.Corrupt) && !command.RunsWhenCorrupt)
         {
             return KvErrorCode.Corrupt;
         }
 
-        return alarms.IsUp(AlarmKind.NoSpace) && command.AddedBytes() > 0 && !command.UsesReserve
+        return alarms.IsActive(AlarmKind.NoSpace) && command.AddedBytes() > 0 && !command.UsesReserve
             ? KvErrorCode.NoSpace
             : KvErrorCode.None;
     }

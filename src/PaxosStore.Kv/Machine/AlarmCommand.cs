@@ -33,17 +33,17 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
             return new AlarmResult([raised]);
         }
 
-        ImmutableArray<AlarmInfo> gone =
+        ImmutableArray<AlarmInfo> disarmed =
         [
             .. state.ActiveAlarms.Where(a => a.Kind == Kind && (MemberId == 0 || a.MemberId == MemberId)),
         ];
-        state.Alarms = state.Alarms.Except(gone);
-        if (gone.Contains(state.QuotaAlarm))
+        state.Alarms = state.Alarms.Except(disarmed);
+        if (disarmed.Contains(state.QuotaAlarm))
         {
             state.Cluster = state.Cluster with { RequiredFreeBytes = 0 };
         }
 
-        return new AlarmResult(gone);
+        return new AlarmResult(disarmed);
     }
 }
 

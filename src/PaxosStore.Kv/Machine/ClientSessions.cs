@@ -63,7 +63,7 @@ internal sealed class ClientSession
     }
 
     /// <summary>Caches a result, and evicts the oldest results if the window is full.</summary>
-    public void Remember(long number, KvResult result)
+    public void CacheResult(long number, KvResult result)
     {
         Acknowledge(number - MaxResults + 1);
         if (number < AcknowledgedBelow)
@@ -77,13 +77,13 @@ internal sealed class ClientSession
             Array.Resize(ref _chunks, (int)chunk + 1);
         }
 
-        ref var place = ref _chunks[chunk];
-        if (place is null || place.Edit != _edit)
+        ref var target = ref _chunks[chunk];
+        if (target is null || target.Edit != _edit)
         {
-            place = new Chunk(_edit, place);
+            target = new Chunk(_edit, target);
         }
 
-        place.Results[number & (ChunkSize - 1)] = result;
+        target.Results[number & (ChunkSize - 1)] = result;
     }
 
     /// <summary>Discards the results before <paramref name="number"/>.</summary>
@@ -95,14 +95,14 @@ internal sealed class ClientSession
         }
 
         AcknowledgedBelow = number;
-        var gone = (number >> ChunkBits) - _firstChunk;
-        if (gone == 0)
+        var droppedChunks = (number >> ChunkBits) - _firstChunk;
+        if (droppedChunks == 0)
         {
             return;
         }
 
-        _chunks = gone >= _chunks.Length ? [] : _chunks[(int)gone..];
-        _firstChunk += gone;
+        _chunks = droppedChunks >= _chunks.Length ? [] : _chunks[(int)droppedChunks..];
+        _firstChunk += droppedChunks;
     }
 
     /// <summary>Enumerates the cached results by request number.</summary>

@@ -48,21 +48,21 @@ public abstract record KvCommand
     internal abstract void Write(ByteWriter writer);
 
     /// <summary>Authorizes the caller. By default, the <c>root</c> role is required.</summary>
-    internal virtual KvErrorCode Check(in Authorisation caller) => caller.CheckAdmin();
+    internal virtual KvErrorCode Check(in Authorizer caller) => caller.CheckAdmin();
 
     /// <summary>
     /// Checks alarms, permissions and the quota. Returns <see cref="KvErrorCode.None"/> if the command may run.
     /// </summary>
-    internal virtual KvErrorCode Refusal(KvState state)
+    internal virtual KvErrorCode Validate(KvState state)
     {
-        var refusal = state.Alarms.Check(this);
-        if (refusal == KvErrorCode.None)
+        var error = state.Alarms.Check(this);
+        if (error == KvErrorCode.None)
         {
-            refusal = Check(state.Authorise(Caller));
+            error = Check(state.AuthorizerFor(Caller));
         }
 
         // Check the quota last, so that an unauthorized caller cannot raise an alarm.
-        return refusal == KvErrorCode.None && !state.Quota.TryAdmit(this) ? KvErrorCode.NoSpace : refusal;
+        return error == KvErrorCode.None && !state.Quota.TryAdmit(this) ? KvErrorCode.NoSpace : error;
     }
 
     /// <summary>
@@ -92,8 +92,8 @@ public abstract record KvResult
             );
 
     /// <summary>Converts an error code to a result without data.</summary>
-    internal static KvResult Of(KvErrorCode refusal) =>
-        refusal == KvErrorCode.None ? new DoneResult() : new RefusedResult(refusal);
+    internal static KvResult Of(KvErrorCode error) =>
+        error == KvErrorCode.None ? new DoneResult() : new RefusedResult(error);
 
     /// <summary>Writes the tag, revision and term, then the fields.</summary>
     internal abstract void Write(ByteWriter writer);

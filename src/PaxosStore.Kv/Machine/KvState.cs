@@ -20,7 +20,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         ImmutableSortedDictionary<ulong, MemberAttributes>.Empty;
 
     /// <summary>The alarms that commands have raised, by member and kind.</summary>
-    public ImmutableSortedSet<AlarmInfo> Alarms { get; set; } = Alarm.NoneUp;
+    public ImmutableSortedSet<AlarmInfo> Alarms { get; set; } = Alarm.Empty;
 
     /// <summary>The raised alarms, and <see cref="QuotaAlarm"/> while the store is full.</summary>
     public ImmutableSortedSet<AlarmInfo> ActiveAlarms => Cluster.IsFull ? Alarms.Add(QuotaAlarm) : Alarms;
@@ -50,21 +50,21 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public int CommandInBatch { get; set; }
 
     /// <summary>The permissions of a caller in this state.</summary>
-    public Authorisation Authorise(Caller? caller) => new(Auth, Store.Leases.Table, caller);
+    public Authorizer AuthorizerFor(Caller? caller) => new(Auth, Store.Leases.Table, caller);
 
     /// <summary>Validates a command, and applies it if it is allowed.</summary>
     public KvResult Run(KvCommand command)
     {
         Budget.Reset();
-        var refusal = command.Refusal(this);
-        var result = refusal == KvErrorCode.None ? command.Apply(this) : new RefusedResult(refusal);
+        var error = command.Validate(this);
+        var result = error == KvErrorCode.None ? command.Apply(this) : new RefusedResult(error);
         Quota.Reevaluate();
         return result with { Revision = Store.Revision, Term = Term };
     }
 
     /// <summary>Generates an unused positive lease ID that is pseudorandom but deterministic.</summary>
     /// <param name="attempt">A value that differs for each ID that one command generates.</param>
-    public long DrawLeaseId(int attempt = 0)
+    public long GenerateLeaseId(int attempt = 0)
     {
         var seed = ((ulong)Slot << 20) ^ (uint)CommandInBatch ^ ulong.RotateLeft((uint)attempt, 50);
         for (; ; seed += BitMixer.GoldenRatio)
@@ -87,9 +87,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// </summary>
     public KvState Renew(RestoreOptions options)
     {
-        if (options.RevisionJump > 0)
+        if (options.RevisionBump > 0)
         {
-            Store.CompactAll(options.RevisionJump);
+            Store.CompactAll(options.RevisionBump);
         }
 
         Store.Leases.Restart(LogTime);

@@ -29,12 +29,12 @@ public sealed class KvView
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
         Leases = store.Leases.Table;
-        NextLeaseDeadline = state.Alarms.IsUp(AlarmKind.Corrupt) ? null : store.Leases.NextDeadline;
+        NextLeaseDeadline = state.Alarms.IsActive(AlarmKind.Corrupt) ? null : store.Leases.NextDeadline;
         History = store.History.View;
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.DataBytes;
         HistoryBytes = store.HistoryBytes;
-        HoldsCompacted = store.HasToTrim(long.MaxValue);
+        HoldsCompacted = store.NeedsTrim(long.MaxValue);
         Sessions = state.Sessions.Freeze();
         Term = state.Term;
         AppliedSlot = state.Slot;
@@ -123,10 +123,10 @@ public sealed class KvView
     /// least the compact revision, because compaction discards deletions.
     /// </summary>
     public long LastChange(in KeyRange range) =>
-        Math.Max(KeyTree.Newest(Root, range.ToInner()), Math.Max(0, CompactRevision));
+        Math.Max(KeyTree.Newest(Root, range.ToInternal()), Math.Max(0, CompactRevision));
 
     /// <summary>Returns whether an alarm of a kind is up for any member.</summary>
-    public bool HasAlarm(AlarmKind kind) => _alarms.IsUp(kind);
+    public bool HasAlarm(AlarmKind kind) => _alarms.IsActive(kind);
 
     /// <summary>Returns the live version for an internal key, or null.</summary>
     internal KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
@@ -135,15 +135,14 @@ public sealed class KvView
     internal List<KeyVersion> Under(byte[] prefix) => _reader.LiveUnder(prefix);
 
     /// <summary>Checks that the caller may run <paramref name="command"/> in this state.</summary>
-    public KvErrorCode Check(Caller? caller, KvCommand command) =>
-        command.Check(new Authorisation(Auth, Leases, caller));
+    public KvErrorCode Check(Caller? caller, KvCommand command) => command.Check(new Authorizer(Auth, Leases, caller));
 
     /// <summary>
     /// Checks that the caller has <paramref name="access"/> to all keys of a lease. If the lease does not exist, any
     /// valid user passes.
     /// </summary>
     public KvErrorCode CheckLease(Caller? caller, long id, Access access) =>
-        new Authorisation(Auth, Leases, caller).CheckLease(id, access);
+        new Authorizer(Auth, Leases, caller).CheckLease(id, access);
 
     /// <summary>The lease <paramref name="id"/>, or null when there is none.</summary>
     /// <param name="id">The ID.</param>
@@ -167,7 +166,7 @@ public sealed class KvView
     /// </summary>
     /// <param name="clientId">The client session.</param>
     /// <param name="requestNumber">The request number within the session.</param>
-    public KvResult? RememberedResult(ulong clientId, long requestNumber) =>
+    public KvResult? FindCachedResult(ulong clientId, long requestNumber) =>
         Sessions.TryGetValue(clientId, out var session) ? session.Find(requestNumber) : null;
 
     /// <summary>IDs of all leases in ascending order.</summary>

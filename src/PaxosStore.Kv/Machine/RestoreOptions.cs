@@ -4,16 +4,16 @@ namespace PaxosStore.Kv.Machine;
 /// Options for restoring a snapshot into a new cluster. A restore drops client sessions, alarms and member attributes,
 /// and restarts all lease TTLs. The same file and options give the same state on every node.
 /// </summary>
-/// <param name="RevisionJump">
+/// <param name="RevisionBump">
 /// The amount to add to the revision. A bump also compacts the history, so clients that saw later revisions reload
 /// their data instead of missing changes. Use 0 to keep the revision and history if nothing was written after the
 /// snapshot.
 /// </param>
 /// <param name="Slot">The slot of the new state; null keeps the snapshot's.</param>
-public sealed record RestoreOptions(long RevisionJump = RestoreOptions.DefaultRevisionJump, long? Slot = null)
+public sealed record RestoreOptions(long RevisionBump = RestoreOptions.DefaultRevisionBump, long? Slot = null)
 {
     /// <summary>
     /// The default bump, which exceeds the number of writes expected between a backup and its restore.
     /// </summary>
-    public const long DefaultRevisionJump = 1_000_000_000;
+    public const long DefaultRevisionBump = 1_000_000_000;
 }

@@ -24,7 +24,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     private readonly SortedDictionary<byte[], KeyContent?> _changes = new(ByteOrder.Instance);
 
     // Keys that were deleted and then put again. They get a new create revision even if their content is the same.
-    private readonly SortedSet<byte[]> _renewed = new(ByteOrder.Instance);
+    private readonly SortedSet<byte[]> _recreated = new(ByteOrder.Instance);
 
     // The keys added and removed by this edit. These sets support rank queries in logarithmic time.
     private readonly ImmutableSortedSet<byte[]>.Builder _added = NewKeySet();
@@ -58,7 +58,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     {
         var before = Before(key);
         return (
-            before is null || _renewed.Contains(key) ? Revision : before.CreateRevision,
+            before is null || _recreated.Contains(key) ? Revision : before.CreateRevision,
             _changes.ContainsKey(key) ? Revision : before?.ModRevision ?? Revision
         );
     }
@@ -100,7 +100,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
         if (_changes.TryGetValue(key, out var changed) && changed is null)
         {
-            _renewed.Add(key);
+            _recreated.Add(key);
         }
 
         Change(key, content);
@@ -132,7 +132,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
                 store.Put(key, default, 0, null);
             }
 
-            if ((content is null || _renewed.Contains(key)) && store.Find(key) is { } live)
+            if ((content is null || _recreated.Contains(key)) && store.Find(key) is { } live)
             {
                 store.Delete(live);
             }

@@ -6,14 +6,14 @@ namespace PaxosStore.Kv.Mvcc;
 /// </summary>
 internal sealed class EventHistory
 {
-    private const int FewestDeadChunks = 16;
+    private const int MinDeadChunks = 16;
 
     private KeyVersion?[][] _chunks = new KeyVersion?[4][];
     private long _firstChunk;
     private long _end;
 
     /// <summary>The position of the next event whose older versions have not been unlinked.</summary>
-    private long _toCut;
+    private long _toUnlink;
 
     /// <summary>The position of the oldest retained event.</summary>
     private long _toDrop;
@@ -45,28 +45,28 @@ internal sealed class EventHistory
     /// <summary>
     /// Returns the next event up to <paramref name="compactRevision"/> whose older versions must be unlinked, or null.
     /// </summary>
-    public KeyVersion? NextToCut(long compactRevision)
+    public KeyVersion? NextToUnlink(long compactRevision)
     {
-        if (_toCut == _end)
+        if (_toUnlink == _end)
         {
             return null;
         }
 
-        var version = View[_toCut];
+        var version = View[_toUnlink];
         if (version is null || version.ModRevision > compactRevision)
         {
             return null;
         }
 
-        _toCut++;
+        _toUnlink++;
         return version;
     }
 
     /// <summary>
     /// Returns whether any event up to <paramref name="compactRevision"/> still needs its older versions unlinked.
     /// </summary>
-    public bool HasToCut(long compactRevision) =>
-        _toCut < _end && View[_toCut] is { } version && version.ModRevision <= compactRevision;
+    public bool NeedsUnlink(long compactRevision) =>
+        _toUnlink < _end && View[_toUnlink] is { } version && version.ModRevision <= compactRevision;
 
     /// <summary>
     /// Drops the unlinked events before <paramref name="compactRevision"/>. Events at that revision are kept, because a
@@ -74,7 +74,7 @@ internal sealed class EventHistory
     /// </summary>
     public void DropBelow(long compactRevision)
     {
-        while (_toDrop < _toCut)
+        while (_toDrop < _toUnlink)
         {
             ref var slot = ref _chunks[(_toDrop >> HistoryView.ChunkBits) - _firstChunk][
                 _toDrop & HistoryView.SlotMask
@@ -89,7 +89,7 @@ internal sealed class EventHistory
         }
 
         var dead = (_toDrop >> HistoryView.ChunkBits) - _firstChunk;
-        if (dead >= FewestDeadChunks && dead * 2 >= _chunks.Length)
+        if (dead >= MinDeadChunks && dead * 2 >= _chunks.Length)
         {
             Rebuild(_chunks.Length);
         }

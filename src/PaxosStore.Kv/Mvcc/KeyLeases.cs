@@ -51,7 +51,7 @@ internal sealed class KeyLeases
     public bool Contains(long id) => Table.ContainsKey(id);
 
     /// <summary>Returns whether the ID refers to a client lease, as opposed to an internal lease.</summary>
-    public bool IsOfClient(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
+    public bool IsClientLease(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
 
     public void Grant(long id, long ttlSeconds, TimeSpan now) =>
         Restore(new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys));
@@ -102,7 +102,7 @@ internal sealed class KeyLeases
     /// </summary>
     public long KeepAlive(long id, TimeSpan now)
     {
-        if (!IsOfClient(id))
+        if (!IsClientLease(id))
         {
             return 0;
         }
@@ -129,7 +129,7 @@ internal sealed class KeyLeases
     /// <summary>
     /// Returns the lease that expired first as of <paramref name="now"/>, or null. Ties are broken by ID.
     /// </summary>
-    public long? FirstDue(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
+    public long? FirstExpired(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
 
     public void Attach(long id, byte[] key)
     {
@@ -161,7 +161,7 @@ internal sealed class KeyLeases
 
     internal static TimeSpan After(TimeSpan now, long ttlSeconds)
     {
-        var most = (TimeSpan.MaxValue - now).Ticks / TimeSpan.TicksPerSecond;
-        return now + TimeSpan.FromTicks(Math.Clamp(ttlSeconds, 0, most) * TimeSpan.TicksPerSecond);
+        var max = (TimeSpan.MaxValue - now).Ticks / TimeSpan.TicksPerSecond;
+        return now + TimeSpan.FromTicks(Math.Clamp(ttlSeconds, 0, max) * TimeSpan.TicksPerSecond);
     }
 }

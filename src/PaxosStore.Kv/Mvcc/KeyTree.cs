@@ -183,8 +183,8 @@ internal static class KeyTree
 
     private static KeyNode Balance(KeyNode own, long edit)
     {
-        var lean = (own.Left?.Height ?? 0) - (own.Right?.Height ?? 0);
-        if (lean > 1)
+        var balance = (own.Left?.Height ?? 0) - (own.Right?.Height ?? 0);
+        if (balance > 1)
         {
             var left = own.Left!.OwnedBy(edit);
             if ((left.Left?.Height ?? 0) < (left.Right?.Height ?? 0))
@@ -196,7 +196,7 @@ internal static class KeyTree
             return RotateRight(own, edit);
         }
 
-        if (lean < -1)
+        if (balance < -1)
         {
             var right = own.Right!.OwnedBy(edit);
             if ((right.Right?.Height ?? 0) < (right.Left?.Height ?? 0))
@@ -387,14 +387,14 @@ internal static class KeyTree
     }
 
     /// <summary>
-    /// Calls <paramref name="see"/> with the newest version of every key, tombstones too, in key order.
+    /// Calls <paramref name="visit"/> with the newest version of every key, tombstones too, in key order.
     /// </summary>
-    public static void ForEachHead(KeyNode? node, Action<KeyVersion> see)
+    public static void ForEachHead(KeyNode? node, Action<KeyVersion> visit)
     {
         for (; node is not null; node = node.Right)
         {
-            ForEachHead(node.Left, see);
-            see(node.Head);
+            ForEachHead(node.Left, visit);
+            visit(node.Head);
         }
     }
 }

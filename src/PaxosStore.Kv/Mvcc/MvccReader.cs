@@ -27,7 +27,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     }
 
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
-    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInner(), Newest);
+    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInternal(), Newest);
 
     /// <summary>Returns the versions in a range of internal keys that are live at a revision.</summary>
     public List<KeyVersion> LiveAt(in KeyRange inner, long revision)

@@ -67,7 +67,7 @@ internal sealed class MvccStore
     }
 
     /// <summary>Whether there is compacted history below <paramref name="pinned"/> to trim.</summary>
-    public bool HasToTrim(long pinned) => History.HasToCut(Math.Min(CompactRevision, pinned));
+    public bool NeedsTrim(long pinned) => History.NeedsUnlink(Math.Min(CompactRevision, pinned));
 
     /// <summary>Returns the live version for an internal key, or null.</summary>
     public KeyVersion? Find(byte[] key) => KeyTree.Find(Root, key) is { IsTombstone: false } live ? live : null;
@@ -266,9 +266,9 @@ internal sealed class MvccStore
     }
 
     /// <summary>Bumps the revision and compacts all history. The latest versions stay readable.</summary>
-    public void CompactAll(long revisionJump)
+    public void CompactAll(long revisionBump)
     {
-        Revision += revisionJump;
+        Revision += revisionBump;
         CompactRevision = Revision;
         SupersededBytes = 0;
     }
@@ -352,7 +352,7 @@ internal sealed class MvccStore
             Trim.Through = through;
         }
 
-        for (var i = 0L; i < slice && History.NextToCut(through) is { } version; i++)
+        for (var i = 0L; i < slice && History.NextToUnlink(through) is { } version; i++)
         {
             // Versions older than the predecessor were unlinked in an earlier step.
             HistoryBytes -= version.Previous?.HeldBytes ?? 0;

@@ -116,7 +116,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         var count = Unsigned();
         if (count > (uint)Remaining)
         {
-            throw Malformed("count is larger than what follows");
+            throw Malformed("count exceeds the remaining input");
         }
 
         return (int)count;
@@ -165,7 +165,8 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     public ImmutableSortedDictionary<string, string> NamedTexts()
     {
         var texts = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
-        for (var (left, last) = (Count(), ""); left > 0; left--)
+        var last = "";
+        for (var remaining = Count(); remaining > 0; remaining--)
         {
             var name = Text();
             if (texts.Count > 0 && string.CompareOrdinal(name, last) <= 0)

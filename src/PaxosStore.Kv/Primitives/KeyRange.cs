@@ -68,17 +68,17 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// Returns the internal key: the key prefixed with its key space. This lets one tree and one history hold all key
     /// spaces.
     /// </summary>
-    internal static byte[] Inner(KeySpace space, ReadOnlySpan<byte> key) => [(byte)space, .. key];
+    internal static byte[] InternalKey(KeySpace space, ReadOnlySpan<byte> key) => [(byte)space, .. key];
 
     /// <summary>
     /// Converts a serialized key to an internal key. Only user keys are serialized without their key space.
     /// </summary>
     /// <exception cref="FormatException">The space is missing or unknown.</exception>
-    internal static byte[] Inner(bool ofUser, ReadOnlySpan<byte> key)
+    internal static byte[] InternalKey(bool isUserKey, ReadOnlySpan<byte> key)
     {
-        if (ofUser)
+        if (isUserKey)
         {
-            return Inner(KeySpace.User, key);
+            return InternalKey(KeySpace.User, key);
         }
 
         return !key.IsEmpty && ByteReader.Space(key[0]) != KeySpace.User
@@ -87,11 +87,11 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     }
 
     /// <summary>Converts this range to a range of internal keys.</summary>
-    internal KeyRange ToInner()
+    internal KeyRange ToInternal()
     {
-        var start = Inner(Space, Start.Span);
+        var start = InternalKey(Space, Start.Span);
         return End is not { } end
             ? SingleKey(start)
-            : new KeyRange(start, end.IsEmpty ? new[] { (byte)(Space + 1) } : Inner(Space, end.Span));
+            : new KeyRange(start, end.IsEmpty ? new[] { (byte)(Space + 1) } : InternalKey(Space, end.Span));
     }
 }

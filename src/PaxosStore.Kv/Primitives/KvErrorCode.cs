@@ -50,7 +50,7 @@ public enum KvErrorCode
     TooManyNonVoting = 32,
 
     /// <summary>The member is already a voting member.</summary>
-    MemberVotesAlready = 33,
+    MemberAlreadyVoting = 33,
 
     /// <summary>The non-voting member has not caught up with the leader's log.</summary>
     NonVotingNotReady = 34,

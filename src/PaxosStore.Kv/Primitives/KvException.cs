@@ -46,7 +46,7 @@ public sealed class KvException : Exception
             KvErrorCode.MemberNotFound => "The member does not exist.",
             KvErrorCode.PeerUrlExists => "Another member uses the peer URL.",
             KvErrorCode.TooManyNonVoting => "The cluster has the maximum number of non-voting members.",
-            KvErrorCode.MemberVotesAlready => "The member is already a voter.",
+            KvErrorCode.MemberAlreadyVoting => "The member is already a voter.",
             KvErrorCode.NonVotingNotReady => "The non-voting member has not caught up with the leader.",
             KvErrorCode.UnhealthyCluster => "The change would leave too few running voters.",
             KvErrorCode.NotLeader => "This member is not the leader.",

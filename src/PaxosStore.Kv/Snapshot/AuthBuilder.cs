@@ -63,17 +63,17 @@ internal sealed class AuthBuilder
     {
         if ((ulong)_byName.Count != _users)
         {
-            throw new FormatException($"{_byName.Count} of {_users} users are there");
+            throw new FormatException($"{_byName.Count} of {_users} users were found");
         }
 
         if ((ulong)_rolesByName.Count != _roles)
         {
-            throw new FormatException($"{_rolesByName.Count} of {_roles} roles are there");
+            throw new FormatException($"{_rolesByName.Count} of {_roles} roles were found");
         }
 
         if ((ulong)_tokens.Count != _tokenCount)
         {
-            throw new FormatException($"{_tokens.Count} of {_tokenCount} tokens are there");
+            throw new FormatException($"{_tokens.Count} of {_tokenCount} tokens were found");
         }
 
         if (_revision < 1)

@@ -34,7 +34,7 @@ public static class KvSnapshot
         IEnumerable<ReadOnlyMemory<byte>> WithHash()
         {
             using var hash = NewHash();
-            foreach (var chunk in Cut(view, chunkBytes, hash))
+            foreach (var chunk in SplitIntoChunks(view, chunkBytes, hash))
             {
                 yield return chunk;
             }
@@ -50,13 +50,13 @@ public static class KvSnapshot
         ArgumentNullException.ThrowIfNull(view);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(chunkBytes);
         ArgumentNullException.ThrowIfNull(hash);
-        return Cut(view, chunkBytes, hash);
+        return SplitIntoChunks(view, chunkBytes, hash);
     }
 
     /// <summary>Creates the SHA-256 hash that snapshots use.</summary>
     public static IncrementalHash NewHash() => IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
-    private static IEnumerable<ReadOnlyMemory<byte>> Cut(KvView view, int chunkBytes, IncrementalHash hash)
+    private static IEnumerable<ReadOnlyMemory<byte>> SplitIntoChunks(KvView view, int chunkBytes, IncrementalHash hash)
     {
         var chunk = new byte[chunkBytes];
         var filled = 0;
@@ -109,13 +109,13 @@ public static class KvSnapshot
     private static IEnumerable<ReadOnlyMemory<byte>> Pieces(KvView view, Func<byte[]> hashSoFar)
     {
         yield return new KvSnapshotHeader(
-            view.AppliedSlot,
-            view.Revision,
-            view.CompactRevision,
-            view.Root?.Live ?? 0,
-            SnapshotVersions.Count(view),
-            view.LogTime,
-            view.Term
+            Slot: view.AppliedSlot,
+            Revision: view.Revision,
+            CompactRevision: view.CompactRevision,
+            LiveKeys: view.Root?.Live ?? 0,
+            Versions: SnapshotVersions.Count(view),
+            LogTime: view.LogTime,
+            Term: view.Term
         ).ToBytes();
 
         var writer = new ByteWriter(1024);

@@ -38,7 +38,7 @@ public sealed record KvSnapshotHeader(
 
         if (!bytes.StartsWith(Magic[..^1]))
         {
-            throw new FormatException("This is no PaxosStore snapshot: it does not begin with PXSTORE.");
+            throw new FormatException("This is not a PaxosStore snapshot: it does not begin with PXSTORE.");
         }
 
         if (bytes[Magic.Length - 1] != Magic[^1])
@@ -50,23 +50,19 @@ public sealed record KvSnapshotHeader(
         }
 
         var header = new KvSnapshotHeader(
-            Number(bytes, 1),
-            Number(bytes, 2),
-            Number(bytes, 3),
-            Number(bytes, 4),
-            Number(bytes, 5),
-            new TimeSpan(Number(bytes, 6)),
-            (ulong)Number(bytes, 7)
+            Slot: Number(bytes, 1),
+            Revision: Number(bytes, 2),
+            CompactRevision: Number(bytes, 3),
+            LiveKeys: Number(bytes, 4),
+            Versions: Number(bytes, 5),
+            LogTime: new TimeSpan(Number(bytes, 6)),
+            Term: (ulong)Number(bytes, 7)
         );
-        if (
-            header.Slot < 0
-            || header.Revision < 1
-            || header.CompactRevision < -1
-            || header.CompactRevision > header.Revision
-            || header.LiveKeys < 0
-            || header.Versions < header.LiveKeys
-            || header.LogTime < TimeSpan.Zero
-        )
+        var hasValidPosition = header.Slot >= 0 && header.LogTime >= TimeSpan.Zero;
+        var hasValidRevisions =
+            header.Revision >= 1 && header.CompactRevision >= -1 && header.CompactRevision <= header.Revision;
+        var hasValidCounts = header.LiveKeys >= 0 && header.Versions >= header.LiveKeys;
+        if (!hasValidPosition || !hasValidRevisions || !hasValidCounts)
         {
             throw new FormatException($"The snapshot's header is damaged: {header}.");
         }

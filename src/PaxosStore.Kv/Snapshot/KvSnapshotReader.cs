@@ -57,7 +57,7 @@ public sealed class KvSnapshotReader : IDisposable
         {
             if (!IsComplete)
             {
-                bytes = TakeIn(bytes);
+                bytes = ConsumeRecords(bytes);
             }
 
             if (IsComplete && !bytes.IsEmpty)
@@ -87,10 +87,10 @@ public sealed class KvSnapshotReader : IDisposable
     public KvStateMachine Complete(RestoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        ArgumentOutOfRangeException.ThrowIfNegative(options.RevisionJump);
+        ArgumentOutOfRangeException.ThrowIfNegative(options.RevisionBump);
         ArgumentOutOfRangeException.ThrowIfNegative(options.Slot ?? 0);
         var state = TakeState();
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.RevisionJump, long.MaxValue - state.Store.Revision);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.RevisionBump, long.MaxValue - state.Store.Revision);
         return new KvStateMachine(state.Renew(options));
     }
 
@@ -107,17 +107,17 @@ public sealed class KvSnapshotReader : IDisposable
         if (!IsComplete)
         {
             throw new FormatException(
-                $"The snapshot ends too early, at byte {_offset + _filled}: it was not written or copied whole."
+                $"The snapshot ends too early, at byte {_offset + _filled}: the file is truncated."
             );
         }
 
-        var state = _state ?? throw new InvalidOperationException("The state has been handed out already.");
+        var state = _state ?? throw new InvalidOperationException("The state has already been returned.");
         _state = null;
         return state;
     }
 
     /// <summary>Processes all complete records, and returns any bytes after the end of the snapshot.</summary>
-    private ReadOnlySpan<byte> TakeIn(ReadOnlySpan<byte> bytes)
+    private ReadOnlySpan<byte> ConsumeRecords(ReadOnlySpan<byte> bytes)
     {
         var needed = checked(_filled + bytes.Length);
         if (_buffer.Length < needed)

@@ -122,10 +122,15 @@ internal static class SnapshotRecord
     public static KeyLease ReadLease(ref ByteReader reader) =>
         new(reader.Signed(), reader.Signed(), new TimeSpan(reader.Signed()), ReadEnding(ref reader), KeyLeases.NoKeys);
 
-    private static LeaseEnding ReadEnding(ref ByteReader reader) =>
-        reader.Skip((byte)LeaseEnding.Catalog) ? LeaseEnding.Catalog
-        : reader.Skip((byte)LeaseEnding.Znodes) ? LeaseEnding.Znodes
-        : LeaseEnding.Delete;
+    private static LeaseEnding ReadEnding(ref ByteReader reader)
+    {
+        if (reader.Skip((byte)LeaseEnding.Catalog))
+        {
+            return LeaseEnding.Catalog;
+        }
+
+        return reader.Skip((byte)LeaseEnding.Znodes) ? LeaseEnding.Znodes : LeaseEnding.Delete;
+    }
 
     /// <summary>Returns the key space flag for a version's tag.</summary>
     public static SnapshotTag SpaceOf(KeyVersion version) => version.Space == KeySpace.User ? 0 : SnapshotTag.WithSpace;
@@ -159,7 +164,7 @@ internal static class SnapshotRecord
 
     public static KeyVersion ReadVersion(ref ByteReader reader, bool isTombstone, bool withSpace)
     {
-        var key = KeyRange.Inner(!withSpace, reader.Bytes().Span);
+        var key = KeyRange.InternalKey(!withSpace, reader.Bytes().Span);
         var modRevision = reader.Signed();
         var modifiedAt = reader.Signed();
         if (isTombstone)

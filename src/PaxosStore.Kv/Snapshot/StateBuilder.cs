@@ -39,12 +39,15 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             tag &= ~SnapshotTag.WithSpace;
         }
 
-        Demand(
+        Require(
             !withSpace || tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.Delete,
             $"record {(byte)tag} has no key"
         );
-        Demand((_last == 0) == (tag == SnapshotTag.Counters), "counters do not stand first and once");
-        Demand(Order(tag) >= Order(_last), "it stands behind records that it must precede");
+        Require(
+            (_last == 0) == (tag == SnapshotTag.Counters),
+            "the counters must appear exactly once, as the first record"
+        );
+        Require(Order(tag) >= Order(_last), "the record is out of order");
         _last = tag;
         switch (tag)
         {
@@ -73,11 +76,11 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 Take(AlarmInfo.Read(ref reader));
                 break;
             case SnapshotTag.Auth:
-                Demand(_auth is null, "users and roles are announced twice");
+                Require(_auth is null, "the auth record appears twice");
                 _auth = new AuthBuilder(ref reader);
                 break;
             case SnapshotTag.User or SnapshotTag.Role or SnapshotTag.Token:
-                Demand(_auth is not null, "users and roles are not announced");
+                Require(_auth is not null, "the auth record is missing");
                 _auth.Take(tag, ref reader);
                 break;
             case SnapshotTag.Cluster:
@@ -97,20 +100,20 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     public KvState Finish()
     {
         var store = _state.Store;
-        Demand(_last != 0, "counters are missing");
-        Demand(_versions == header.Versions, $"{_versions} of {header.Versions} versions are there");
-        Demand(
+        Require(_last != 0, "counters are missing");
+        Require(_versions == header.Versions, $"{_versions} of {header.Versions} versions were found");
+        Require(
             (ulong)store.Leases.Table.Count == _counters.Leases,
-            $"{store.Leases.Table.Count} of {_counters.Leases} leases are there"
+            $"{store.Leases.Table.Count} of {_counters.Leases} leases were found"
         );
-        Demand(_sessions == _counters.Sessions, $"{_sessions} of {_counters.Sessions} client sessions are there");
-        Demand(
+        Require(_sessions == _counters.Sessions, $"{_sessions} of {_counters.Sessions} client sessions were found");
+        Require(
             (ulong)_state.Members.Count == _counters.Members,
-            $"{_state.Members.Count} of {_counters.Members} members are there"
+            $"{_state.Members.Count} of {_counters.Members} members were found"
         );
-        Demand(
+        Require(
             (ulong)_state.Alarms.Count == _counters.Alarms,
-            $"{_state.Alarms.Count} of {_counters.Alarms} alarms are there"
+            $"{_state.Alarms.Count} of {_counters.Alarms} alarms were found"
         );
         if (_auth is not null)
         {
@@ -126,9 +129,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         var live = verifier?.Totals ?? new LiveTotals(store.Root?.Live ?? 0, store.DataBytes, store.Sum);
         var sum = live.Sum + store.Leases.Sum + _state.Auth.Sum;
         var checksum = StateHash.Of(sum, header.Revision, header.CompactRevision, header.LogTime.Ticks, live.Bytes);
-        Demand(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
-        Demand(live.Bytes == _counters.DataBytes, $"live keys take {live.Bytes} bytes, not {_counters.DataBytes}");
-        Demand(checksum == _counters.Checksum, "the checksum of the live keys and leases does not match");
+        Require(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
+        Require(live.Bytes == _counters.DataBytes, $"live keys take {live.Bytes} bytes, not {_counters.DataBytes}");
+        Require(checksum == _counters.Checksum, "the checksum of the live keys and leases does not match");
         return _state;
     }
 
@@ -142,16 +145,16 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
 
     private void Take(KeyLease lease)
     {
-        Demand(_lease is null || lease.Id > _lease, "leases are not in order");
-        Demand(lease.Deadline >= TimeSpan.Zero, "a deadline lies before the beginning of time");
+        Require(_lease is null || lease.Id > _lease, "leases are not in order");
+        Require(lease.Deadline >= TimeSpan.Zero, "a lease deadline is negative");
         _lease = lease.Id;
         _state.Store.Leases.Restore(lease);
     }
 
     private void TakeBase(KeyVersion version)
     {
-        Demand(_key is null || version.Key.AsSpan().SequenceCompareTo(_key) > 0, "keys are not in order");
-        Demand(
+        Require(_key is null || version.Key.AsSpan().SequenceCompareTo(_key) > 0, "keys are not in order");
+        Require(
             version.ModRevision < header.CompactRevision,
             "a base version was made at or above the compact revision"
         );
@@ -165,8 +168,8 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
 
     private void TakeEvent(KeyVersion version)
     {
-        Demand(version.ModRevision >= Math.Max(header.CompactRevision, _revision), "events are not in order");
-        Demand(version.ModRevision <= header.Revision, "an event lies in the future");
+        Require(version.ModRevision >= Math.Max(header.CompactRevision, _revision), "events are not in order");
+        Require(version.ModRevision <= header.Revision, "an event is newer than the snapshot");
         _revision = version.ModRevision;
         TakeVersion(version);
         if (verifier is null)
@@ -179,27 +182,27 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     {
         _versions++;
         verifier?.Take(version, _state.Store.Leases);
-        Demand(version.ModRevision > 0, "a revision is not positive");
+        Require(version.ModRevision > 0, "a revision is not positive");
         if (version.IsTombstone)
         {
             return;
         }
 
-        Demand(
+        Require(
             version.CreateRevision > 0 && version.CreateRevision <= version.ModRevision,
             "a key was changed before it was created"
         );
-        Demand(version.Version > 0, "a version is not positive");
+        Require(version.Version > 0, "a version is not positive");
     }
 
     private void Take(ClientSession session)
     {
-        Demand(_session is null || session.Id > _session.Id, "client sessions are not in order");
-        Demand(
+        Require(_session is null || session.Id > _session.Id, "client sessions are not in order");
+        Require(
             session.LastUsed >= TimeSpan.Zero && session.LastUsed <= header.LogTime,
             "a client session was used in the future"
         );
-        Demand(++_sessions <= ClientSessions.MaxSessions, "there are too many client sessions");
+        Require(++_sessions <= ClientSessions.MaxSessions, "there are too many client sessions");
         _session = session;
         _number = -1;
         _state.Sessions.Restore(session);
@@ -208,38 +211,41 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     private void TakeResult(ref ByteReader reader)
     {
         var number = reader.Signed();
-        Demand(_session is not null, "a result belongs to no client session");
-        Demand(number > _number && number >= _session!.AcknowledgedBelow, "results are not in order");
-        Demand(number - _session.AcknowledgedBelow < ClientSession.MaxResults, "a client session remembers too much");
+        Require(_session is not null, "a result belongs to no client session");
+        Require(number > _number && number >= _session!.AcknowledgedBelow, "results are not in order");
+        Require(
+            number - _session.AcknowledgedBelow < ClientSession.MaxResults,
+            "a client session has too many cached results"
+        );
         _number = number;
 
         // Copy the bytes, because the decoded result keeps slices of them.
         var own = new ByteReader(reader.Rest().ToArray());
-        _session.Remember(number, CommandTable.ReadResult(ref own));
+        _session.CacheResult(number, CommandTable.ReadResult(ref own));
         own.End();
     }
 
     private void Take((ulong Id, MemberAttributes Attributes) member)
     {
-        Demand(_state.Members.IsEmpty || member.Id > _state.Members.Keys.Last(), "members are not in order");
+        Require(_state.Members.IsEmpty || member.Id > _state.Members.Keys.Last(), "members are not in order");
         _state.Members = _state.Members.Add(member.Id, member.Attributes);
     }
 
     private void Take(AlarmInfo alarm)
     {
-        Demand(
+        Require(
             _state.Alarms.IsEmpty || _state.Alarms.KeyComparer.Compare(alarm, _state.Alarms.Max) > 0,
             "alarms are not in order"
         );
-        Demand(alarm.Kind != AlarmKind.None, "an alarm has no kind");
+        Require(alarm.Kind != AlarmKind.None, "an alarm has no kind");
         _state.Alarms = _state.Alarms.Add(alarm);
     }
 
-    private static void Demand([System.Diagnostics.CodeAnalysis.DoesNotReturnIf(false)] bool holds, string otherwise)
+    private static void Require([System.Diagnostics.CodeAnalysis.DoesNotReturnIf(false)] bool condition, string message)
     {
-        if (!holds)
+        if (!condition)
         {
-            throw new FormatException(otherwise);
+            throw new FormatException(message);
         }
     }
 }

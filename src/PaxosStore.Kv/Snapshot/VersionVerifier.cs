@@ -25,7 +25,7 @@ internal sealed class VersionVerifier(KvView source)
         var hash = StateHash.Of(version);
         if (!_written.MoveNext() || hash != StateHash.Of(_written.Current))
         {
-            throw new FormatException($"a version of revision {version.ModRevision} does not read as it was written");
+            throw new FormatException($"a version of revision {version.ModRevision} differs from the original");
         }
 
         var isLive = ReferenceEquals(source.Find(version.Key), _written.Current);

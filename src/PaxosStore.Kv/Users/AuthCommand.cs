@@ -12,9 +12,9 @@ public abstract record AuthCommand : KvCommand
     internal sealed override KvResult Apply(KvState state)
     {
         var auth = state.Auth;
-        var refusal = Change(ref auth, state.LogTime);
+        var error = Change(ref auth, state.LogTime);
         state.Auth = auth;
-        return KvResult.Of(refusal);
+        return KvResult.Of(error);
     }
 
     /// <summary>Replaces <paramref name="auth"/> with the updated state, or returns an error.</summary>

@@ -22,7 +22,7 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
         writer.Byte(Tag).Text(User).Signed(SeenRevision).Text(TokenId).Signed(TtlSeconds);
 
     /// <summary>Requires no permission, because the API has verified the password.</summary>
-    internal override KvErrorCode Check(in Authorisation caller) => KvErrorCode.None;
+    internal override KvErrorCode Check(in Authorizer caller) => KvErrorCode.None;
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {

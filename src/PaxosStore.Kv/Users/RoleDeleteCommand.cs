@@ -24,10 +24,10 @@ public sealed record RoleDeleteCommand(string Name) : AuthCommand
             return KvErrorCode.RoleNotFound;
         }
 
-        var losers = auth
+        var affected = auth
             .Users.Values.Where(user => user.Roles.Contains(Name))
             .Select(user => user with { Roles = user.Roles.Remove(Name) });
-        var users = auth.Users.SetItems(losers.Select(user => KeyValuePair.Create(user.Name, user)));
+        var users = auth.Users.SetItems(affected.Select(user => KeyValuePair.Create(user.Name, user)));
         auth = auth.Changed(users, auth.Roles.Remove(Name));
         return KvErrorCode.None;
     }

@@ -26,8 +26,8 @@ public sealed record RoleGrantCommand(string Role, Permission Permission) : Auth
         }
 
         var others = role.Permissions.RemoveAll(p => AuthState.Compare(p.Range, Permission.Range) == 0);
-        var place = others.Count(p => AuthState.Compare(p.Range, Permission.Range) < 0);
-        var permissions = Permission.Access == Access.None ? others : others.Insert(place, Permission);
+        var index = others.Count(p => AuthState.Compare(p.Range, Permission.Range) < 0);
+        var permissions = Permission.Access == Access.None ? others : others.Insert(index, Permission);
         auth = auth.With(role with { Permissions = permissions });
         return KvErrorCode.None;
     }

@@ -24,7 +24,7 @@ public sealed record UserDeleteCommand(string Name) : AuthCommand
             return KvErrorCode.UserNotFound;
         }
 
-        auth = auth.Changed(users: auth.Users.Remove(Name), tokens: auth.Tokens.RemoveOf(Name));
+        auth = auth.Changed(users: auth.Users.Remove(Name), tokens: auth.Tokens.RemoveForUsers(Name));
         return KvErrorCode.None;
     }
 }

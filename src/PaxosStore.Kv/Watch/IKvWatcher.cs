@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Watch;
 /// <param name="IncludeDeletes">Whether to deliver delete events.</param>
 public sealed record WatchSpec(KeyRange Range, long StartRevision, bool IncludePuts = true, bool IncludeDeletes = true)
 {
-    /// <summary>Whether the watcher sets <see cref="WatchBatch.TellProgress"/>.</summary>
+    /// <summary>Whether the watcher sets <see cref="WatchBatch.IsProgressDue"/>.</summary>
     public bool Progress { get; init; }
 }
 
@@ -66,5 +66,5 @@ public readonly record struct WatchBatch(long Revision, IReadOnlyList<KvEvent> E
     /// Gets whether to send <see cref="Revision"/> to the client as a progress notification after the events. Otherwise
     /// the client's last known revision could be compacted, and the client could not resume.
     /// </summary>
-    public bool TellProgress { get; init; }
+    public bool IsProgressDue { get; init; }
 }

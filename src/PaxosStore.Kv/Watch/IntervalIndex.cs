@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Watch;
 internal sealed class IntervalIndex
 {
     private Node? _root;
-    private ulong _made;
+    private ulong _nodesCreated;
 
     public bool IsEmpty => _root is null;
 
@@ -86,7 +86,7 @@ internal sealed class IntervalIndex
         return order != 0 ? order : end.AsSpan().SequenceCompareTo(node.End);
     }
 
-    private ulong NextPriority() => BitMixer.Mix(++_made);
+    private ulong NextPriority() => BitMixer.Mix(++_nodesCreated);
 
     private Node? Find(byte[] start, byte[] end)
     {
@@ -133,9 +133,9 @@ internal sealed class IntervalIndex
         return node;
     }
 
-    private static Node? Delete(Node node, Node gone)
+    private static Node? Delete(Node node, Node removed)
     {
-        var order = Order(gone.Start, gone.End, node);
+        var order = Order(removed.Start, removed.End, node);
         if (order == 0)
         {
             return Join(node.Left, node.Right);
@@ -143,11 +143,11 @@ internal sealed class IntervalIndex
 
         if (order < 0)
         {
-            node.Left = Delete(node.Left!, gone);
+            node.Left = Delete(node.Left!, removed);
         }
         else
         {
-            node.Right = Delete(node.Right!, gone);
+            node.Right = Delete(node.Right!, removed);
         }
 
         node.Refresh();
@@ -216,18 +216,18 @@ internal sealed class IntervalIndex
 
         public void Refresh()
         {
-            var most = End;
+            var max = End;
             if (Left is not null)
             {
-                most = Later(most, Left.MaxEnd);
+                max = Later(max, Left.MaxEnd);
             }
 
             if (Right is not null)
             {
-                most = Later(most, Right.MaxEnd);
+                max = Later(max, Right.MaxEnd);
             }
 
-            MaxEnd = most;
+            MaxEnd = max;
         }
 
         private static byte[] Later(byte[] x, byte[] y)

@@ -30,7 +30,7 @@ internal sealed class KvWatcher : IKvWatcher
     /// The revision of the last event or progress notification, after which the client would resume. Only the reader
     /// uses it.
     /// </summary>
-    private long _heard;
+    private long _lastReported;
 
     /// <summary>
     /// Whether the reader must scan the history after <see cref="_delivered"/> even without a wake-up.
@@ -46,10 +46,10 @@ internal sealed class KvWatcher : IKvWatcher
     public KvWatcher(WatchHub hub, WatchSpec spec, long revision)
     {
         _hub = hub;
-        _spec = spec with { Range = spec.Range.ToInner() };
+        _spec = spec with { Range = spec.Range.ToInternal() };
         _start = spec.StartRevision == 0 ? revision + 1 : spec.StartRevision;
         CreatedRevision = revision;
-        _delivered = _heard = _start - 1;
+        _delivered = _lastReported = _start - 1;
         _behind = _start <= revision;
 
         // A watcher that starts at the next revision is already caught up. With a later start, it is not caught up
@@ -66,7 +66,7 @@ internal sealed class KvWatcher : IKvWatcher
     internal bool WantsProgress => _spec.Progress;
 
     /// <summary>The index in the <see cref="WatcherSet"/>. Guarded by the hub's lock.</summary>
-    internal int PlaceInSet { get; set; }
+    internal int IndexInSet { get; set; }
 
     public void OnReady(Action callback)
     {
@@ -172,7 +172,7 @@ internal sealed class KvWatcher : IKvWatcher
         {
             var before = DeliveredThrough;
             var batch = TryRead(maxBytes);
-            if (batch.Events.Count > 0 || batch.TellProgress)
+            if (batch.Events.Count > 0 || batch.IsProgressDue)
             {
                 return batch;
             }
@@ -189,17 +189,17 @@ internal sealed class KvWatcher : IKvWatcher
     {
         if (batch.Events.Count > 0)
         {
-            _heard = batch.Events[^1].Kv.ModRevision;
+            _lastReported = batch.Events[^1].Kv.ModRevision;
         }
 
         var due = _hub.ProgressDue;
-        if (!_spec.Progress || !batch.CaughtUp || _heard >= due || batch.Revision < due)
+        if (!_spec.Progress || !batch.CaughtUp || _lastReported >= due || batch.Revision < due)
         {
             return batch;
         }
 
-        _heard = batch.Revision;
-        return batch with { TellProgress = true };
+        _lastReported = batch.Revision;
+        return batch with { IsProgressDue = true };
     }
 
     /// <summary>
@@ -230,13 +230,13 @@ internal sealed class KvWatcher : IKvWatcher
                 continue;
             }
 
-            var happened = ToEvent(version, view.CompactRevision);
-            events.Add(happened);
+            var kvEvent = ToEvent(version, view.CompactRevision);
+            events.Add(kvEvent);
             bytes +=
                 EventOverhead
-                + happened.Kv.Key.Length
-                + happened.Kv.Value.Length
-                + (happened.Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
+                + kvEvent.Kv.Key.Length
+                + kvEvent.Kv.Value.Length
+                + (kvEvent.Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
         }
 
         return view.Revision;

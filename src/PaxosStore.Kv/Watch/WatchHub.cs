@@ -20,7 +20,7 @@ public sealed class WatchHub
     private readonly IntervalIndex _byRange = new();
     private readonly HashSet<KvWatcher> _wantProgress = [];
     private readonly List<KvWatcher> _woken = [];
-    private readonly HashSet<Arrival> _awaited = [];
+    private readonly HashSet<RevisionWaiter> _waiters = [];
     private KvView _view;
     private long _published;
     private long _progressDue;
@@ -85,14 +85,14 @@ public sealed class WatchHub
     }
 
     /// <summary>Returns the state once it has reached <paramref name="revision"/>.</summary>
-    public async ValueTask<KvView> ReachAsync(long revision, CancellationToken cancellationToken)
+    public async ValueTask<KvView> WaitForRevisionAsync(long revision, CancellationToken cancellationToken)
     {
         if (View.Revision >= revision)
         {
             return View;
         }
 
-        var arrival = new Arrival(revision);
+        var waiter = new RevisionWaiter(revision);
         lock (_gate)
         {
             if (_view.Revision >= revision)
@@ -100,18 +100,18 @@ public sealed class WatchHub
                 return _view;
             }
 
-            _awaited.Add(arrival);
+            _waiters.Add(waiter);
         }
 
         try
         {
-            return await arrival.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return await waiter.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
             lock (_gate)
             {
-                _awaited.Remove(arrival);
+                _waiters.Remove(waiter);
             }
         }
     }
@@ -205,11 +205,11 @@ public sealed class WatchHub
     {
         RaiseProgress(view);
         Volatile.Write(ref _view, view);
-        foreach (var arrival in _awaited)
+        foreach (var waiter in _waiters)
         {
-            if (arrival.Revision <= view.Revision)
+            if (waiter.Revision <= view.Revision)
             {
-                arrival.TrySetResult(view);
+                waiter.TrySetResult(view);
             }
         }
     }
@@ -248,7 +248,7 @@ public sealed class WatchHub
     }
 
     /// <summary>Completes when the state reaches a revision.</summary>
-    private sealed class Arrival(long revision)
+    private sealed class RevisionWaiter(long revision)
         : TaskCompletionSource<KvView>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Revision => revision;
@@ -282,15 +282,15 @@ internal sealed class WatcherSet
 
     public void Add(KvWatcher watcher)
     {
-        watcher.PlaceInSet = _watchers.Count;
+        watcher.IndexInSet = _watchers.Count;
         _watchers.Add(watcher);
     }
 
     public void Remove(KvWatcher watcher)
     {
         var last = _watchers[^1];
-        last.PlaceInSet = watcher.PlaceInSet;
-        _watchers[watcher.PlaceInSet] = last;
+        last.IndexInSet = watcher.IndexInSet;
+        _watchers[watcher.IndexInSet] = last;
         _watchers.RemoveAt(_watchers.Count - 1);
     }
 

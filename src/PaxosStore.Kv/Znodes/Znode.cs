@@ -94,17 +94,17 @@ public readonly record struct ZnodeStat(
 {
     internal static ZnodeStat Read(ref ByteReader r) =>
         new(
-            r.Signed(),
-            r.Signed(),
-            r.Signed(),
-            r.Signed(),
-            r.Int(),
-            r.Int(),
-            r.Int(),
-            r.Signed(),
-            r.Int(),
-            r.Int(),
-            r.Signed()
+            Czxid: r.Signed(),
+            Mzxid: r.Signed(),
+            Ctime: r.Signed(),
+            Mtime: r.Signed(),
+            Version: r.Int(),
+            Cversion: r.Int(),
+            Aversion: r.Int(),
+            EphemeralOwner: r.Signed(),
+            DataLength: r.Int(),
+            NumChildren: r.Int(),
+            Pzxid: r.Signed()
         );
 
     internal void Write(ByteWriter writer) =>

@@ -102,15 +102,15 @@ public static class ZnodeAcl
             return Open;
         }
 
-        var proved = ids.RemoveAll(id => id.Scheme is not ("digest" or "x509"));
+        var authenticated = ids.RemoveAll(id => id.Scheme is not ("digest" or "x509"));
         var resolved = new List<AclEntry>();
         var counted = 0;
         var bytes = 0;
         foreach (var entry in acl.Distinct())
         {
-            if (entry.Id.Scheme == "auth" && !proved.IsEmpty)
+            if (entry.Id.Scheme == "auth" && !authenticated.IsEmpty)
             {
-                resolved.AddRange(proved.Select(id => entry with { Id = id }));
+                resolved.AddRange(authenticated.Select(id => entry with { Id = id }));
             }
             else if (IsValid(entry.Id))
             {
@@ -165,7 +165,9 @@ public static class ZnodeAcl
         };
 
     private static bool IsInNetwork(string address, string network) =>
-        Network(address) is var (one, _) && Network(network) is var (first, bits) && (one ^ first) >> (32 - bits) == 0;
+        Network(address) is { } host
+        && Network(network) is { } subnet
+        && (host.Address ^ subnet.Address) >> (32 - subnet.Bits) == 0;
 
     /// <summary>Parses <c>a.b.c.d</c> or <c>a.b.c.d/bits</c>; null for anything else.</summary>
     private static (long Address, int Bits)? Network(string text)

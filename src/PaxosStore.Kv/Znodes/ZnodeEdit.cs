@@ -23,7 +23,7 @@ internal sealed class ZnodeEdit(KvState state)
     private readonly Dictionary<string, Znode?> _seen = [];
     private readonly List<Action> _steps = [];
     private SortedSet<string>? _usages;
-    private int _leasesDrawn;
+    private int _leasesGenerated;
 
     /// <summary>
     /// Gets whether a multi has exhausted its work budget and must stop, to avoid stalling all members. Even a small
@@ -46,11 +46,8 @@ internal sealed class ZnodeEdit(KvState state)
         var edit = new ZnodeEdit(state);
         foreach (var key in state.Store.Leases.Remove(id)!.Keys)
         {
-            if (
-                key[1] != ZnodeKeys.Sessions
-                && ZnodeKeys.PathOf(key) is var path
-                && edit.Find(path) is { Children.Count: 0 }
-            )
+            var path = key[1] == ZnodeKeys.Sessions ? null : ZnodeKeys.PathOf(key);
+            if (path is not null && edit.Find(path) is { Children.Count: 0 })
             {
                 edit.Delete(path);
             }
@@ -210,7 +207,7 @@ internal sealed class ZnodeEdit(KvState state)
             return;
         }
 
-        var lease = running?.Lease ?? state.DrawLeaseId((int)Zxid + _leasesDrawn++);
+        var lease = running?.Lease ?? state.GenerateLeaseId((int)Zxid + _leasesGenerated++);
         _store.Leases.Set(lease, state.LogTime + time, state.LogTime, LeaseEnding.Znodes);
         if (running is null)
         {

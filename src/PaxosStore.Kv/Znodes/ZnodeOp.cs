@@ -79,7 +79,7 @@ public sealed record ZnodeCreate(
 {
     internal const byte Tag = 1;
 
-    private const long LongestTtlMs = (1L << 40) - 1;
+    private const long MaxTtlMs = (1L << 40) - 1;
 
     /// <summary>Returns whether this is a quota statistics znode, whose creation scans a whole subtree.</summary>
     public bool CountsSubtree() => ZnodeQuota.CountedBy(Path) is not null;
@@ -87,7 +87,7 @@ public sealed record ZnodeCreate(
     private bool IsValidMode =>
         Mode switch
         {
-            CreateMode.Ttl or CreateMode.TtlSequential => TtlMs is > 0 and <= LongestTtlMs,
+            CreateMode.Ttl or CreateMode.TtlSequential => TtlMs is > 0 and <= MaxTtlMs,
             >= CreateMode.Persistent and <= CreateMode.Container => TtlMs < 0,
             _ => false,
         };

@@ -12,7 +12,7 @@ internal static class ZnodeQuota
 {
     private const string Limits = "/zookeeper_limits";
     private const string Stats = "/zookeeper_stats";
-    private const int LongestText = 256;
+    private const int MaxTextBytes = 256;
 
     /// <summary>Returns whether adding znodes and bytes at a path would exceed a hard limit.</summary>
     public static bool Exceeds(ZnodeEdit edit, string path, int count, int bytes)
@@ -30,7 +30,7 @@ internal static class ZnodeQuota
         return IsOver(count, "count", "countHardLimit") || IsOver(bytes, "bytes", "byteHardLimit");
 
         bool IsOver(int added, string used, string limit) =>
-            added > 0 && Field(limits, limit) is >= 0 and var most && Field(stats, used) + added > most;
+            added > 0 && Field(limits, limit) is >= 0 and var max && Field(stats, used) + added > max;
     }
 
     /// <summary>Adds znodes and bytes at a path to the usage of its quota.</summary>
@@ -59,30 +59,30 @@ internal static class ZnodeQuota
 
     /// <summary>
     /// Computes the usage of a subtree in <paramref name="tree"/>, including the staged changes in
-    /// <paramref name="newer"/>.
+    /// <paramref name="staged"/>.
     /// </summary>
-    public static byte[] Usage(ZnodeTree tree, Dictionary<string, Znode?> newer, string path)
+    public static byte[] Usage(ZnodeTree tree, Dictionary<string, Znode?> staged, string path)
     {
         var (count, bytes) = tree.Find(path) is { } top
             ? (1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path))
             : (0, 0);
         var below = path + '/';
         foreach (
-            var (changed, now) in newer.Where(node =>
+            var (changed, now) in staged.Where(node =>
                 node.Key == path || node.Key.StartsWith(below, StringComparison.Ordinal)
             )
         )
         {
             if (tree.Find(changed) is { } before)
             {
-                count = count - 1;
-                bytes = bytes - before.Length;
+                count--;
+                bytes -= before.Length;
             }
 
             if (now is not null)
             {
-                count = count + 1;
-                bytes = bytes + now.Length;
+                count++;
+                bytes += now.Length;
             }
         }
 
@@ -97,19 +97,19 @@ internal static class ZnodeQuota
             return null;
         }
 
-        var place = ZnodePaths.Quotas;
+        var quotaPath = ZnodePaths.Quotas;
         var nearest = default(string);
         foreach (var name in path.Split('/').Skip(1))
         {
-            place += "/" + name;
-            if (edit.Find(place) is null)
+            quotaPath += "/" + name;
+            if (edit.Find(quotaPath) is null)
             {
                 break;
             }
 
-            if (edit.Find(place + Limits) is not null)
+            if (edit.Find(quotaPath + Limits) is not null)
             {
-                nearest = place;
+                nearest = quotaPath;
             }
         }
 
@@ -122,7 +122,7 @@ internal static class ZnodeQuota
     private static long Field(Znode node, string name)
     {
         var words = Encoding
-            .UTF8.GetString(node.Data.GetValueOrDefault().Span[..Math.Min(node.Length, LongestText)])
+            .UTF8.GetString(node.Data.GetValueOrDefault().Span[..Math.Min(node.Length, MaxTextBytes)])
             .Split(',', ';', '=');
         var value = words.SkipWhile(word => word != name).ElementAtOrDefault(1);
         return long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)

@@ -42,7 +42,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.NoSpace);
         }
 
-        var id = Id != 0 ? Id : state.DrawLeaseId();
+        var id = Id != 0 ? Id : state.GenerateLeaseId();
         ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();
         store.Put(ZnodeKeys.Session(id), Secret.ToArray(), id, null);

@@ -48,7 +48,7 @@ public sealed record ZnodeWriteCommand(
             .Flag(EnforcesQuota);
 
     /// <summary>Requires only a valid user. Each operation checks the znode ACLs.</summary>
-    internal override KvErrorCode Check(in Authorisation caller) => caller.CheckUser();
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
     internal override KvResult Apply(KvState state)
     {

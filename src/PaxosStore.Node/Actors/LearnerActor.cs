@@ -104,7 +104,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 break;
             case Tick:
                 Dispatch(_replica.Tick(Role.Learner, _node.Now));
-                GiveBack();
+                TrimHistory();
                 break;
             case PieceStored m:
                 Dispatch(_replica.Stored(m.Piece, _node.Elapsed));
@@ -228,10 +228,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     /// <summary>
     /// Releases a bounded amount of compacted memory on each tick, so that an idle store also shrinks.
     /// </summary>
-    private void GiveBack()
+    private void TrimHistory()
     {
         var slices = 0;
-        while (slices < SlicesPerTick && _state.GiveBack())
+        while (slices < SlicesPerTick && _state.TrimHistory())
         {
             slices++;
         }

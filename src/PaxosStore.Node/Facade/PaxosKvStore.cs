@@ -165,7 +165,7 @@ internal sealed class PaxosKvStore : IKvStore
         limit.CancelAfter(_node.Settings.RequestTimeout);
         try
         {
-            return await _state.Watches.ReachAsync(revision, limit.Token).ConfigureAwait(false);
+            return await _state.Watches.WaitForRevisionAsync(revision, limit.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -247,7 +247,7 @@ internal sealed class RequestTracker
         _view = view;
         foreach (var write in _pending.Values.ToArray())
         {
-            if (view.RememberedResult(_clientId, write.Number) is { } result)
+            if (view.FindCachedResult(_clientId, write.Number) is { } result)
             {
                 Complete(write, result, now);
             }

@@ -103,7 +103,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
                 if (member.Kind == MemberKind.Voter)
                 {
-                    throw new KvException(KvErrorCode.MemberVotesAlready);
+                    throw new KvException(KvErrorCode.MemberAlreadyVoting);
                 }
 
                 return current.Members.Select(m => m.Id == member.Id ? m with { Kind = MemberKind.Voter } : m);

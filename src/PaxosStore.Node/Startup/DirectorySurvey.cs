@@ -89,7 +89,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     {
         using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
         var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
-        if (options.RevisionJump < 0)
+        if (options.RevisionBump < 0)
         {
             throw new FormatException("the revision bump is negative");
         }

@@ -50,26 +50,25 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     }
 
     /// <inheritdoc/>
-    protected override void Answer(SslServerAuthenticationOptions answer)
+    protected override void ConfigureHandshake(SslServerAuthenticationOptions tls)
     {
         var material = _files!.Current;
-        answer.ServerCertificateContext = material.Context;
-        answer.EnabledSslProtocols = _options.Protocols;
-        answer.CipherSuitesPolicy = _suites;
-        answer.AllowRenegotiation = false;
+        tls.ServerCertificateContext = material.Context;
+        tls.EnabledSslProtocols = _options.Protocols;
+        tls.CipherSuitesPolicy = _suites;
+        tls.AllowRenegotiation = false;
         if (!_files.Settings.IsMutual)
         {
             return;
         }
 
-        answer.ClientCertificateRequired = true;
-        answer.CertificateChainPolicy = CertificateCheck.Policy(material, null, CertificateUse.Client);
-        answer.RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-            Accepts(material, certificate, chain);
+        tls.ClientCertificateRequired = true;
+        tls.CertificateChainPolicy = CertificateCheck.Policy(material, null, CertificateUse.Client);
+        tls.RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(material, certificate, chain);
     }
 
     /// <summary>Logs a rate-limited warning.</summary>
-    protected override void GreetingBroken(EndPoint? from, Exception reason)
+    protected override void OnMalformedClientHello(EndPoint? from, Exception reason)
     {
         if (_logThrottle.ShouldLog(reason.GetType().Name))
         {

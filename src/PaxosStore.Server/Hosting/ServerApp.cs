@@ -124,7 +124,7 @@ internal static class ServerApp
     private static void Listen(KestrelServerOptions kestrel, ServerOptions options)
     {
         kestrel.SetServerLimits();
-        kestrel.WidenLimitsForEtcd();
+        kestrel.ConfigureForEtcd();
         Bound(kestrel.Limits.Http2, options);
         var tls = kestrel.ApplicationServices.GetRequiredService<ClientCertificates>();
 

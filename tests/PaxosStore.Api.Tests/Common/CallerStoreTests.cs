@@ -101,11 +101,11 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     }
 
     [Theory]
-    [InlineData(AccessRule.Everybody, KvErrorCode.None, KvErrorCode.None)]
+    [InlineData(AccessRule.Anyone, KvErrorCode.None, KvErrorCode.None)]
     [InlineData(AccessRule.ByContent, KvErrorCode.None, KvErrorCode.None)]
     [InlineData(AccessRule.User, KvErrorCode.UserEmpty, KvErrorCode.None)]
     [InlineData(AccessRule.Root, KvErrorCode.UserEmpty, KvErrorCode.PermissionDenied)]
-    [InlineData(AccessRule.RootHere, KvErrorCode.UserEmpty, KvErrorCode.PermissionDenied)]
+    [InlineData(AccessRule.LocalRoot, KvErrorCode.UserEmpty, KvErrorCode.PermissionDenied)]
     internal async Task A_rule_lets_in_whom_it_names(AccessRule rule, KvErrorCode stranger, KvErrorCode user)
     {
         Assert.Equal(stranger, await CodeAsync(() => Short(new Credentials()).AdmitAsync(rule)));

@@ -109,22 +109,22 @@ public sealed class SharedPortTests
             Options.Create(new SocketTransportOptions()),
             NullLoggerFactory.Instance
         );
-        await using var sorter = new ConnectionSorter(
+        await using var router = new ProtocolRouter(
             await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
             time
         );
-        using var silent = await ConnectAsync(((IPEndPoint)sorter.Http1.EndPoint).Port);
+        using var silent = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
         await silent.SendAsync(Encoding.Latin1.GetBytes(begin));
 
         // When the second connection arrives, the sorter has accepted the first.
-        using var spoken = await ConnectAsync(((IPEndPoint)sorter.Http1.EndPoint).Port);
+        using var spoken = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
         await spoken.SendAsync("GET"u8.ToArray());
-        await using var connection = await sorter.Http1.AcceptAsync()
+        await using var connection = await router.Http1.AcceptAsync()
             ?? throw new InvalidOperationException("Nothing came.");
         var end = FirstBytesAsync(silent);
-        time.Advance(ConnectionSorter.MaxWait / 2);
+        time.Advance(ProtocolRouter.DetectionTimeout / 2);
         Assert.False(end.IsCompleted);
-        time.Advance(ConnectionSorter.MaxWait);
+        time.Advance(ProtocolRouter.DetectionTimeout);
         Assert.Empty(await end);
     }
 
@@ -147,16 +147,16 @@ public sealed class SharedPortTests
             Options.Create(new SocketTransportOptions()),
             NullLoggerFactory.Instance
         );
-        await using var sorter = new ConnectionSorter(
+        await using var router = new ProtocolRouter(
             await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
             TimeProvider.System
         );
-        using var socket = await ConnectAsync(((IPEndPoint)sorter.Http2.EndPoint).Port);
+        using var socket = await ConnectAsync(((IPEndPoint)router.Http2.EndPoint).Port);
         await socket.SendAsync(Encoding.Latin1.GetBytes(Preface[..10]));
         await Task.Delay(20);
         await socket.SendAsync(Encoding.Latin1.GetBytes(Preface[10..] + "more"));
 
-        await using var connection = await sorter.Http2.AcceptAsync()
+        await using var connection = await router.Http2.AcceptAsync()
             ?? throw new InvalidOperationException("Nothing came.");
         var read = await connection.Transport.Input.ReadAsync();
         Assert.Equal(Preface + "more", Encoding.Latin1.GetString(read.Buffer));

@@ -136,7 +136,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
         api.Store.Fault = new KvException(KvErrorCode.ReconfigurationInProgress);
         await ErrorAsync(
             StatusCode.Unavailable,
-            "etcdserver: another change of the members is under way, try again shortly",
+            "etcdserver: another membership change is in progress, try again shortly",
             Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id })
         );
     }

@@ -54,7 +54,7 @@ public class EtcdImportTests(ITestOutputHelper output)
         var file = await DownloadAsync(etcd);
         KvBackupReader.CheckHash(Read, file.Length);
         var reader = new KvBackupReader(Read, file.Length);
-        var view = reader.Restore(new RestoreOptions(RevisionJump: 0)).View;
+        var view = reader.Restore(new RestoreOptions(RevisionBump: 0)).View;
 
         Assert.Equal(compactRevision, view.CompactRevision);
         await CompareHistoryAsync(etcd, view);

@@ -86,7 +86,7 @@ internal sealed record Mistake(
             "A watch from an old revision skips the first one.",
             Faults: "any",
             Project: "PaxosStore.Kv",
-            Find: "_heard = _start - 1",
+            Find: "_lastReported = _start - 1",
             Replace: "($0) + (_start <= revision ? 1 : 0)"
         ),
     ];

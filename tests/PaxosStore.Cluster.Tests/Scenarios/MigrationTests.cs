@@ -126,7 +126,7 @@ public sealed class MigrationTests
             await client.Maintenance.HashAsync(new HashRequest());
             await client.Kv.PutAsync(new PutRequest { Key = Key(2) });
             Assert.Contains(
-                "if an etcd runs on it, stop it first",
+                "if etcd is using it, stop it first",
                 (await RestoreAsync("running")).Error,
                 StringComparison.Ordinal
             );

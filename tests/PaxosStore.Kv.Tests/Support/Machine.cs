@@ -117,7 +117,7 @@ internal static class Bytes
     public static ReadOnlyMemory<byte> Of(string text) => Encoding.Latin1.GetBytes(text);
 
     /// <summary>A user's key in the state's internal form.</summary>
-    public static byte[] Inner(string text) => KeyRange.Inner(KeySpace.User, Of(text).Span);
+    public static byte[] Inner(string text) => KeyRange.InternalKey(KeySpace.User, Of(text).Span);
 
     /// <summary>All keys of all spaces.</summary>
     public static IEnumerable<KeyRange> AllSpaces { get; } =

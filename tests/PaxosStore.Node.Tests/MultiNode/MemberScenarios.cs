@@ -298,7 +298,7 @@ public sealed class MemberScenarios
         await fleet["o"].Admin.PromoteMemberAsync(id, fleet.End);
         await Voters(fleet, "a", 2);
         Assert.Equal(
-            KvErrorCode.MemberVotesAlready,
+            KvErrorCode.MemberAlreadyVoting,
             await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End))
         );
         await fleet.EventuallyAsync("it has a vote", () => !fleet["o"].Store.Status.IsNonVoting);

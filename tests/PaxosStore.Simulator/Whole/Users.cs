@@ -334,7 +334,7 @@ internal sealed class Users : IWorkload
             return;
         }
 
-        for (var slices = 0; slices < 8 && facade.Replica.Machine.GiveBack(); slices++) { }
+        for (var slices = 0; slices < 8 && facade.Replica.Machine.TrimHistory(); slices++) { }
 
         facade.Tick(node.Elapsed(_simulation.Now));
         Pump(node);

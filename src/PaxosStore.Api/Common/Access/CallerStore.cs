@@ -18,13 +18,13 @@ internal enum AccessRule
     /// Requires the role <c>root</c> for a request that affects only this member. The check needs no quorum if the
     /// local state shows that authentication is disabled.
     /// </summary>
-    RootHere,
+    LocalRoot,
 
     /// <summary>Requires an authenticated user.</summary>
     User,
 
     /// <summary>Requires no credentials.</summary>
-    Everybody,
+    Anyone,
 
     /// <summary>
     /// The required permissions depend on the request's content. The state machine authorizes commands when it applies
@@ -41,10 +41,10 @@ internal enum AccessRule
 internal sealed class CallerStore(
     IKvStore store,
     GuardedStore guarded,
-    Func<Credentials> show,
+    Func<Credentials> getCredentials,
     bool isLong,
     ConnectionAccount? connection,
-    CancellationToken gone
+    CancellationToken disconnected
 )
 {
     // The user of a long-lived call, or null before it signs in.
@@ -55,7 +55,7 @@ internal sealed class CallerStore(
 
     // Set if the call renewed leases while authentication was disabled. It may keep renewing them after authentication
     // is enabled, so that the client does not lose its locks. New calls must authenticate.
-    private bool _renewsUnchecked;
+    private bool _renewsWithoutAuth;
 
     /// <summary>Gets this member's latest state.</summary>
     internal KvView View => store.View;
@@ -67,15 +67,15 @@ internal sealed class CallerStore(
     internal async ValueTask AdmitAsync(AccessRule rule)
     {
         // After a start, the request waits here until the member has loaded its state.
-        await store.ReadAsync(ReadConsistency.Serializable, gone);
+        await store.ReadAsync(ReadConsistency.Serializable, disconnected);
         if (isLong)
         {
             await TrySignInAsync();
         }
 
         if (
-            rule is AccessRule.ByContent or AccessRule.Everybody
-            || (rule == AccessRule.RootHere && !store.View.Auth.Enabled)
+            rule is AccessRule.ByContent or AccessRule.Anyone
+            || (rule == AccessRule.LocalRoot && !store.View.Auth.Enabled)
         )
         {
             return;
@@ -83,7 +83,7 @@ internal sealed class CallerStore(
 
         var (view, caller) = await ReadAsync(
             rule == AccessRule.User ? ReadConsistency.Serializable : ReadConsistency.Linearizable,
-            gone
+            disconnected
         );
         GuardedStore.Demand(rule == AccessRule.User ? view.Auth.CheckUser(caller) : view.Auth.CheckAdmin(caller));
     }
@@ -99,7 +99,7 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller =
-                renews && _renewsUnchecked
+                renews && _renewsWithoutAuth
                     ? view.Auth.ThisNode
                     : (await IdentifyAsync(view, isFresh: false, cancellation)).Caller;
             try
@@ -112,7 +112,7 @@ internal sealed class CallerStore(
                 // A renewal without a caller succeeds only while authentication is disabled.
                 if (renews && caller is null && _user is null)
                 {
-                    _renewsUnchecked = true;
+                    _renewsWithoutAuth = true;
                 }
 
                 return result;
@@ -145,9 +145,9 @@ internal sealed class CallerStore(
     /// <exception cref="KvException">The read, the authentication or the authorization failed.</exception>
     internal async ValueTask<KvView> ReadAsync(KvOp op, CancellationToken cancellation)
     {
-        var seen = await ReadAsync(ReadConsistency.Linearizable, cancellation);
-        seen.Demand(op);
-        return seen.View;
+        var callerView = await ReadAsync(ReadConsistency.Linearizable, cancellation);
+        callerView.Demand(op);
+        return callerView.View;
     }
 
     /// <summary>Opens a watcher. Call <see cref="CheckReadAsync"/> before its events go to the client.</summary>
@@ -174,14 +174,16 @@ internal sealed class CallerStore(
             return KvErrorCode.UserEmpty;
         }
 
-        return auth.Newest(user) is { } now ? auth.Check(now, Access.Read, range) : KvErrorCode.PermissionDenied;
+        return auth.Refresh(user) is { } current
+            ? auth.Check(current, Access.Read, range)
+            : KvErrorCode.PermissionDenied;
     }
 
     private async ValueTask TrySignInAsync()
     {
         try
         {
-            await IdentifyAsync(store.View, isFresh: false, gone);
+            await IdentifyAsync(store.View, isFresh: false, disconnected);
         }
         catch (KvException)
         {
@@ -196,20 +198,20 @@ internal sealed class CallerStore(
             return new CallerView(view, null);
         }
 
-        if (_user is { } user && view.Auth.Newest(user) is { } now)
+        if (_user is { } user && view.Auth.Refresh(user) is { } current)
         {
-            if (_tokenId is { } used)
+            if (_tokenId is { } tokenId)
             {
-                guarded.ByToken(view, used);
+                guarded.ByToken(view, tokenId);
             }
 
-            return new CallerView(view, now);
+            return new CallerView(view, current);
         }
 
-        var seen = await guarded.IdentifyAsync(view, show(), isFresh, cancellation);
-        if (seen.Caller is not { } found || seen.View.Auth.CheckUser(found) != KvErrorCode.None)
+        var callerView = await guarded.IdentifyAsync(view, getCredentials(), isFresh, cancellation);
+        if (callerView.Caller is not { } found || callerView.View.Auth.CheckUser(found) != KvErrorCode.None)
         {
-            return seen;
+            return callerView;
         }
 
         if (found.User != AclToken.Anonymous.User)
@@ -220,10 +222,10 @@ internal sealed class CallerStore(
         if (isLong)
         {
             _user = found;
-            _tokenId = seen.TokenId;
+            _tokenId = callerView.TokenId;
         }
 
-        return seen;
+        return callerView;
     }
 
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>
@@ -232,8 +234,9 @@ internal sealed class CallerStore(
             // A signed token is valid for one auth revision. After the revision changes, only a long-lived call that
             // has already signed in may continue.
             KvErrorCode.AuthOldRevision => caller is not null
-                && (!guarded.SignsTokens || show().Token is null || _user is not null),
-            KvErrorCode.UserEmpty => caller is null && (!show().IsNone || _renewsUnchecked || _user is not null),
+                && (!guarded.SignsTokens || getCredentials().Token is null || _user is not null),
+            KvErrorCode.UserEmpty => caller is null
+                && (!getCredentials().IsNone || _renewsWithoutAuth || _user is not null),
             _ => false,
         };
 }

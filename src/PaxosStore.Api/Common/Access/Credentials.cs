@@ -13,8 +13,8 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     private const string CommonNameOid = "2.5.4.3";
 
     /// <summary>
-    /// Gets the secret of a long-lived <see cref="Kv.Catalog.AclToken"/>, or an empty string for the anonymous token. It takes
-    /// precedence over all other credentials.
+    /// Gets the secret of a long-lived <see cref="Kv.Catalog.AclToken"/>, or an empty string for the anonymous token.
+    /// It takes precedence over all other credentials.
     /// </summary>
     internal string? Secret { get; init; }
 

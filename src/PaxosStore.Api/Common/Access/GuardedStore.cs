@@ -34,7 +34,7 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
 }
 
 /// <summary>A new token, with the store's revision and term when it was issued.</summary>
-internal readonly record struct GivenToken(string Token, long Revision, ulong Term);
+internal readonly record struct IssuedToken(string Token, long Revision, ulong Term);
 
 /// <summary>
 /// Authenticates credentials and returns a <see cref="Caller"/>, which the state machine then authorizes. Simple tokens
@@ -44,7 +44,7 @@ internal readonly record struct GivenToken(string Token, long Revision, ulong Te
 internal sealed class GuardedStore(
     IKvStore store,
     Passwords passwords,
-    TokenTouches touches,
+    TokenRenewer renewer,
     IOptions<CommonOptions> options,
     TimeProvider time
 )
@@ -61,16 +61,18 @@ internal sealed class GuardedStore(
     internal bool SignsTokens => _jwt is not null;
 
     /// <summary>Returns the store for one client.</summary>
-    /// <param name="show">Returns the client's credentials. Called only while authentication is enabled.</param>
+    /// <param name="getCredentials">
+    /// Returns the client's credentials. Called only while authentication is enabled.
+    /// </param>
     /// <param name="isLong">Whether the call can outlive its token; see <see cref="CallerStore"/>.</param>
     /// <param name="connection">The features of the client's connection or request.</param>
-    /// <param name="gone">Cancelled when the client disconnects.</param>
+    /// <param name="disconnected">Cancelled when the client disconnects.</param>
     internal CallerStore For(
-        Func<Credentials> show,
+        Func<Credentials> getCredentials,
         bool isLong,
         IFeatureCollection? connection,
-        CancellationToken gone
-    ) => new(store, this, show, isLong, connection?.Get<ConnectionAccount>(), gone);
+        CancellationToken disconnected
+    ) => new(store, this, getCredentials, isLong, connection?.Get<ConnectionAccount>(), disconnected);
 
     /// <summary>
     /// Issues a token for a password. The state machine accepts a simple token only if users and roles have not changed
@@ -80,7 +82,7 @@ internal sealed class GuardedStore(
     /// <see cref="KvErrorCode.AuthNotEnabled"/>, <see cref="KvErrorCode.AuthFailed"/>, or any error of
     /// <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    internal async ValueTask<GivenToken> SignInAsync(Login login, CancellationToken cancellation)
+    internal async ValueTask<IssuedToken> SignInAsync(Login login, CancellationToken cancellation)
     {
         for (var attempt = 1; ; attempt++)
         {
@@ -93,10 +95,10 @@ internal sealed class GuardedStore(
             var (user, revision) = await ByPasswordAsync(view, login, cancellation);
             if (_jwt is not null)
             {
-                return new GivenToken(_jwt.Create(user, revision), view.Revision, view.Term);
+                return new IssuedToken(_jwt.Create(user, revision), view.Revision, view.Term);
             }
 
-            var token = Tokens.Draw(view.AppliedSlot);
+            var token = Tokens.Generate(view.AppliedSlot);
             var ttl = Math.Max(1, (long)options.Value.AuthTokenTtl.TotalSeconds);
             try
             {
@@ -104,7 +106,7 @@ internal sealed class GuardedStore(
                     new AuthenticateCommand(user, revision, Tokens.Id(token), ttl),
                     cancellation
                 );
-                return new GivenToken(token, result.Revision, result.Term);
+                return new IssuedToken(token, result.Revision, result.Term);
             }
             catch (KvException e) when (e.Code == KvErrorCode.AuthOldRevision && attempt < MaxAttempts)
             {
@@ -120,24 +122,27 @@ internal sealed class GuardedStore(
     /// <exception cref="KvException"><see cref="KvErrorCode.AuthFailed"/>: the credentials are invalid.</exception>
     internal async ValueTask<CallerView> IdentifyAsync(
         KvView view,
-        Credentials shown,
+        Credentials credentials,
         bool isFresh,
         CancellationToken cancellation
     )
     {
-        if (shown.Secret is { } secret)
+        if (credentials.Secret is { } secret)
         {
             return await BySecretAsync(view, secret, isFresh, cancellation);
         }
 
-        if (shown.Token is not { } token)
+        if (credentials.Token is not { } token)
         {
-            if (shown.Login is { } login)
+            if (credentials.Login is { } login)
             {
                 return new CallerView(view, await ByPasswordAsync(view, login, cancellation));
             }
 
-            return new CallerView(view, shown.CertifiedUser is { } name ? new Caller(name, view.Auth.Revision) : null);
+            return new CallerView(
+                view,
+                credentials.CertifiedUser is { } name ? new Caller(name, view.Auth.Revision) : null
+            );
         }
 
         if (_jwt is not null)
@@ -177,16 +182,16 @@ internal sealed class GuardedStore(
             return null;
         }
 
-        touches.Used(id, token, now);
+        renewer.RecordUse(id, token, now);
         return new Caller(token.User, view.Auth.Revision);
     }
 
     /// <exception cref="KvException">The error code is not <see cref="KvErrorCode.None"/>.</exception>
-    internal static void Demand(KvErrorCode verdict)
+    internal static void Demand(KvErrorCode error)
     {
-        if (verdict != KvErrorCode.None)
+        if (error != KvErrorCode.None)
         {
-            throw new KvException(verdict);
+            throw new KvException(error);
         }
     }
 
@@ -225,10 +230,10 @@ internal sealed class GuardedStore(
 
     private async ValueTask<Caller> ByPasswordAsync(KvView view, Login login, CancellationToken cancellation)
     {
-        var isRight =
+        var isValid =
             view.Auth.Users.TryGetValue(login.User, out var user)
             && user.PasswordHash is { } hash
             && await passwords.VerifyAsync(login.Password, hash, cancellation);
-        return isRight ? new Caller(login.User, view.Auth.Revision) : throw new KvException(KvErrorCode.AuthFailed);
+        return isValid ? new Caller(login.User, view.Auth.Revision) : throw new KvException(KvErrorCode.AuthFailed);
     }
 }

@@ -33,7 +33,7 @@ internal sealed class JwtTokens
 
     private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
     private readonly SigningCredentials? _signing;
-    private readonly TokenValidationParameters _expected;
+    private readonly TokenValidationParameters _validation;
     private readonly TimeSpan _ttl;
     private readonly TimeProvider _time;
 
@@ -42,7 +42,7 @@ internal sealed class JwtTokens
         _ttl = ttl;
         _time = time;
         _signing = privateKey is null ? null : new SigningCredentials(privateKey, method);
-        _expected = new TokenValidationParameters
+        _validation = new TokenValidationParameters
         {
             // Accept only one algorithm, so that an attacker cannot use the public key as an HMAC secret.
             ValidAlgorithms = [method],
@@ -71,45 +71,53 @@ internal sealed class JwtTokens
             );
         }
 
-        var given = new Dictionary<string, string>(StringComparer.Ordinal);
+        var settings = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var part in parts[1..])
         {
-            var (name, value) = part.IndexOf('=', StringComparison.Ordinal) is > 0 and var at
-                ? (part[..at], part[(at + 1)..])
-                : (part, "");
+            var separator = part.IndexOf('=', StringComparison.Ordinal);
+            var name = separator > 0 ? part[..separator] : part;
+            var value = separator > 0 ? part[(separator + 1)..] : "";
             if (name is not ("sign-method" or "pub-key" or "priv-key" or "ttl") || value.Length == 0)
             {
                 throw new FormatException(
-                    $"'{part}' is none of sign-method=METHOD, pub-key=FILE, priv-key=FILE, ttl=TIME"
+                    $"'{part}' is not one of sign-method=METHOD, pub-key=FILE, priv-key=FILE, ttl=TIME"
                 );
             }
 
-            if (!given.TryAdd(name, value))
+            if (!settings.TryAdd(name, value))
             {
-                throw new FormatException($"{name} is given twice");
+                throw new FormatException($"{name} is specified twice");
             }
         }
 
-        var method = given.GetValueOrDefault("sign-method")
+        var method = settings.GetValueOrDefault("sign-method")
             ?? throw new FormatException("sign-method is missing, such as sign-method=RS256");
         if (!Methods.Contains(method))
         {
-            throw new FormatException($"sign-method: '{method}' is none of {string.Join(", ", Methods)}");
+            throw new FormatException($"sign-method: '{method}' is not one of {string.Join(", ", Methods)}");
         }
 
-        var priv = given.TryGetValue("priv-key", out var privFile) ? Key(method, privFile, isPrivate: true) : null;
-        var pub = given.TryGetValue("pub-key", out var pubFile) ? Key(method, pubFile, isPrivate: false) : priv;
+        var priv = settings.TryGetValue("priv-key", out var privFile)
+            ? LoadKey(method, privFile, isPrivate: true)
+            : null;
+        var pub = settings.TryGetValue("pub-key", out var pubFile) ? LoadKey(method, pubFile, isPrivate: false) : priv;
         if (pub is null)
         {
             throw new FormatException("pub-key or priv-key is missing");
         }
 
-        if (priv is not null && !Belong(method, priv, pub))
+        if (priv is not null && !IsKeyPair(method, priv, pub))
         {
-            throw new FormatException($"{pubFile ?? "pub-key"} and {privFile} don't belong together");
+            throw new FormatException($"{pubFile ?? "pub-key"} and {privFile} are not a key pair");
         }
 
-        return new JwtTokens(method, priv, pub, given.TryGetValue("ttl", out var text) ? Ttl(text) : DefaultTtl, time);
+        return new JwtTokens(
+            method,
+            priv,
+            pub,
+            settings.TryGetValue("ttl", out var text) ? ParseTtl(text) : DefaultTtl,
+            time
+        );
     }
 
     /// <summary>Creates a signed token.</summary>
@@ -131,7 +139,7 @@ internal sealed class JwtTokens
     /// </summary>
     internal async ValueTask<Caller?> ReadAsync(string token)
     {
-        var result = await _handler.ValidateTokenAsync(token, _expected);
+        var result = await _handler.ValidateTokenAsync(token, _validation);
         if (!result.IsValid || result.SecurityToken is not JsonWebToken read)
         {
             return null;
@@ -147,7 +155,7 @@ internal sealed class JwtTokens
 
     /// <summary>Returns whether the two keys form a pair.</summary>
     /// <exception cref="FormatException">A key is too short for the method.</exception>
-    private static bool Belong(string method, SecurityKey privateKey, SecurityKey publicKey)
+    private static bool IsKeyPair(string method, SecurityKey privateKey, SecurityKey publicKey)
     {
         var sample = "check"u8.ToArray();
         try
@@ -170,7 +178,7 @@ internal sealed class JwtTokens
         }
     }
 
-    private static SecurityKey Key(string method, string file, bool isPrivate)
+    private static SecurityKey LoadKey(string method, string file, bool isPrivate)
     {
         try
         {
@@ -205,14 +213,14 @@ internal sealed class JwtTokens
             when (e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException)
         {
             throw new FormatException(
-                $"{file} holds no {(isPrivate ? "private" : "public")} key for {method} ({e.Message})",
+                $"{file} contains no {(isPrivate ? "private" : "public")} key for {method} ({e.Message})",
                 e
             );
         }
     }
 
-    private static TimeSpan Ttl(string text) =>
+    private static TimeSpan ParseTtl(string text) =>
         Durations.Parse(text) is { TotalSeconds: >= 1, TotalHours: < 1e7 } ttl
             ? ttl
-            : throw new FormatException($"ttl: '{text}' is not usable; expected a time such as 300s, 10m or 1h");
+            : throw new FormatException($"ttl: '{text}' is invalid; expected a time such as 300s, 10m or 1h");
 }

@@ -12,14 +12,14 @@ namespace PaxosStore.Api.Common;
 internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
 {
     private const int MaxBytes = 72;
-    private const int MaxKnown = 1024;
+    private const int MaxCacheEntries = 1024;
     private const int MaxWaiting = 256;
 
     // The key is random per process, so the cached digests are useless outside it.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
     private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount - 1));
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, byte[]> _known = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, byte[]> _cache = new(StringComparer.Ordinal);
     private readonly Queue<string> _order = new();
     private int _waiting;
 
@@ -49,7 +49,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
         }
 
         var digest = HMACSHA256.HashData(_key, bytes);
-        if (IsKnown(hash, digest))
+        if (IsCached(hash, digest))
         {
             return true;
         }
@@ -59,7 +59,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
             return false;
         }
 
-        Remember(hash, digest);
+        AddToCache(hash, digest);
         return true;
     }
 
@@ -89,27 +89,28 @@ internal sealed class Passwords(IOptions<CommonOptions> options) : IDisposable
         }
     }
 
-    private bool IsKnown(string hash, byte[] digest)
+    private bool IsCached(string hash, byte[] digest)
     {
         lock (_gate)
         {
-            return _known.TryGetValue(hash, out var right) && CryptographicOperations.FixedTimeEquals(right, digest);
+            return _cache.TryGetValue(hash, out var expected)
+                && CryptographicOperations.FixedTimeEquals(expected, digest);
         }
     }
 
-    private void Remember(string hash, byte[] digest)
+    private void AddToCache(string hash, byte[] digest)
     {
         lock (_gate)
         {
-            if (!_known.TryAdd(hash, digest))
+            if (!_cache.TryAdd(hash, digest))
             {
                 return;
             }
 
             _order.Enqueue(hash);
-            if (_order.Count > MaxKnown)
+            if (_order.Count > MaxCacheEntries)
             {
-                _known.Remove(_order.Dequeue());
+                _cache.Remove(_order.Dequeue());
             }
         }
     }

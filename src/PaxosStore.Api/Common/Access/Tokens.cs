@@ -18,7 +18,7 @@ internal static class Tokens
 
     /// <summary>Generates a random token.</summary>
     /// <param name="number">The number after the dot. It has no meaning.</param>
-    internal static string Draw(long number) =>
+    internal static string Generate(long number) =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"{RandomNumberGenerator.GetString(Letters, LetterCount)}.{number}"

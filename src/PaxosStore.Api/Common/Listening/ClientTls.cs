@@ -35,10 +35,10 @@ public abstract class ClientTls
             // not an option: .NET skips it if the first bytes are not a ClientHello, and Kestrel then logs the missing
             // certificate as a server error.
             https.ServerCertificateSelector = (_, _) => Certificate;
-            https.OnAuthenticate = (_, answer) =>
+            https.OnAuthenticate = (_, tls) =>
             {
-                answer.ServerCertificateSelectionCallback = null;
-                Answer(answer);
+                tls.ServerCertificateSelectionCallback = null;
+                ConfigureHandshake(tls);
             };
         });
         port.Use(next =>
@@ -51,10 +51,10 @@ public abstract class ClientTls
     }
 
     /// <summary>Configures one handshake: the certificate, the TLS versions, and which clients are accepted.</summary>
-    protected abstract void Answer(SslServerAuthenticationOptions answer);
+    protected abstract void ConfigureHandshake(SslServerAuthenticationOptions tls);
 
     /// <summary>Reports a ClientHello that could not be parsed.</summary>
-    protected abstract void GreetingBroken(EndPoint? from, Exception reason);
+    protected abstract void OnMalformedClientHello(EndPoint? from, Exception reason);
 
     /// <summary>
     /// Catches the exceptions that .NET throws for some malformed ClientHello messages (dotnet/runtime#126352,
@@ -71,7 +71,7 @@ public abstract class ClientTls
                 && !connection.Items.ContainsKey(HandshakeDone)
             )
         {
-            GreetingBroken(connection.RemoteEndPoint, e);
+            OnMalformedClientHello(connection.RemoteEndPoint, e);
         }
     }
 }

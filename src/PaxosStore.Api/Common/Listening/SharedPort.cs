@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Serves HTTP/2 and HTTP/1.1 on one cleartext port. Kestrel cannot distinguish them without TLS and ALPN, so each
-/// protocol gets its own endpoint, and a <see cref="ConnectionSorter"/> routes connections by their first bytes.
+/// protocol gets its own endpoint, and a <see cref="ProtocolRouter"/> routes connections by their first bytes.
 /// </summary>
 public static class SharedPort
 {
@@ -55,7 +55,7 @@ internal sealed class SharedPortTransport(
 ) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly SocketTransportFactory _sockets = new(options, loggers);
-    private readonly ConcurrentDictionary<IPEndPoint, ConnectionSorter> _sorters = new();
+    private readonly ConcurrentDictionary<IPEndPoint, ProtocolRouter> _routers = new();
 
     /// <inheritdoc/>
     public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint;
@@ -66,14 +66,14 @@ internal sealed class SharedPortTransport(
         CancellationToken cancellationToken = default
     )
     {
-        var half = (SharedEndPoint)endpoint;
-        if (!_sorters.TryGetValue(half.Port, out var sorter))
+        var shared = (SharedEndPoint)endpoint;
+        if (!_routers.TryGetValue(shared.Port, out var router))
         {
             // Kestrel binds endpoints sequentially, so there is no race.
-            sorter = new ConnectionSorter(await _sockets.BindAsync(half.Port, cancellationToken), time);
-            _sorters[half.Port] = sorter;
+            router = new ProtocolRouter(await _sockets.BindAsync(shared.Port, cancellationToken), time);
+            _routers[shared.Port] = router;
         }
 
-        return half.Protocol == HttpProtocols.Http2 ? sorter.Http2 : sorter.Http1;
+        return shared.Protocol == HttpProtocols.Http2 ? router.Http2 : router.Http1;
     }
 }

@@ -34,7 +34,7 @@ internal static class AccessRules
                 "LeaseLeases"
             ),
             // Clients such as Patroni list the members before they authenticate.
-            .. Service("etcdserverpb.Cluster", AccessRule.Everybody, "MemberList"),
+            .. Service("etcdserverpb.Cluster", AccessRule.Anyone, "MemberList"),
             .. Service(
                 "etcdserverpb.Cluster",
                 AccessRule.Root,
@@ -45,9 +45,9 @@ internal static class AccessRules
             ),
             .. Service("etcdserverpb.Maintenance", AccessRule.User, "Status"),
             .. Service("etcdserverpb.Maintenance", AccessRule.ByContent, "Alarm"),
-            .. Service("etcdserverpb.Maintenance", AccessRule.RootHere, "Defragment", "Hash", "HashKV", "Snapshot"),
+            .. Service("etcdserverpb.Maintenance", AccessRule.LocalRoot, "Defragment", "Hash", "HashKV", "Snapshot"),
             .. Service("etcdserverpb.Maintenance", AccessRule.Root, "MoveLeader", "Downgrade"),
-            .. Service("etcdserverpb.Auth", AccessRule.Everybody, "Authenticate", "AuthStatus"),
+            .. Service("etcdserverpb.Auth", AccessRule.Anyone, "Authenticate", "AuthStatus"),
             .. Service(
                 "etcdserverpb.Auth",
                 AccessRule.ByContent,
@@ -77,7 +77,7 @@ internal static class AccessRules
                 "Observe",
                 "Resign"
             ),
-            .. Service("grpc.health.v1.Health", AccessRule.Everybody, "Check", "Watch"),
+            .. Service("grpc.health.v1.Health", AccessRule.Anyone, "Check", "Watch"),
         ];
 
     private static IEnumerable<KeyValuePair<string, AccessRule>> Service(

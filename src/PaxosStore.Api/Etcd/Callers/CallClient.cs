@@ -18,7 +18,12 @@ internal static class CallClient
     /// <exception cref="KvException">The client may not make the call.</exception>
     internal static ValueTask AdmitAsync(this GuardedStore guarded, ServerCallContext context, bool isLong)
     {
-        var caller = guarded.For(() => Shown(context), isLong, context.Http().Features, context.CancellationToken);
+        var caller = guarded.For(
+            () => GetCredentials(context),
+            isLong,
+            context.Http().Features,
+            context.CancellationToken
+        );
         context.UserState[typeof(CallerStore)] = caller;
         return caller.AdmitAsync(AccessRules.Of(context.Method));
     }
@@ -52,7 +57,7 @@ internal static class CallClient
     /// <summary>
     /// Returns null if the caller may watch <paramref name="range"/>; otherwise, the cancel reason in etcd's format.
     /// </summary>
-    internal static async ValueTask<string?> WatchRefusalAsync(
+    internal static async ValueTask<string?> AuthorizeWatchAsync(
         this CallerStore store,
         KeyRange range,
         CancellationToken cancellation
@@ -70,7 +75,7 @@ internal static class CallClient
         }
     }
 
-    private static Credentials Shown(ServerCallContext context) =>
+    private static Credentials GetCredentials(ServerCallContext context) =>
         new(Token(context), CertifiedUser: CertifiedUser(context));
 
     /// <summary>

@@ -49,13 +49,13 @@ internal static class GatewayErrors
     }
 
     /// <summary>Returns the error for a message that is too large.</summary>
-    internal static RpcException TooLarge(long bytes, long most) =>
+    internal static RpcException TooLarge(long bytes, long maxBytes) =>
         new(
             new Status(
                 StatusCode.ResourceExhausted,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"grpc: received message larger than max ({bytes} vs. {most})"
+                    $"grpc: received message larger than max ({bytes} vs. {maxBytes})"
                 )
             )
         );

@@ -17,7 +17,7 @@ internal sealed class GatewayExchange(
 )
 {
     // A message near the size limit is less than twice as large in JSON as in protobuf.
-    private readonly JsonValues _values = new(input, 2L * maxMessageBytes);
+    private readonly JsonValueSplitter _values = new(input, 2L * maxMessageBytes);
 
     private bool _broken;
 
@@ -55,9 +55,9 @@ internal sealed class GatewayExchange(
             // The body is truncated or is invalid HTTP. The connection cannot be reused, because the start of the next
             // request is unknown.
             _broken = true;
-            LastRequest();
+            CloseAfterResponse();
             http.Abort();
-            throw new OperationCanceledException("The request's body broke off.", e);
+            throw new OperationCanceledException("The request body is incomplete.", e);
         }
 
         var size = ((IMessage)message!).CalculateSize();
@@ -83,12 +83,12 @@ internal sealed class GatewayExchange(
     /// <summary>Starts the response stream if it has not started yet.</summary>
     internal void Begin(int httpCode = StatusCodes.Status200OK)
     {
-        if (Begun)
+        if (HasStarted)
         {
             return;
         }
 
-        Begun = true;
+        HasStarted = true;
         if (http.Response.HasStarted)
         {
             return;
@@ -99,7 +99,7 @@ internal sealed class GatewayExchange(
     }
 
     /// <summary>Gets whether the response stream has started.</summary>
-    internal bool Begun { get; private set; }
+    internal bool HasStarted { get; private set; }
 
     /// <summary>Writes one reply of a stream.</summary>
     internal void Write<TReply>(TReply reply, Action<IBufferWriter<byte>, TReply> write)
@@ -135,7 +135,7 @@ internal sealed class GatewayExchange(
     }
 
     /// <summary>Makes the web server close the connection after this request.</summary>
-    internal void LastRequest() => http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+    internal void CloseAfterResponse() => http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
 
     /// <summary>Flushes the output. Waits if the client reads slowly, which applies backpressure.</summary>
     internal async ValueTask FlushAsync(CancellationToken cancellation)
@@ -143,7 +143,7 @@ internal sealed class GatewayExchange(
         var flushed = await output.FlushAsync(cancellation);
         if (flushed.IsCompleted)
         {
-            throw new OperationCanceledException("The client reads no more.");
+            throw new OperationCanceledException("The client has stopped reading.");
         }
     }
 

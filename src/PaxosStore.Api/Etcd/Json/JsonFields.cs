@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Etcd.Json;
 /// <summary>Looks up the fields of a protobuf message by their JSON names.</summary>
 internal sealed class JsonFields
 {
-    private static readonly ConcurrentDictionary<MessageDescriptor, JsonFields> Known = new();
+    private static readonly ConcurrentDictionary<MessageDescriptor, JsonFields> Cache = new();
 
     private readonly Dictionary<string, JsonField> _byName = new(StringComparer.Ordinal);
 
@@ -24,7 +24,7 @@ internal sealed class JsonFields
     /// <summary>The fields in the order of their declaration, which is also their order in JSON.</summary>
     internal IReadOnlyList<JsonField> InOrder { get; }
 
-    internal static JsonFields Of(MessageDescriptor message) => Known.GetOrAdd(message, static m => new JsonFields(m));
+    internal static JsonFields Of(MessageDescriptor message) => Cache.GetOrAdd(message, static m => new JsonFields(m));
 
     /// <summary>
     /// Returns the field with that name, as in the proto file or in camel case; null when there is none.

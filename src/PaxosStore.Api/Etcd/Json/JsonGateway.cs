@@ -97,7 +97,7 @@ internal sealed class JsonGateway
         catch (Exception e) when (e is OperationCanceledException or IOException)
         {
             // The client has disconnected, so no response is sent.
-            exchange.LastRequest();
+            exchange.CloseAfterResponse();
         }
     }
 }

@@ -95,7 +95,7 @@ internal static class JsonReader
         list.Clear();
         while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
         {
-            list.Add(ReadValue(ref reader, field) ?? Zero(field.Descriptor));
+            list.Add(ReadValue(ref reader, field) ?? DefaultValue(field.Descriptor));
         }
     }
 
@@ -126,7 +126,7 @@ internal static class JsonReader
                     ? reader.GetBoolean()
                     : throw Mismatch(ref reader, field.GoType);
             case FieldType.Enum when reader.TokenType == JsonTokenType.String:
-                return Choice(reader.GetString()!, field);
+                return ParseEnum(reader.GetString()!, field);
             default:
                 return Number(ref reader, field);
         }
@@ -196,7 +196,7 @@ internal static class JsonReader
     }
 
     // Unboxing turns the number into the enum.
-    private static int Choice(string name, JsonField field) =>
+    private static int ParseEnum(string name, JsonField field) =>
         field.Descriptor.EnumType.FindValueByName(name)?.Number
         ?? throw new JsonShapeException($"unknown value \"{name}\" for enum {field.GoType}");
 
@@ -208,8 +208,8 @@ internal static class JsonReader
             return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, written));
         }
 
-        var good = text.AsSpan().IndexOfAnyExcept(Base64Text);
-        throw new JsonShapeException($"illegal base64 data at input byte {Math.Max(0, good)}");
+        var invalidAt = text.AsSpan().IndexOfAnyExcept(Base64Text);
+        throw new JsonShapeException($"illegal base64 data at input byte {Math.Max(0, invalidAt)}");
     }
 
     private static readonly SearchValues<char> Base64Text = SearchValues.Create(
@@ -220,7 +220,7 @@ internal static class JsonReader
 
     private static IMessage Empty(MessageDescriptor type) => type.Parser.ParseFrom(ByteString.Empty);
 
-    private static object Zero(FieldDescriptor field) =>
+    private static object DefaultValue(FieldDescriptor field) =>
         field.FieldType switch
         {
             FieldType.Message => Empty(field.MessageType),

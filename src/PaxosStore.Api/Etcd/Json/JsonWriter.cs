@@ -90,7 +90,7 @@ internal static class JsonWriter
             uint number => number != 0,
             string text => text.Length > 0,
             ByteString bytes => !bytes.IsEmpty,
-            Enum choice => Convert.ToInt32(choice, CultureInfo.InvariantCulture) != 0,
+            Enum enumValue => Convert.ToInt32(enumValue, CultureInfo.InvariantCulture) != 0,
             _ => true,
         };
     }
@@ -130,8 +130,8 @@ internal static class JsonWriter
             case long or ulong:
                 WriteAscii(to, string.Create(CultureInfo.InvariantCulture, $"\"{value}\""));
                 break;
-            case Enum choice:
-                WriteChoice(to, field, Convert.ToInt32(choice, CultureInfo.InvariantCulture));
+            case Enum enumValue:
+                WriteEnum(to, field, Convert.ToInt32(enumValue, CultureInfo.InvariantCulture));
                 break;
             case int or uint:
                 WriteAscii(to, string.Create(CultureInfo.InvariantCulture, $"{value}"));
@@ -143,7 +143,7 @@ internal static class JsonWriter
         }
     }
 
-    private static void WriteChoice(IBufferWriter<byte> to, FieldDescriptor field, int number)
+    private static void WriteEnum(IBufferWriter<byte> to, FieldDescriptor field, int number)
     {
         if (field.EnumType.FindValueByNumber(number) is { } known)
         {

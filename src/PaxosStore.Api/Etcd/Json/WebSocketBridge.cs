@@ -28,16 +28,16 @@ internal static class WebSocketBridge
     {
         var (authorization, protocol) = Credentials(http);
         using var socket = await http.WebSockets.AcceptWebSocketAsync(protocol);
-        using var gone = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        using var disconnected = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         var input = new Pipe(
             new PipeOptions(pauseWriterThreshold: maxMessageBytes, resumeWriterThreshold: maxMessageBytes / 2)
         );
         var output = new Pipe();
-        var receiving = ReceiveAsync(socket, input.Writer, gone);
-        var sending = SendAsync(socket, output.Reader, gone.Token, http.RequestAborted);
+        var receiving = ReceiveAsync(socket, input.Writer, disconnected);
+        var sending = SendAsync(socket, output.Reader, disconnected.Token, http.RequestAborted);
         try
         {
-            await call(input.Reader, output.Writer, authorization, gone.Token);
+            await call(input.Reader, output.Writer, authorization, disconnected.Token);
         }
         finally
         {
@@ -47,8 +47,8 @@ internal static class WebSocketBridge
 
             // Wait for the client's close frame. Closing the connection earlier could discard messages that the client
             // has not read.
-            await Task.WhenAny(receiving, Task.Delay(CloseTimeout, gone.Token));
-            await gone.CancelAsync();
+            await Task.WhenAny(receiving, Task.Delay(CloseTimeout, disconnected.Token));
+            await disconnected.CancelAsync();
             await receiving;
             await AnswerCloseAsync(socket, http.RequestAborted);
         }
@@ -57,8 +57,8 @@ internal static class WebSocketBridge
     private static (string Authorization, string? Protocol) Credentials(HttpContext http)
     {
         var authorization = http.Request.Headers.Authorization.ToString();
-        var asked = http.WebSockets.WebSocketRequestedProtocols;
-        if (asked is [Bearer, var token])
+        var requested = http.WebSockets.WebSocketRequestedProtocols;
+        if (requested is [Bearer, var token])
         {
             return ($"{Bearer} {token}", Bearer);
         }
@@ -72,13 +72,13 @@ internal static class WebSocketBridge
     }
 
     // A close frame from the client ends the whole call, not only its requests.
-    private static async Task ReceiveAsync(WebSocket socket, PipeWriter body, CancellationTokenSource gone)
+    private static async Task ReceiveAsync(WebSocket socket, PipeWriter body, CancellationTokenSource disconnected)
     {
         try
         {
             while (true)
             {
-                var received = await socket.ReceiveAsync(body.GetMemory(BufferBytes), gone.Token);
+                var received = await socket.ReceiveAsync(body.GetMemory(BufferBytes), disconnected.Token);
                 if (received.MessageType == WebSocketMessageType.Close)
                 {
                     break;
@@ -90,7 +90,7 @@ internal static class WebSocketBridge
                     body.Write("\n"u8);
                 }
 
-                if ((await body.FlushAsync(gone.Token)).IsCompleted)
+                if ((await body.FlushAsync(disconnected.Token)).IsCompleted)
                 {
                     break;
                 }
@@ -102,7 +102,7 @@ internal static class WebSocketBridge
         }
 
         await body.CompleteAsync();
-        await gone.CancelAsync();
+        await disconnected.CancelAsync();
     }
 
     private static async Task AnswerCloseAsync(WebSocket socket, CancellationToken cancellation)
@@ -127,7 +127,7 @@ internal static class WebSocketBridge
     private static async Task SendAsync(
         WebSocket socket,
         PipeReader lines,
-        CancellationToken gone,
+        CancellationToken disconnected,
         CancellationToken aborted
     )
     {
@@ -135,8 +135,8 @@ internal static class WebSocketBridge
         {
             while (true)
             {
-                var read = await lines.ReadAsync(gone);
-                gone.ThrowIfCancellationRequested();
+                var read = await lines.ReadAsync(disconnected);
+                disconnected.ThrowIfCancellationRequested();
                 var rest = read.Buffer;
                 while (rest.PositionOf((byte)'\n') is { } end)
                 {

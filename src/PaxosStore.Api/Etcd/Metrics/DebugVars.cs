@@ -12,7 +12,7 @@ internal static class DebugVars
     /// </summary>
     internal static async Task WriteAsync(HttpContext http)
     {
-        if (await EtcdHttp.RefusedAsync(http))
+        if (await EtcdHttp.RejectIfNotGetAsync(http))
         {
             return;
         }

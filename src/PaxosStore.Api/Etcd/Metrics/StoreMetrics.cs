@@ -26,8 +26,10 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         Info("etcd_server_id", "The id of this member.", "server_id", () => $"{store.Status.MemberId:x}");
 
         Flag("etcd_server_has_leader", "Whether a leader is known.", status => status.LeaderId != 0);
-        Flag("etcd_server_is_leader", "Whether this member leads.", status => status.LeaderId == status.MemberId);
-        Flag("etcd_server_is_learner", "Whether this member has no vote.", status => status.IsNonVoting);
+        Flag("etcd_server_is_leader", "Whether this member is the leader.", status =>
+            status.LeaderId == status.MemberId
+        );
+        Flag("etcd_server_is_learner", "Whether this member is a non-voting member.", status => status.IsNonVoting);
         Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status => status.DiskProblem is not null);
         meter.Gauge("paxosstore_storage_size_bytes", "Size of journal and snapshots.", () => store.Status.StorageBytes);
 

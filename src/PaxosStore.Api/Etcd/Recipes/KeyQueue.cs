@@ -49,7 +49,7 @@ internal sealed class KeyQueue(CallerStore store)
     /// entry.
     /// </summary>
     /// <exception cref="KvException">The lease does not exist, or the write failed.</exception>
-    internal async ValueTask<QueuePlace> JoinAsync(
+    internal async ValueTask<QueueEntry> JoinAsync(
         ReadOnlyMemory<byte> name,
         long lease,
         ReadOnlyMemory<byte> value,
@@ -65,16 +65,16 @@ internal sealed class KeyQueue(CallerStore store)
         );
         var result = (WriteResult)await store.ExecuteAsync(new WriteCommand(txn), cancellation);
         var outcome = (TxnResult)result.Op;
-        var there = outcome.Succeeded ? null : ((RangeResult)outcome.Responses[0]).Kvs[0];
-        var created = there?.CreateRevision ?? result.Revision;
+        var existing = outcome.Succeeded ? null : ((RangeResult)outcome.Responses[0]).Kvs[0];
+        var created = existing?.CreateRevision ?? result.Revision;
         var first = ((RangeResult)outcome.Responses[1]).Kvs[0];
-        return new QueuePlace(
+        return new QueueEntry(
             name,
             key,
             lease,
             created,
             outcome.Succeeded,
-            there?.Value ?? value,
+            existing?.Value ?? value,
             first.CreateRevision == created,
             result
         );
@@ -82,42 +82,42 @@ internal sealed class KeyQueue(CallerStore store)
 
     /// <summary>Waits until the entry is the first in its queue.</summary>
     /// <returns>A view in which the entry exists and is first, or null if the entry was deleted.</returns>
-    internal async ValueTask<KvView?> WaitTurnAsync(QueuePlace place, CancellationToken cancellation)
+    internal async ValueTask<KvView?> WaitUntilFirstAsync(QueueEntry entry, CancellationToken cancellation)
     {
         while (true)
         {
             // The entry's lease may have expired during the wait. In that case the client must not acquire the lock
             // (etcd #11408).
-            var view = await store.ReadAsync(Oldest(place.Name), cancellation);
-            var own = view.Range(new RangeOp(KeyRange.SingleKey(place.Key))).Kvs;
-            if (own is not [var mine] || mine.CreateRevision != place.Created)
+            var view = await store.ReadAsync(Oldest(entry.Name), cancellation);
+            var own = view.Range(new RangeOp(KeyRange.SingleKey(entry.Key))).Kvs;
+            if (own is not [var current] || current.CreateRevision != entry.Created)
             {
                 return null;
             }
 
-            var before = new RangeOp(Keys(place.Name))
+            var before = new RangeOp(Keys(entry.Name))
             {
                 Order = SortOrder.Descend,
                 Target = SortTarget.Create,
                 Limit = 1,
-                MaxCreateRevision = place.Created - 1,
+                MaxCreateRevision = entry.Created - 1,
             };
             if (view.Range(before).Kvs is not [var last])
             {
                 return view;
             }
 
-            await WaitDeletedAsync(last.Key, place.Key, view.Revision + 1, cancellation);
+            await WaitDeletedAsync(last.Key, entry.Key, view.Revision + 1, cancellation);
         }
     }
 
     /// <summary>Removes the entry from its queue.</summary>
-    internal async ValueTask LeaveAsync(QueuePlace place)
+    internal async ValueTask LeaveAsync(QueueEntry entry)
     {
-        var delete = new DeleteRangeOp(KeyRange.SingleKey(place.Key));
+        var delete = new DeleteRangeOp(KeyRange.SingleKey(entry.Key));
         try
         {
-            await store.UndoAsync(new WriteCommand(new TxnOp([CreatedAt(place.Key, place.Created)], [delete], [])));
+            await store.UndoAsync(new WriteCommand(new TxnOp([CreatedAt(entry.Key, entry.Created)], [delete], [])));
         }
         catch (KvException)
         {
@@ -132,11 +132,11 @@ internal sealed class KeyQueue(CallerStore store)
         CancellationToken cancellation
     )
     {
-        using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var first = WaitDeletedAsync(one, from, enough.Token);
-        var second = WaitDeletedAsync(other, from, enough.Token);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var first = WaitDeletedAsync(one, from, stop.Token);
+        var second = WaitDeletedAsync(other, from, stop.Token);
         var ended = await Task.WhenAny(first, second);
-        await enough.CancelAsync();
+        await stop.CancelAsync();
         await Task.WhenAll(first, second).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await ended;
     }
@@ -165,7 +165,7 @@ internal sealed class KeyQueue(CallerStore store)
 /// <param name="Value">The key's value.</param>
 /// <param name="IsFirst">Whether the entry was first in the queue when the call joined.</param>
 /// <param name="Result">The store's reply.</param>
-internal sealed record QueuePlace(
+internal sealed record QueueEntry(
     ReadOnlyMemory<byte> Name,
     ReadOnlyMemory<byte> Key,
     long Lease,

@@ -12,27 +12,27 @@ internal sealed class QueueCall(CallerStore caller, TimeProvider time, Cancellat
         ReadOnlyMemory<byte> name,
         long lease,
         ReadOnlyMemory<byte> value,
-        Func<KeyQueue, QueuePlace, Task<T>> serve
+        Func<KeyQueue, QueueEntry, Task<T>> serve
     )
     {
         await using var session = await SessionLease.OpenAsync(caller, lease, time, cancellation);
         var queue = new KeyQueue(caller);
-        QueuePlace? place = null;
+        QueueEntry? entry = null;
         try
         {
             // Do not cancel this write, because that could leave an orphaned key.
-            place = await queue.JoinAsync(name, session.Id, value, CancellationToken.None);
-            return await serve(queue, place);
+            entry = await queue.JoinAsync(name, session.Id, value, CancellationToken.None);
+            return await serve(queue, entry);
         }
         catch
         {
             // An existing entry belongs to another call with the same lease.
-            if (place is { IsNew: true })
+            if (entry is { IsNew: true })
             {
-                await queue.LeaveAsync(place);
+                await queue.LeaveAsync(entry);
             }
 
-            await session.GiveUpAsync();
+            await session.RevokeIfOwnedAsync();
             throw;
         }
     }

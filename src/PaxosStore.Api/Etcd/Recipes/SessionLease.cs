@@ -13,7 +13,7 @@ internal sealed class SessionLease : IAsyncDisposable
 
     private readonly CallerStore _store;
     private readonly CancellationTokenSource? _done;
-    private readonly Task _keeping = Task.CompletedTask;
+    private readonly Task _keepAliveTask = Task.CompletedTask;
 
     private SessionLease(CallerStore store, long id, TimeProvider? time)
     {
@@ -25,7 +25,7 @@ internal sealed class SessionLease : IAsyncDisposable
         }
 
         _done = new CancellationTokenSource();
-        _keeping = KeepAliveAsync(time, _done.Token);
+        _keepAliveTask = KeepAliveAsync(time, _done.Token);
     }
 
     /// <summary>Gets the lease ID.</summary>
@@ -53,7 +53,7 @@ internal sealed class SessionLease : IAsyncDisposable
     }
 
     /// <summary>Revokes the lease if it was granted for this call.</summary>
-    internal async ValueTask GiveUpAsync()
+    internal async ValueTask RevokeIfOwnedAsync()
     {
         if (_done is null)
         {
@@ -79,7 +79,7 @@ internal sealed class SessionLease : IAsyncDisposable
         }
 
         await _done.CancelAsync();
-        await _keeping;
+        await _keepAliveTask;
         _done.Dispose();
     }
 

@@ -248,9 +248,11 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         {
             PermType = (WirePermission.Types.Type)((int)permission.Access - 1),
             Key = UnsafeByteOperations.UnsafeWrap(permission.Range.Start),
-            RangeEnd =
-                permission.Range.End is not { } end ? ByteString.Empty
-                : end.IsEmpty ? ByteString.CopyFrom(0)
-                : UnsafeByteOperations.UnsafeWrap(end),
+            RangeEnd = permission.Range.End switch
+            {
+                null => ByteString.Empty,
+                { IsEmpty: true } => ByteString.CopyFrom(0),
+                { } end => UnsafeByteOperations.UnsafeWrap(end),
+            },
         };
 }

@@ -24,26 +24,26 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
         using var end = ends.Begin(context);
         var caller = context.Store();
         var call = new QueueCall(caller, time, end.Token);
-        return await call.RunAsync(request.Name.Memory, request.Lease, request.Value.Memory, async (queue, place) =>
+        return await call.RunAsync(request.Name.Memory, request.Lease, request.Value.Memory, async (queue, entry) =>
         {
             var leader = new LeaderKey
             {
                 Name = request.Name,
-                Key = ByteString.CopyFrom(place.Key.Span),
-                Rev = place.Created,
-                Lease = place.Lease,
+                Key = ByteString.CopyFrom(entry.Key.Span),
+                Rev = entry.Created,
+                Lease = entry.Lease,
             };
-            if (!place.Value.Span.SequenceEqual(request.Value.Span))
+            if (!entry.Value.Span.SequenceEqual(request.Value.Span))
             {
                 await ProclaimAsync(caller, leader, request.Value, end.Token);
             }
 
-            if (!place.IsFirst && await queue.WaitTurnAsync(place, end.Token) is null)
+            if (!entry.IsFirst && await queue.WaitUntilFirstAsync(entry, end.Token) is null)
             {
                 throw EtcdErrors.CandidateExpired;
             }
 
-            return new CampaignResponse { Header = headers.At(place.Result), Leader = leader };
+            return new CampaignResponse { Header = headers.At(entry.Result), Leader = leader };
         });
     }
 

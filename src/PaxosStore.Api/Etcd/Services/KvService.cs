@@ -40,11 +40,11 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         RequestChecks.CheckStream(request);
         var op = ToKv.Op(request);
         var view = await ReadAsync(op, request.Serializable, context);
-        var pieces = new RangePieces(view, op, _limits.MaxRequestBytes);
-        while (pieces.Next() is { } piece)
+        var chunks = new RangeChunker(view, op, _limits.MaxRequestBytes);
+        while (chunks.Next() is { } chunk)
         {
-            var reply = FromKv.Reply(piece);
-            if (pieces.AtEnd)
+            var reply = FromKv.Reply(chunk);
+            if (chunks.AtEnd)
             {
                 reply.Header = headers.At(view);
             }
@@ -127,9 +127,9 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     private static async ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context)
     {
         var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
-        var seen = await context.Store().ReadAsync(consistency, context.CancellationToken);
-        seen.Demand(op);
-        var view = seen.View;
+        var callerView = await context.Store().ReadAsync(consistency, context.CancellationToken);
+        callerView.Demand(op);
+        var view = callerView.View;
         return !serializable && view.Alarms.Count > 0 && view.Alarms.Any(a => a.Kind == AlarmKind.Corrupt)
             ? throw EtcdErrors.CorruptCluster
             : view;

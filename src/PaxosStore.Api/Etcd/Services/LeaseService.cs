@@ -107,16 +107,16 @@ internal sealed class LeaseService(
     )
     {
         using var end = ends.Begin(context);
-        var asked = Channel.CreateBounded<long>(
+        var requested = Channel.CreateBounded<long>(
             new BoundedChannelOptions(KeepAliveBatch) { SingleReader = true, SingleWriter = true }
         );
-        var reading = ReadIdsAsync(requestStream, asked.Writer, end.Token);
+        var reading = ReadIdsAsync(requestStream, requested.Writer, end.Token);
         try
         {
-            while (await asked.Reader.WaitToReadAsync(end.Token))
+            while (await requested.Reader.WaitToReadAsync(end.Token))
             {
                 var ids = ImmutableArray.CreateBuilder<long>();
-                while (ids.Count < KeepAliveBatch && asked.Reader.TryRead(out var id))
+                while (ids.Count < KeepAliveBatch && requested.Reader.TryRead(out var id))
                 {
                     ids.Add(id);
                 }
@@ -151,7 +151,7 @@ internal sealed class LeaseService(
 
     private static async Task ReadIdsAsync(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests,
-        ChannelWriter<long> asked,
+        ChannelWriter<long> requested,
         CancellationToken cancellation
     )
     {
@@ -159,12 +159,12 @@ internal sealed class LeaseService(
         {
             while (await requests.MoveNext(cancellation))
             {
-                await asked.WriteAsync(requests.Current.ID, cancellation);
+                await requested.WriteAsync(requests.Current.ID, cancellation);
             }
         }
         finally
         {
-            asked.TryComplete();
+            requested.TryComplete();
         }
     }
 }

@@ -20,15 +20,15 @@ internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimePro
     {
         using var end = ends.Begin(context);
         var call = new QueueCall(context.Store(), time, end.Token);
-        return await call.RunAsync(request.Name.Memory, request.Lease, default, async (queue, place) =>
+        return await call.RunAsync(request.Name.Memory, request.Lease, default, async (queue, entry) =>
         {
-            var header = headers.At(place.Result);
-            if (!place.IsFirst)
+            var header = headers.At(entry.Result);
+            if (!entry.IsFirst)
             {
-                header = headers.At(await queue.WaitTurnAsync(place, end.Token) ?? throw EtcdErrors.LockExpired);
+                header = headers.At(await queue.WaitUntilFirstAsync(entry, end.Token) ?? throw EtcdErrors.LockExpired);
             }
 
-            return new LockResponse { Header = header, Key = ByteString.CopyFrom(place.Key.Span) };
+            return new LockResponse { Header = header, Key = ByteString.CopyFrom(entry.Key.Span) };
         });
     }
 
@@ -37,7 +37,7 @@ internal sealed class LockService(ReplyHeaders headers, StreamEnds ends, TimePro
     {
         if (request.Key.IsEmpty)
         {
-            throw EtcdErrors.OfRecipe(EtcdErrors.EmptyKey);
+            throw EtcdErrors.ForLockOrElection(EtcdErrors.EmptyKey);
         }
 
         var delete = new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(request.Key.Memory)));

@@ -115,7 +115,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     public override Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        var (view, digest) = Newest(view => view.ComputeDigest());
+        var (view, digest) = ScanLatestView(view => view.ComputeDigest());
         return Task.FromResult(
             new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) }
         );
@@ -127,7 +127,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     public override Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
-        var (view, hash) = Newest(view => view.HashKv(request.Revision));
+        var (view, hash) = ScanLatestView(view => view.HashKv(request.Revision));
         return Task.FromResult(
             new HashKVResponse
             {
@@ -174,14 +174,14 @@ internal sealed class MaintenanceService(
     }
 
     /// <summary>Scans the latest view, and retries with a newer view if a compaction interrupts the scan.</summary>
-    private (KvView View, T Result) Newest<T>(Func<KvView, T> walk)
+    private (KvView View, T Result) ScanLatestView<T>(Func<KvView, T> scan)
     {
         while (true)
         {
             var view = store.View;
             try
             {
-                return (view, walk(view));
+                return (view, scan(view));
             }
             catch (KvException e)
                 when (e.Code == KvErrorCode.Compacted && store.View.CompactRevision > view.CompactRevision)

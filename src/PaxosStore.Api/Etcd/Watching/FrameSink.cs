@@ -9,16 +9,16 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// </summary>
 internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFlush flush, int flushBytes)
 {
-    private static readonly WriteOptions Gather = new(WriteFlags.BufferHint);
+    private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
 
-    private int _gathered;
+    private int _bufferedBytes;
 
     internal async ValueTask WriteAsync(WatchFrame frame, CancellationToken cancellation)
     {
-        writer.WriteOptions = Gather;
+        writer.WriteOptions = Buffered;
         await writer.WriteAsync(frame, cancellation);
-        _gathered += WatchFrameWriter.Size(frame);
-        if (_gathered >= flushBytes)
+        _bufferedBytes += WatchFrameWriter.Size(frame);
+        if (_bufferedBytes >= flushBytes)
         {
             await FlushAsync(cancellation);
         }
@@ -26,12 +26,12 @@ internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFl
 
     internal async ValueTask FlushAsync(CancellationToken cancellation)
     {
-        if (_gathered == 0)
+        if (_bufferedBytes == 0)
         {
             return;
         }
 
-        _gathered = 0;
+        _bufferedBytes = 0;
         await flush(cancellation);
     }
 }

@@ -12,7 +12,7 @@ internal sealed class StreamWatcher : IDisposable
     private readonly IKvWatcher _cursor;
     private readonly Action<StreamWatcher> _enqueue;
     private readonly KeyRange _range;
-    private AuthState? _judged;
+    private AuthState? _lastCheckedAuth;
     private int _queued;
 
     internal StreamWatcher(
@@ -67,7 +67,7 @@ internal sealed class StreamWatcher : IDisposable
     }
 
     /// <summary>Reports that the watcher has left the ready queue. Later events put it back.</summary>
-    internal void LeftQueue() => Interlocked.Exchange(ref _queued, 0);
+    internal void MarkDequeued() => Interlocked.Exchange(ref _queued, 0);
 
     /// <summary>
     /// Checks whether <paramref name="caller"/> may still read the watched keys. Skips the check if the auth state is
@@ -75,12 +75,12 @@ internal sealed class StreamWatcher : IDisposable
     /// </summary>
     internal async ValueTask<KvErrorCode> CheckAsync(AuthState auth, CallerStore caller)
     {
-        if (ReferenceEquals(auth, _judged))
+        if (ReferenceEquals(auth, _lastCheckedAuth))
         {
             return KvErrorCode.None;
         }
 
-        _judged = auth;
+        _lastCheckedAuth = auth;
         return await caller.CheckReadAsync(auth, _range);
     }
 

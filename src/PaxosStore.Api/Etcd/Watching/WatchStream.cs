@@ -33,7 +33,7 @@ internal sealed class WatchStream(
 
     // The IDs of watchers cancelled by a compaction. As in etcd, an ID stays reserved until the client also cancels it,
     // which many clients do.
-    private readonly HashSet<long> _lost = [];
+    private readonly HashSet<long> _compactedIds = [];
     private readonly ConcurrentQueue<StreamWatcher> _ready = new();
     private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(
         new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true, SingleWriter = true }
@@ -53,7 +53,7 @@ internal sealed class WatchStream(
         var cancellation = end.Token;
         var reading = ReadAsync(reader, cancellation);
         var interval = options.WatchProgressInterval * (1 + (Random.Shared.NextDouble() / 10));
-        await using var timer = time.CreateTimer(_ => TellProgress(), null, interval, interval);
+        await using var timer = time.CreateTimer(_ => ScheduleProgress(), null, interval, interval);
         try
         {
             while (await _wake.Reader.WaitToReadAsync(cancellation))
@@ -62,7 +62,7 @@ internal sealed class WatchStream(
                 bool more;
                 do
                 {
-                    more = await TurnAsync(cancellation);
+                    more = await ProcessPendingAsync(cancellation);
                     await sink.FlushAsync(cancellation);
                 } while (more);
 
@@ -104,7 +104,7 @@ internal sealed class WatchStream(
 
     private void Wake() => _wake.Writer.TryWrite(true);
 
-    private void TellProgress()
+    private void ScheduleProgress()
     {
         Interlocked.Exchange(ref _progressDue, 1);
         Wake();
@@ -117,7 +117,7 @@ internal sealed class WatchStream(
     }
 
     // Serves one request, then one read for each ready watcher. Returns whether there may be more to do.
-    private async ValueTask<bool> TurnAsync(CancellationToken cancellation)
+    private async ValueTask<bool> ProcessPendingAsync(CancellationToken cancellation)
     {
         if (_requests.Reader.TryRead(out var request))
         {
@@ -126,7 +126,7 @@ internal sealed class WatchStream(
 
         for (var n = _ready.Count; n > 0 && _ready.TryDequeue(out var watcher); n--)
         {
-            watcher.LeftQueue();
+            watcher.MarkDequeued();
             if (watcher.Active)
             {
                 await DeliverAsync(watcher, cancellation);
@@ -155,7 +155,7 @@ internal sealed class WatchStream(
 
     private async ValueTask CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        if ((await caller.WatchRefusalAsync(Range(request), cancellation) ?? Refusal(request)) is { } reason)
+        if ((await caller.AuthorizeWatchAsync(Range(request), cancellation) ?? Validate(request)) is { } reason)
         {
             await sink.WriteAsync(
                 Frame(-1, store.View.Revision) with
@@ -169,7 +169,7 @@ internal sealed class WatchStream(
             return;
         }
 
-        var id = request.WatchId != 0 ? request.WatchId : AutomaticId();
+        var id = request.WatchId != 0 ? request.WatchId : AllocateId();
         var spec = new WatchSpec(
             Range(request),
             request.StartRevision,
@@ -185,7 +185,7 @@ internal sealed class WatchStream(
         watcher.MarkReady();
     }
 
-    private string? Refusal(WatchCreateRequest request)
+    private string? Validate(WatchCreateRequest request)
     {
         if (request.StartRevision < 0)
         {
@@ -198,7 +198,7 @@ internal sealed class WatchStream(
             return EtcdErrors.WatchEmptyRange;
         }
 
-        return request.WatchId != 0 && IsTaken(request.WatchId) ? EtcdErrors.WatchDuplicateId : null;
+        return request.WatchId != 0 && IsIdInUse(request.WatchId) ? EtcdErrors.WatchDuplicateId : null;
     }
 
     private static KeyRange Range(WatchCreateRequest request)
@@ -207,11 +207,11 @@ internal sealed class WatchStream(
         return request.Key.IsEmpty ? range with { Start = new byte[1] } : range;
     }
 
-    private bool IsTaken(long id) => _watchers.ContainsKey(id) || _lost.Contains(id);
+    private bool IsIdInUse(long id) => _watchers.ContainsKey(id) || _compactedIds.Contains(id);
 
-    private long AutomaticId()
+    private long AllocateId()
     {
-        while (IsTaken(_nextId))
+        while (IsIdInUse(_nextId))
         {
             _nextId++;
         }
@@ -225,7 +225,7 @@ internal sealed class WatchStream(
         {
             watcher.Dispose();
         }
-        else if (!_lost.Remove(id))
+        else if (!_compactedIds.Remove(id))
         {
             return;
         }
@@ -246,22 +246,23 @@ internal sealed class WatchStream(
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
             _watchers.Remove(watcher.Id);
-            _lost.Add(watcher.Id);
+            _compactedIds.Add(watcher.Id);
             watcher.Dispose();
 
             // As in etcd, the frame carries the compact revision but no header revision.
-            var gone = Frame(watcher.Id, revision: 0) with { Canceled = true, CompactRevision = e.CompactRevision };
-            await sink.WriteAsync(gone, cancellation);
+            var compacted = Frame(watcher.Id, revision: 0) with
+            {
+                Canceled = true,
+                CompactRevision = e.CompactRevision,
+            };
+            await sink.WriteAsync(compacted, cancellation);
             return -1;
         }
 
         if (batch.Events.Count > 0)
         {
-            if (
-                batch.Auth is { } auth
-                && await watcher.CheckAsync(auth, caller) is var refusal
-                && refusal != KvErrorCode.None
-            )
+            var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
+            if (refusal != KvErrorCode.None)
             {
                 await RefuseAsync(watcher, refusal, cancellation);
                 return -1;
@@ -271,7 +272,7 @@ internal sealed class WatchStream(
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
-        if (batch.TellProgress)
+        if (batch.IsProgressDue)
         {
             await sink.WriteAsync(Frame(watcher.Id, batch.Revision), cancellation);
         }

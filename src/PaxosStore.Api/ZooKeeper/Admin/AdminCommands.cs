@@ -40,7 +40,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     /// <summary>
     /// Handles <c>/commands</c> and <c>/commands/NAME</c>. As in ZooKeeper, errors also have status 200.
     /// </summary>
-    public Task PageAsync(HttpContext http)
+    public Task HandleHttpAsync(HttpContext http)
     {
         if (http.Request.RouteValues["name"] is not string name)
         {
@@ -66,7 +66,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         {
             return command.IsPrivate && store.View.Auth.Enabled
                 ? Report.Failure(
-                    $"{command.Word} is not executed because the store checks its callers, and this command "
+                    $"{command.Word} is not executed because authentication is enabled and this command "
                         + "carries no credentials."
                 )
                 : command.Run();

@@ -57,10 +57,14 @@ internal sealed class Reports(
                 ["max_session_timeout"] = options.MaxTimeoutMs,
                 ["server_id"] = store.Status.MemberId,
             },
-            (name, value) =>
-                $"{JsonNamingPolicy.CamelCase.ConvertName(string.Concat(name.Split('_').Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase)))}"
-                + $"={value}"
+            (name, value) => $"{ToCamelCase(name)}={value}"
         );
+
+    private static string ToCamelCase(string snakeCase)
+    {
+        var words = snakeCase.Split('_').Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase);
+        return JsonNamingPolicy.CamelCase.ConvertName(string.Concat(words));
+    }
 
     public Report IsReadOnly()
     {
@@ -121,7 +125,7 @@ internal sealed class Reports(
     {
         var mode = Mode;
         var all = clients.All();
-        var traffic = clients.Total.Figures;
+        var traffic = clients.Total.Stats;
         var zxid = store.View.Revision;
         var nodes = NodeCount;
         if (mode == Looking)
@@ -134,12 +138,14 @@ internal sealed class Reports(
         stats["num_alive_client_connections"] = all.Length;
         stats["last_processed_zxid"] = zxid;
         stats["server_state"] = mode;
+        var clientList = listsClients ? $"Clients:\n{Lines(all, client => Line(client, ""))}\n" : "";
         var report = new Report(
             $"Zookeeper version: {Version}\n"
-                + $"{(listsClients ? $"Clients:\n{Lines(all, client => Line(client, ""))}\n" : "")}Latency "
-                + $"min/avg/max: {traffic.MinMs}/{traffic.AverageMs:0.0###}/{traffic.MaxMs}\nReceived: "
-                + $"{traffic.Received}\nSent: {traffic.Sent}\nConnections: {all.Length}\nOutstanding: "
-                + $"{outstanding}\nZxid: 0x{zxid:x}\nMode: {mode}\nNode count: {nodes}\n",
+                + clientList
+                + $"Latency min/avg/max: {traffic.MinMs}/{traffic.AverageMs:0.0###}/{traffic.MaxMs}\n"
+                + $"Received: {traffic.Received}\nSent: {traffic.Sent}\n"
+                + $"Connections: {all.Length}\nOutstanding: {outstanding}\n"
+                + $"Zxid: 0x{zxid:x}\nMode: {mode}\nNode count: {nodes}\n",
             new()
             {
                 ["version"] = Version,
@@ -160,14 +166,13 @@ internal sealed class Reports(
     {
         var all = clients.All();
         return new(
-            Lines(all, client => Line(client, Details(client, client.Traffic.Figures))) + "\n",
+            Lines(all, client => Line(client, Details(client, client.Traffic.Stats))) + "\n",
             new() { ["connections"] = all.Select(Fields) }
         );
 
-        static string Details(Client client, TrafficFigures traffic) =>
-            $",sid=0x{client.Lease.Session.Id:x},lop=NA,est={client.Since.ToUnixTimeMilliseconds()},to"
-            + $"={client.Lease.TimeoutMs},minlat={traffic.MinMs},avglat={traffic.AverageMs:0},maxlat="
-            + $"{traffic.MaxMs}";
+        static string Details(Client client, TrafficStats traffic) =>
+            $",sid=0x{client.Lease.Session.Id:x},lop=NA,est={client.ConnectedAt.ToUnixTimeMilliseconds()},"
+            + $"to={client.Lease.TimeoutMs},minlat={traffic.MinMs},avglat={traffic.AverageMs:0},maxlat={traffic.MaxMs}";
     }
 
     public Report Monitor()
@@ -257,20 +262,19 @@ internal sealed class Reports(
         );
 
     private static string Line(Client client, string details) =>
-        " "
-        + $"/{client.Address}[1](queued={client.Traffic.Outstanding},recved={client.Traffic.Figures.Received},se"
-        + $"nt={client.Traffic.Figures.Sent}{details})";
+        $" /{client.Address}[1](queued={client.Traffic.Outstanding},"
+        + $"recved={client.Traffic.Stats.Received},sent={client.Traffic.Stats.Sent}{details})";
 
     private static OrderedDictionary<string, object?> Fields(Client client) =>
-        new(TrafficFields(client.Traffic.Figures, client.Traffic.Outstanding))
+        new(TrafficFields(client.Traffic.Stats, client.Traffic.Outstanding))
         {
             ["remote_socket_address"] = client.Address.ToString(),
             ["session_id"] = client.Lease.Session.Id,
-            ["established"] = client.Since.ToUnixTimeMilliseconds(),
+            ["established"] = client.ConnectedAt.ToUnixTimeMilliseconds(),
             ["session_timeout"] = client.Lease.TimeoutMs,
         };
 
-    private static OrderedDictionary<string, object?> TrafficFields(TrafficFigures traffic, int outstanding) =>
+    private static OrderedDictionary<string, object?> TrafficFields(TrafficStats traffic, int outstanding) =>
         new()
         {
             ["avg_latency"] = traffic.AverageMs,

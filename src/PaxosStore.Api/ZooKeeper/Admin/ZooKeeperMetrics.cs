@@ -10,7 +10,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class ZooKeeperMetrics
 {
-    private readonly OrderedDictionary<string, Func<double>> _figures;
+    private readonly OrderedDictionary<string, Func<double>> _metrics;
 
     public ZooKeeperMetrics(
         IKvStore store,
@@ -21,13 +21,13 @@ internal sealed class ZooKeeperMetrics
     )
     {
         var started = time.GetTimestamp();
-        _figures = new()
+        _metrics = new()
         {
-            ["avg_latency"] = () => clients.Total.Figures.AverageMs,
-            ["max_latency"] = () => clients.Total.Figures.MaxMs,
-            ["min_latency"] = () => clients.Total.Figures.MinMs,
-            ["packets_received"] = () => clients.Total.Figures.Received,
-            ["packets_sent"] = () => clients.Total.Figures.Sent,
+            ["avg_latency"] = () => clients.Total.Stats.AverageMs,
+            ["max_latency"] = () => clients.Total.Stats.MaxMs,
+            ["min_latency"] = () => clients.Total.Stats.MinMs,
+            ["packets_received"] = () => clients.Total.Stats.Received,
+            ["packets_sent"] = () => clients.Total.Stats.Sent,
             ["outstanding_requests"] = () => clients.All().Sum(client => client.Traffic.Outstanding),
             ["num_alive_connections"] = () => clients.All().Length,
             ["znode_count"] = () => CountZnodes(store.View),
@@ -39,7 +39,7 @@ internal sealed class ZooKeeperMetrics
             ["uptime"] = () => (long)time.GetElapsedTime(started).TotalMilliseconds,
         };
         var meter = meters.CreateApiMeter();
-        foreach (var (name, observe) in _figures)
+        foreach (var (name, observe) in _metrics)
         {
             meter.Gauge($"zk_{name}", $"The value zk_{name} of mntr.", () => store.HasState ? observe() : null);
         }
@@ -49,7 +49,7 @@ internal sealed class ZooKeeperMetrics
     public static long CountZnodes(KvView view) => new ZnodeTree(view).CountDescendants("/") + 2;
 
     public IEnumerable<(string Name, double Value)> Observe() =>
-        _figures.Select(figure => (figure.Key, figure.Value()));
+        _metrics.Select(metric => (metric.Key, metric.Value()));
 
     private static int CountEphemerals(KvView view) =>
         ZnodeSession.All(view).Sum(id => ZnodeSession.Ephemerals(view, id).Count());

@@ -8,12 +8,12 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class RequestFrames(int maxRequestBytes)
 {
     private const int HeaderBytes = 8;
-    private const int LargestSetWatches = 16 << 20;
+    private const int MaxSetWatchesBytes = 16 << 20;
 
     private long _toSkip;
 
     /// <summary>Gets whether the input is malformed, in which case the connection must close.</summary>
-    public bool IsBroken { get; private set; }
+    public bool IsMalformed { get; private set; }
 
     /// <summary>
     /// Takes the next request from the start of <paramref name="bytes"/>; null when it is not complete yet.
@@ -22,7 +22,7 @@ internal sealed class RequestFrames(int maxRequestBytes)
     {
         var skipped = Math.Min(_toSkip, bytes.Length);
         bytes = bytes.Slice(skipped);
-        _toSkip = _toSkip - skipped;
+        _toSkip -= skipped;
 
         var header = new SequenceReader<byte>(bytes);
         if (!header.TryReadBigEndian(out int length))
@@ -30,16 +30,16 @@ internal sealed class RequestFrames(int maxRequestBytes)
             return null;
         }
 
-        IsBroken = length < HeaderBytes;
-        if (IsBroken || !header.TryReadBigEndian(out int xid) || !header.TryReadBigEndian(out int type))
+        IsMalformed = length < HeaderBytes;
+        if (IsMalformed || !header.TryReadBigEndian(out int xid) || !header.TryReadBigEndian(out int type))
         {
             return null;
         }
 
         // Never reject setWatches with an error code: clients ignore it and would wait forever for their watches.
         var setsWatches = (OpCode)type is OpCode.SetWatches or OpCode.SetWatches2;
-        IsBroken = setsWatches && length > LargestSetWatches;
-        if (IsBroken)
+        IsMalformed = setsWatches && length > MaxSetWatchesBytes;
+        if (IsMalformed)
         {
             return null;
         }

@@ -89,7 +89,7 @@ internal abstract record Request
                     .Select(item =>
                         item is OpCode.GetData or OpCode.GetChildren
                             ? new Read(item, body.Text(), body.Bool())
-                            : throw new FormatException("a multiRead holds no read")
+                            : throw new FormatException("A multiRead may contain only reads.")
                     ),
             ]),
             OpCode.Sync => new Sync(body.OptionalText()),
@@ -134,7 +134,7 @@ internal abstract record Request
             OpCode.Delete => new ZnodeDelete(body.Text(), body.Int()),
             OpCode.SetData => new ZnodeSetData(body.Text(), body.Buffer(), body.Int()),
             OpCode.Check => new ZnodeCheck(body.Text(), body.Int()),
-            _ => throw new FormatException("a multi holds no write"),
+            _ => throw new FormatException("A multi may contain only writes and checks."),
         };
 
     private static Write ParseMulti(JuteReader body)
@@ -147,9 +147,13 @@ internal abstract record Request
 
             // The result of a create has one of two types: with a Stat, or without.
             types.Add(
-                ops[^1] is not ZnodeCreate create ? type
-                : type == OpCode.Create2 || create.Mode >= CreateMode.Container ? OpCode.Create2
-                : OpCode.Create
+                ops[^1] switch
+                {
+                    ZnodeCreate create when type == OpCode.Create2 || create.Mode >= CreateMode.Container =>
+                        OpCode.Create2,
+                    ZnodeCreate => OpCode.Create,
+                    _ => type,
+                }
             );
         }
 
@@ -186,7 +190,7 @@ internal abstract record Request
             3 => WatchKinds.Any,
             4 => WatchKinds.Persistent,
             5 => WatchKinds.Recursive,
-            _ => throw new FormatException("the type of watch is unknown"),
+            _ => throw new FormatException("The watch type is unknown."),
         };
 
     private static WatchKinds WatchMode(int mode) =>
@@ -194,7 +198,7 @@ internal abstract record Request
         {
             0 => WatchKinds.Persistent,
             1 => WatchKinds.Recursive,
-            _ => throw new FormatException("the mode of the watch is unknown"),
+            _ => throw new FormatException("The watch mode is unknown."),
         };
 
     /// <param name="Types">The opcode of each operation's result.</param>

@@ -42,7 +42,7 @@ public sealed class AuthMatrixTests
     public void Methods_that_nobody_has_thought_of_are_for_root()
     {
         Assert.Equal(AccessRule.Root, AccessRules.Of("/etcdserverpb.KV/Unheard"));
-        var open = AuthMatrix.Methods.Where(m => AccessRules.Of(m) == AccessRule.Everybody).Order();
+        var open = AuthMatrix.Methods.Where(m => AccessRules.Of(m) == AccessRule.Anyone).Order();
         Assert.Equal(
             [
                 "/etcdserverpb.Auth/AuthStatus",

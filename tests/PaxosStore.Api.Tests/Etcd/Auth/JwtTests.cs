@@ -196,14 +196,14 @@ public sealed class JwtTests : IDisposable
     [InlineData("complex", "is neither 'simple' nor 'jwt")]
     [InlineData("jwt", "sign-method is missing")]
     [InlineData("jwt,sign-method=RS256", "pub-key or priv-key is missing")]
-    [InlineData("jwt,sign-method=none,priv-key=x", "sign-method: 'none' is none of RS256")]
-    [InlineData("jwt,sign-method=RS256,sign-method=RS256", "sign-method is given twice")]
-    [InlineData("jwt,colour=red", "'colour=red' is none of")]
-    [InlineData("jwt,sign-method=RS256,priv-key=/nowhere", "/nowhere holds no private key for RS256")]
-    [InlineData("jwt,sign-method=RS256,priv-key=RS256.pub", "holds no private key")]
-    [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,pub-key=other.pub", "don't belong together")]
+    [InlineData("jwt,sign-method=none,priv-key=x", "sign-method: 'none' is not one of RS256")]
+    [InlineData("jwt,sign-method=RS256,sign-method=RS256", "sign-method is specified twice")]
+    [InlineData("jwt,colour=red", "'colour=red' is not one of")]
+    [InlineData("jwt,sign-method=RS256,priv-key=/nowhere", "/nowhere contains no private key for RS256")]
+    [InlineData("jwt,sign-method=RS256,priv-key=RS256.pub", "contains no private key")]
+    [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,pub-key=other.pub", "are not a key pair")]
     [InlineData("jwt,sign-method=HS256,priv-key=RS256.short", "a key is too short for HS256")]
-    [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,ttl=soon", "ttl: 'soon' is not usable")]
+    [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,ttl=soon", "ttl: 'soon' is invalid")]
     public void A_wrong_option_says_what_is_expected(string option, string expected)
     {
         Option("RS256");

@@ -14,7 +14,7 @@ public sealed class AbortedBodyTests
     {
         var reader = new AbortedReader();
         using var gone = new CancellationTokenSource();
-        var reading = new JsonValues(reader, 1000).ReadAsync(_ => { }, gone.Token).AsTask();
+        var reading = new JsonValueSplitter(reader, 1000).ReadAsync(_ => { }, gone.Token).AsTask();
         await gone.CancelAsync();
         Assert.True(reader.WasWoken);
         reader.Fail();

@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Auth;
 /// <summary>
 /// Checks a caller's permissions against one state. Each check returns <see cref="KvErrorCode.None"/> on success.
 /// </summary>
-internal readonly struct Authorisation(AuthState auth, ImmutableSortedDictionary<long, KeyLease> leases, Caller? caller)
+internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<long, KeyLease> leases, Caller? caller)
 {
     // Caches lease checks, because a command may refer to a large lease many times. Unused without a caller.
     private readonly Dictionary<(long Lease, Access Access), KvErrorCode>? _checkedLeases = caller is null ? null : [];

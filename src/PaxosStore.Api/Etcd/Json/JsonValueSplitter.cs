@@ -13,7 +13,7 @@ internal sealed class JsonTooLargeException(long bytes) : Exception
 /// Splits a body into JSON values in a single pass, without validating them. It buffers one value at a time, up to the
 /// size limit.
 /// </summary>
-internal sealed class JsonValues(PipeReader input, long maxBytes)
+internal sealed class JsonValueSplitter(PipeReader input, long maxBytes)
 {
     private static readonly SearchValues<byte> Boundaries = SearchValues.Create(" \t\r\n{[\""u8);
 
@@ -23,11 +23,11 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
     private bool _bare;
     private int _depth;
 
-    /// <summary>Passes the next value to <paramref name="take"/>. Returns false at the end of the body.</summary>
+    /// <summary>Passes the next value to <paramref name="onValue"/>. Returns false at the end of the body.</summary>
     /// <exception cref="JsonShapeException">The body ends within a value.</exception>
     /// <exception cref="JsonTooLargeException">The value is longer than the limit.</exception>
     /// <exception cref="OperationCanceledException">The read was cancelled.</exception>
-    internal async ValueTask<bool> ReadAsync(Action<ReadOnlySequence<byte>> take, CancellationToken cancellation)
+    internal async ValueTask<bool> ReadAsync(Action<ReadOnlySequence<byte>> onValue, CancellationToken cancellation)
     {
         // Use CancelPendingRead, because cancelling the read with a token would leave the reader unusable for Kestrel.
         await using var stop = cancellation.UnsafeRegister(static reader => Wake((PipeReader)reader!), input);
@@ -38,7 +38,7 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
             var buffer = read.Buffer;
             if (scanned == 0)
             {
-                buffer = SkipBlanks(buffer);
+                buffer = SkipWhitespace(buffer);
             }
 
             var end = Scan(buffer.Slice(scanned));
@@ -62,7 +62,7 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
                 var value = buffer.Slice(0, scanned + end);
                 try
                 {
-                    take(value);
+                    onValue(value);
                 }
                 finally
                 {
@@ -96,7 +96,7 @@ internal sealed class JsonValues(PipeReader input, long maxBytes)
         }
     }
 
-    private static ReadOnlySequence<byte> SkipBlanks(ReadOnlySequence<byte> buffer)
+    private static ReadOnlySequence<byte> SkipWhitespace(ReadOnlySequence<byte> buffer)
     {
         var reader = new SequenceReader<byte>(buffer);
         reader.AdvancePastAny(" \t\r\n"u8);

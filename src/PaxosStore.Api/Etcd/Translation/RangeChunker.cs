@@ -5,22 +5,24 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
-/// Splits a range into chunks of about <paramref name="pieceBytes"/> bytes. The first chunk is small to reduce latency.
+/// Splits a range into chunks of about <paramref name="chunkBytes"/> bytes. The first chunk is small to reduce latency.
 /// Later chunks adapt their key count to the size of the data.
 /// </summary>
-internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
+internal sealed class RangeChunker(KvView view, RangeOp op, int chunkBytes)
 {
-    private const long FirstKeys = 10;
+    private const long InitialKeyCount = 10;
     private const long MaxKeys = 100_000;
 
     private readonly long _total = view.Range(op with { CountOnly = true }).Count;
     private readonly long _revision = op.Revision > 0 ? op.Revision : view.Revision;
     private ReadOnlyMemory<byte> _from = op.Range.Start;
-    private long _left =
-        op.CountOnly ? 0
-        : op.Limit > 0 ? op.Limit
-        : long.MaxValue;
-    private long _keys = FirstKeys;
+    private long _remainingKeys = op switch
+    {
+        { CountOnly: true } => 0,
+        { Limit: > 0 } => op.Limit,
+        _ => long.MaxValue,
+    };
+    private long _keysPerChunk = InitialKeyCount;
 
     /// <summary>Gets whether the last chunk has been returned.</summary>
     internal bool AtEnd { get; private set; }
@@ -38,27 +40,34 @@ internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
             return null;
         }
 
-        if (_left == 0)
+        if (_remainingKeys == 0)
         {
             return End([], more: false);
         }
 
         var range = op.Range.IsSingle ? op.Range : op.Range with { Start = _from };
-        var piece = view.Range(op with { Range = range, Revision = _revision, Limit = Math.Min(_keys, _left) });
-        _left -= piece.Kvs.Length;
-        if (!piece.More)
+        var chunk = view.Range(
+            op with
+            {
+                Range = range,
+                Revision = _revision,
+                Limit = Math.Min(_keysPerChunk, _remainingKeys),
+            }
+        );
+        _remainingKeys -= chunk.Kvs.Length;
+        if (!chunk.More)
         {
-            return End(piece.Kvs, more: false);
+            return End(chunk.Kvs, more: false);
         }
 
-        if (_left == 0)
+        if (_remainingKeys == 0)
         {
-            return End(piece.Kvs, more: true);
+            return End(chunk.Kvs, more: true);
         }
 
-        _from = (byte[])[.. piece.Kvs[^1].Key.Span, 0];
-        Adapt(piece);
-        return piece with { More = false, Count = 0 };
+        _from = (byte[])[.. chunk.Kvs[^1].Key.Span, 0];
+        Adapt(chunk);
+        return chunk with { More = false, Count = 0 };
     }
 
     private RangeResult End(System.Collections.Immutable.ImmutableArray<KeyValue> kvs, bool more)
@@ -67,21 +76,21 @@ internal sealed class RangePieces(KvView view, RangeOp op, int pieceBytes)
         return new RangeResult(kvs, more, _total);
     }
 
-    private void Adapt(RangeResult piece)
+    private void Adapt(RangeResult chunk)
     {
         long bytes = 0;
-        foreach (var kv in piece.Kvs)
+        foreach (var kv in chunk.Kvs)
         {
             bytes += kv.Key.Length + kv.Value.Length;
         }
 
-        if (bytes < pieceBytes / 2)
+        if (bytes < chunkBytes / 2)
         {
-            _keys = Math.Min(_keys * 2, MaxKeys);
+            _keysPerChunk = Math.Min(_keysPerChunk * 2, MaxKeys);
         }
-        else if (bytes > pieceBytes)
+        else if (bytes > chunkBytes)
         {
-            _keys = Math.Max(_keys / 2, 1);
+            _keysPerChunk = Math.Max(_keysPerChunk / 2, 1);
         }
     }
 }

@@ -10,19 +10,19 @@ namespace PaxosStore.Api.Common;
 /// Renews tokens that are in use. A token is renewed only after a third of its TTL has elapsed. Renewals are batched
 /// into one command.
 /// </summary>
-internal sealed class TokenTouches : IDisposable
+internal sealed class TokenRenewer : IDisposable
 {
-    private const int MaxAtOnce = 1024;
-    private static readonly TimeSpan Gather = TimeSpan.FromMilliseconds(500);
+    private const int MaxBatchSize = 1024;
+    private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(500);
 
     private readonly IKvStore _store;
-    private readonly ILogger<TokenTouches> _logger;
+    private readonly ILogger<TokenRenewer> _logger;
     private readonly ITimer _timer;
     private readonly Lock _gate = new();
-    private readonly HashSet<string> _waiting = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _pending = new(StringComparer.Ordinal);
     private bool _sending;
 
-    public TokenTouches(IKvStore store, ILogger<TokenTouches> logger, TimeProvider time)
+    public TokenRenewer(IKvStore store, ILogger<TokenRenewer> logger, TimeProvider time)
     {
         _store = store;
         _logger = logger;
@@ -30,7 +30,7 @@ internal sealed class TokenTouches : IDisposable
     }
 
     /// <summary>Reports that a token was used at <paramref name="logTime"/>.</summary>
-    internal void Used(string id, AuthToken token, TimeSpan logTime)
+    internal void RecordUse(string id, AuthToken token, TimeSpan logTime)
     {
         if ((token.Deadline - logTime).TotalSeconds > token.TtlSeconds * 2.0 / 3)
         {
@@ -40,13 +40,13 @@ internal sealed class TokenTouches : IDisposable
         lock (_gate)
         {
             // If the batch is full, the token is renewed on its next use. Up to two thirds of its TTL remain.
-            if (_waiting.Count >= MaxAtOnce || !_waiting.Add(id) || _waiting.Count > 1 || _sending)
+            if (_pending.Count >= MaxBatchSize || !_pending.Add(id) || _pending.Count > 1 || _sending)
             {
                 return;
             }
         }
 
-        _timer.Change(Gather, Timeout.InfiniteTimeSpan);
+        _timer.Change(BatchDelay, Timeout.InfiniteTimeSpan);
     }
 
     private async Task SendAsync()
@@ -54,13 +54,13 @@ internal sealed class TokenTouches : IDisposable
         string[] ids;
         lock (_gate)
         {
-            if (_sending || _waiting.Count == 0)
+            if (_sending || _pending.Count == 0)
             {
                 return;
             }
 
             _sending = true;
-            ids = [.. _waiting];
+            ids = [.. _pending];
         }
 
         try
@@ -80,13 +80,13 @@ internal sealed class TokenTouches : IDisposable
             lock (_gate)
             {
                 _sending = false;
-                _waiting.ExceptWith(ids);
-                more = _waiting.Count > 0;
+                _pending.ExceptWith(ids);
+                more = _pending.Count > 0;
             }
 
             if (more)
             {
-                _timer.Change(Gather, Timeout.InfiniteTimeSpan);
+                _timer.Change(BatchDelay, Timeout.InfiniteTimeSpan);
             }
         }
     }

@@ -10,13 +10,13 @@ namespace PaxosStore.Api.Common;
 /// other connections, including non-HTTP ones, go to the HTTP/1.1 listener. No bytes are consumed. A connection is
 /// closed if its protocol cannot be detected in time.
 /// </summary>
-internal sealed class ConnectionSorter : IAsyncDisposable
+internal sealed class ProtocolRouter : IAsyncDisposable
 {
     /// <summary>The timeout for protocol detection.</summary>
-    internal static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
+    internal static readonly TimeSpan DetectionTimeout = TimeSpan.FromSeconds(30);
 
     // The maximum number of connections that wait for Kestrel to accept them.
-    private const int MaxWaiting = 512;
+    private const int MaxBacklog = 512;
 
     private readonly IConnectionListener _socket;
     private readonly TimeProvider _time;
@@ -25,18 +25,18 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     private int _unbound;
     private int _disposed;
 
-    internal ConnectionSorter(IConnectionListener socket, TimeProvider time)
+    internal ProtocolRouter(IConnectionListener socket, TimeProvider time)
     {
         _socket = socket;
         _time = time;
-        Http2 = new Half(this);
-        Http1 = new Half(this);
+        Http2 = new ProtocolListener(this);
+        Http1 = new ProtocolListener(this);
         _accepting = AcceptAsync();
     }
 
-    internal Half Http2 { get; }
+    internal ProtocolListener Http2 { get; }
 
-    internal Half Http1 { get; }
+    internal ProtocolListener Http1 { get; }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -69,7 +69,7 @@ internal sealed class ConnectionSorter : IAsyncDisposable
         {
             while (await _socket.AcceptAsync() is { } connection)
             {
-                _ = SortAsync(connection);
+                _ = RouteAsync(connection);
             }
         }
 #pragma warning disable CA1031 // The web server, which waits for connections, gets the exception and reports it.
@@ -83,10 +83,10 @@ internal sealed class ConnectionSorter : IAsyncDisposable
         Http1.Complete(failure);
     }
 
-    private async Task SortAsync(ConnectionContext connection)
+    private async Task RouteAsync(ConnectionContext connection)
     {
-        var half = await FindAsync(connection);
-        if (half is not null && await half.HandAsync(connection, _closed.Token))
+        var listener = await DetectProtocolAsync(connection);
+        if (listener is not null && await listener.EnqueueAsync(connection, _closed.Token))
         {
             return;
         }
@@ -96,10 +96,10 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     }
 
     /// <summary>Returns the listener for the connection, or null if the connection closed or timed out.</summary>
-    private async Task<Half?> FindAsync(ConnectionContext connection)
+    private async Task<ProtocolListener?> DetectProtocolAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;
-        using var limit = new CancellationTokenSource(MaxWait, _time);
+        using var limit = new CancellationTokenSource(DetectionTimeout, _time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _closed.Token);
         var examined = 0L;
         try
@@ -107,9 +107,9 @@ internal sealed class ConnectionSorter : IAsyncDisposable
             while (true)
             {
                 var read = await input.ReadAsync(stop.Token);
-                var verdict = HttpPreface.Judge(read.Buffer);
+                var isHttp2 = HttpPreface.Match(read.Buffer);
                 var empty = read.Buffer.IsEmpty;
-                if (verdict is null && !read.IsCompleted)
+                if (isHttp2 is null && !read.IsCompleted)
                 {
                     examined = read.Buffer.Length;
                     input.AdvanceTo(read.Buffer.Start, read.Buffer.End);
@@ -119,9 +119,12 @@ internal sealed class ConnectionSorter : IAsyncDisposable
                 // Do not advance the consumed or examined position, so that the next read returns all bytes
                 // immediately.
                 input.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
-                return empty ? null
-                    : verdict == true ? Http2
-                    : Http1;
+                if (empty)
+                {
+                    return null;
+                }
+
+                return isHttp2 == true ? Http2 : Http1;
             }
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or ConnectionAbortedException)
@@ -131,14 +134,14 @@ internal sealed class ConnectionSorter : IAsyncDisposable
     }
 
     /// <summary>The listener of one protocol.</summary>
-    internal sealed class Half(ConnectionSorter sorter) : IConnectionListener
+    internal sealed class ProtocolListener(ProtocolRouter router) : IConnectionListener
     {
         private readonly Channel<ConnectionContext> _connections = Channel.CreateBounded<ConnectionContext>(
-            new BoundedChannelOptions(MaxWaiting) { SingleReader = true }
+            new BoundedChannelOptions(MaxBacklog) { SingleReader = true }
         );
 
         /// <inheritdoc/>
-        public EndPoint EndPoint => sorter._socket.EndPoint;
+        public EndPoint EndPoint => router._socket.EndPoint;
 
         /// <inheritdoc/>
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
@@ -155,23 +158,23 @@ internal sealed class ConnectionSorter : IAsyncDisposable
         }
 
         /// <inheritdoc/>
-        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => sorter.UnbindAsync();
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => router.UnbindAsync();
 
         /// <inheritdoc/>
         public async ValueTask DisposeAsync()
         {
-            await sorter.DisposeAsync();
-            while (_connections.Reader.TryRead(out var left))
+            await router.DisposeAsync();
+            while (_connections.Reader.TryRead(out var pending))
             {
-                left.Abort();
-                await left.DisposeAsync();
+                pending.Abort();
+                await pending.DisposeAsync();
             }
         }
 
         internal void Complete(Exception? failure) => _connections.Writer.TryComplete(failure);
 
         /// <summary>Queues a connection for Kestrel. Returns false if the listener is closed.</summary>
-        internal async ValueTask<bool> HandAsync(ConnectionContext connection, CancellationToken closed)
+        internal async ValueTask<bool> EnqueueAsync(ConnectionContext connection, CancellationToken closed)
         {
             try
             {
@@ -192,16 +195,16 @@ internal static class HttpPreface
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     /// <summary>Returns true for HTTP/2, false for other protocols, or null if more bytes are needed.</summary>
-    internal static bool? Judge(in ReadOnlySequence<byte> begun)
+    internal static bool? Match(in ReadOnlySequence<byte> received)
     {
         Span<byte> copy = stackalloc byte[Preface.Length];
-        var known = (int)Math.Min(begun.Length, Preface.Length);
-        begun.Slice(0, known).CopyTo(copy);
-        if (!Preface.StartsWith(copy[..known]))
+        var length = (int)Math.Min(received.Length, Preface.Length);
+        received.Slice(0, length).CopyTo(copy);
+        if (!Preface.StartsWith(copy[..length]))
         {
             return false;
         }
 
-        return known == Preface.Length ? true : null;
+        return length == Preface.Length ? true : null;
     }
 }
