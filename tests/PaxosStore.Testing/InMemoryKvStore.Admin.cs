@@ -98,7 +98,7 @@ public sealed partial class InMemoryKvStore
             var member = Find(id);
             if (!member.IsNonVoting)
             {
-                throw new KvException(KvErrorCode.MemberVotesAlready);
+                throw new KvException(KvErrorCode.MemberAlreadyVoting);
             }
 
             if (member.Name.Length == 0)
@@ -142,7 +142,8 @@ public sealed partial class InMemoryKvStore
 
     private void RequireFree(string peerUrl)
     {
-        if (!Uri.TryCreate(peerUrl, UriKind.Absolute, out var url) || url is not { Scheme: "http" or "https", IsDefaultPort: false, Port: > 0 } || peerUrl != url.GetLeftPart(UriPartial.Authority))
+        var isValid = Uri.TryCreate(peerUrl, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", Port: > 0 } && peerUrl == $"{url.Scheme}://{url.Host}:{url.Port}";
+if (!isValid)
         {
             throw new KvException(KvErrorCode.InvalidPeerUrl);
         }
