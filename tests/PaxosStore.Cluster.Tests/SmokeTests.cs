@@ -23,7 +23,11 @@ public class SmokeTests
             await PutAsync(cluster.Clients[await cluster.LeaderAsync(Timeout)], "b");
             await cluster.StartAllAsync();
 
-            var range = new RangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("c") };
+            var range = new RangeRequest
+            {
+                Key = ByteString.CopyFromUtf8("a"),
+                RangeEnd = ByteString.CopyFromUtf8("c"),
+            };
             foreach (var client in cluster.Clients)
             {
                 var reply = await client.Kv.RangeAsync(range, deadline: NodeClient.Within(Timeout));
@@ -33,5 +37,8 @@ public class SmokeTests
     }
 
     private static async Task PutAsync(NodeClient client, string key) =>
-        await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, deadline: NodeClient.Within(Timeout));
+        await client.Kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8(key) },
+            deadline: NodeClient.Within(Timeout)
+        );
 }

@@ -11,7 +11,9 @@ public class SolutionLayoutTests
 
     [Fact]
     public void No_project_references_a_test_project() =>
-        Assert.DoesNotContain(Items("ProjectReference"), item => item.Include.EndsWith(".Tests.csproj", StringComparison.Ordinal));
+        Assert.DoesNotContain(Items("ProjectReference"), item =>
+            item.Include.EndsWith(".Tests.csproj", StringComparison.Ordinal)
+        );
 
     [Theory]
     [InlineData("Consensus")]

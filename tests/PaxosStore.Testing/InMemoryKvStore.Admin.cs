@@ -142,8 +142,11 @@ public sealed partial class InMemoryKvStore
 
     private void RequireFree(string peerUrl)
     {
-        var isValid = Uri.TryCreate(peerUrl, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", Port: > 0 } && peerUrl == $"{url.Scheme}://{url.Host}:{url.Port}";
-if (!isValid)
+        var isValid =
+            Uri.TryCreate(peerUrl, UriKind.Absolute, out var url)
+            && url is { Scheme: "http" or "https", Port: > 0 }
+            && peerUrl == $"{url.Scheme}://{url.Host}:{url.Port}";
+        if (!isValid)
         {
             throw new KvException(KvErrorCode.InvalidPeerUrl);
         }

@@ -1,3 +1,4 @@
+using PaxosStore.Cluster.Tests.Judges;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Judges;

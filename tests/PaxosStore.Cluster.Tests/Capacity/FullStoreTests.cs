@@ -3,8 +3,8 @@ using System.Text.Json;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Capacity;
 

@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 

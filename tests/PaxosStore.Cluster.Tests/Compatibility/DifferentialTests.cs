@@ -1,6 +1,6 @@
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;

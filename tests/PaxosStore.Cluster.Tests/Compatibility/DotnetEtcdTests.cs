@@ -3,10 +3,10 @@ extern alias DotnetEtcd;
 using System.Threading.Channels;
 using DotnetEtcd::dotnet_etcd;
 using DotnetEtcd::Etcdserverpb;
+using DotnetEtcd::V3Lockpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Testing.Processes;
-using DotnetEtcd::V3Lockpb;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
@@ -186,11 +186,11 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
                 new AuthRoleGrantPermissionRequest
                 {
                     Name = "reader",
-                    Perm = new Authpb.Permission
+                    Perm = new DotnetEtcd::Authpb.Permission
                     {
                         Key = Bytes("a/"),
                         RangeEnd = Bytes("a0"),
-                        PermType = Authpb.Permission.Types.Type.Read,
+                        PermType = DotnetEtcd::Authpb.Permission.Types.Type.Read,
                     },
                 }
             );

@@ -1,5 +1,5 @@
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.History;
+using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 

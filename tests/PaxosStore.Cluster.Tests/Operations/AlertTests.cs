@@ -1,9 +1,9 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
-using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 

@@ -111,7 +111,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
 
     /// <summary>Runs a statement in its PostgreSQL.</summary>
     public Task<ProgramResult> SqlAsync(string sql) =>
-        Processes.Programs.RunAsync(
+        Testing.Processes.Programs.RunAsync(
             Path.Combine(Programs, "psql"),
             ["-h", "127.0.0.1", "-p", $"{sqlPort}", "-U", "postgres", "-d", "postgres", "-AtX", "-c", sql],
             environment: new Dictionary<string, string> { ["PGPASSWORD"] = "secret", ["PGCONNECT_TIMEOUT"] = "3" }

@@ -2,9 +2,9 @@ using System.Diagnostics;
 using Authpb;
 using Etcdserverpb;
 using Google.Protobuf;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Cluster.Tests.ZooKeeper;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Patroni;

@@ -1,9 +1,9 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Testing.Users;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Cluster.Tests.Security;
 

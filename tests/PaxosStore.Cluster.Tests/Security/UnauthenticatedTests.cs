@@ -2,9 +2,9 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Cluster.Tests.ZooKeeper;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Security;
 

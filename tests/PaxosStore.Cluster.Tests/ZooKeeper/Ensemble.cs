@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 

@@ -1,8 +1,8 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using Etcdserverpb;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;

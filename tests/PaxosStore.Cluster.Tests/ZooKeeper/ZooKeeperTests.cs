@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
-using PaxosStore.Testing.Processes;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;

@@ -3,111 +3,110 @@ namespace PaxosStore.Tools.Benchmarks;
 /// <summary>Runs each load against PaxosStore and a peer in turn, and prints the ratios.</summary>
 internal sealed class BenchCommand(Options options)
 {
-private readonly Dictionary<(LoadShape Load, string System), List<Sample>> _samples = [];
+    private readonly Dictionary<(LoadShape Load, string System), List<Sample>> _samples = [];
 
-public static async Task<int> RunAsync(string[] args)
-{
-var options = Options.Parse(args);
-if (options.Help)
-{
-    Console.WriteLine(Options.Usage);
-    return 0;
-}
-
-return await new BenchCommand(options).CompareAsync();
-}
-
-private async Task<int> CompareAsync()
-{
-ClusterSystem[] pair =
-[
-    options.ZooKeeper ? new ZooKeeperSystem() : new EtcdSystem(),
-    new CommandSystem(options.Up, options.Down),
-];
-try
-{
-    for (var round = 0; round < options.Rounds; round++)
+    public static async Task<int> RunAsync(string[] args)
     {
-        foreach (var system in round % 2 == 0 ? pair : pair.Reverse())
+        var options = Options.Parse(args);
+        if (options.Help)
         {
-            await MeasureAsync(system, round);
+            Console.WriteLine(Options.Usage);
+            return 0;
         }
+
+        return await new BenchCommand(options).CompareAsync();
     }
-}
-catch (InvalidOperationException e)
-{
-    await Console.Error.WriteLineAsync($"bench: {e.Message}");
-    return 1;
-}
 
-Console.WriteLine(
-    $"{"load", -18}{"theirs/s", 10}{"ours/s", 10}{"ratio", 8}{"p50 ratio", 11}{"p99 ratio", 11}"
-        + $"{"rss ratio", 11}{"errors", 8}"
-);
-foreach (var load in options.Loads)
-{
-    double Ratio(Func<Sample, double> figure) => Median(load, pair[1], figure) / Median(load, pair[0], figure);
-    double theirs = Median(load, pair[0], s => s.PerSecond),
-        ours = Median(load, pair[1], s => s.PerSecond);
-    Console.WriteLine(
-        $"{load, -18}{theirs, 10:F0}{ours, 10:F0}{ours / theirs, 8:F2}"
-            + $"{Ratio(s => s.P50), 11:F2}{Ratio(s => s.P99), 11:F2}"
-            + $"{Ratio(s => s.Megabytes), 11:F2}{Median(load, pair[1], s => s.Errors), 8:F0}"
-    );
-}
-
-return 0;
-
-}
-
-private async Task MeasureAsync(ClusterSystem system, int round)
-{
-    ClusterSystem.RequirePorts();
-    try
+    private async Task<int> CompareAsync()
     {
-        await system.UpAsync();
-        foreach (var shape in options.ZooKeeper ? options.Loads : [])
+        ClusterSystem[] pair =
+        [
+            options.ZooKeeper ? new ZooKeeperSystem() : new EtcdSystem(),
+            new CommandSystem(options.Up, options.Down),
+        ];
+        try
         {
-            await RunAsync(shape, seconds: 0.5, system);
+            for (var round = 0; round < options.Rounds; round++)
+            {
+                foreach (var system in round % 2 == 0 ? pair : pair.Reverse())
+                {
+                    await MeasureAsync(system, round);
+                }
+            }
+        }
+        catch (InvalidOperationException e)
+        {
+            await Console.Error.WriteLineAsync($"bench: {e.Message}");
+            return 1;
         }
 
-        foreach (var shape in options.Loads)
+        Console.WriteLine(
+            $"{"load", -18}{"theirs/s", 10}{"ours/s", 10}{"ratio", 8}{"p50 ratio", 11}{"p99 ratio", 11}"
+                + $"{"rss ratio", 11}{"errors", 8}"
+        );
+        foreach (var load in options.Loads)
         {
-            var sample = await RunAsync(shape, options.Seconds, system);
-            if (!_samples.TryGetValue((shape, system.Name), out var list))
+            double Ratio(Func<Sample, double> figure) => Median(load, pair[1], figure) / Median(load, pair[0], figure);
+            double theirs = Median(load, pair[0], s => s.PerSecond),
+                ours = Median(load, pair[1], s => s.PerSecond);
+            Console.WriteLine(
+                $"{load, -18}{theirs, 10:F0}{ours, 10:F0}{ours / theirs, 8:F2}"
+                    + $"{Ratio(s => s.P50), 11:F2}{Ratio(s => s.P99), 11:F2}"
+                    + $"{Ratio(s => s.Megabytes), 11:F2}{Median(load, pair[1], s => s.Errors), 8:F0}"
+            );
+        }
+
+        return 0;
+    }
+
+    private async Task MeasureAsync(ClusterSystem system, int round)
+    {
+        ClusterSystem.RequirePorts();
+        try
+        {
+            await system.UpAsync();
+            foreach (var shape in options.ZooKeeper ? options.Loads : [])
             {
-                _samples[(shape, system.Name)] = list = [];
+                await RunAsync(shape, seconds: 0.5, system);
             }
 
-            list.Add(sample);
-            var line =
-                $"round {round} {system.Name, -10} {shape, -18} {sample.PerSecond, 9:F0}/s p50 "
-                + $"{sample.P50, 8:F2} ms p99 {sample.P99, 8:F2} ms errors {sample.Errors}";
-            await Console.Error.WriteLineAsync($"{line} rss {sample.Megabytes:F0} MB");
+            foreach (var shape in options.Loads)
+            {
+                var sample = await RunAsync(shape, options.Seconds, system);
+                if (!_samples.TryGetValue((shape, system.Name), out var list))
+                {
+                    _samples[(shape, system.Name)] = list = [];
+                }
+
+                list.Add(sample);
+                var line =
+                    $"round {round} {system.Name, -10} {shape, -18} {sample.PerSecond, 9:F0}/s p50 "
+                    + $"{sample.P50, 8:F2} ms p99 {sample.P99, 8:F2} ms errors {sample.Errors}";
+                await Console.Error.WriteLineAsync($"{line} rss {sample.Megabytes:F0} MB");
+            }
+        }
+        finally
+        {
+            await system.DownAsync();
         }
     }
-    finally
+
+    private async Task<Sample> RunAsync(LoadShape shape, double seconds, ClusterSystem system)
     {
-        await system.DownAsync();
-    }
-}
+        if (options.ZooKeeper)
+        {
+            return await ZooKeeperLoad.RunAsync(shape, TimeSpan.FromSeconds(seconds), system);
+        }
 
-private async Task<Sample> RunAsync(LoadShape shape, double seconds, ClusterSystem system)
-{
-    if (options.ZooKeeper)
+        using var load = new Load(shape);
+        return await load.RunAsync(TimeSpan.FromSeconds(seconds), system);
+    }
+
+    private double Median(LoadShape load, ClusterSystem system, Func<Sample, double> figure)
     {
-        return await ZooKeeperLoad.RunAsync(shape, TimeSpan.FromSeconds(seconds), system);
+        var sorted = _samples[(load, system.Name)].Select(figure).Order().ToArray();
+        return sorted.Length % 2 == 1
+            ? sorted[sorted.Length / 2]
+            : (sorted[sorted.Length / 2 - 1] + sorted[sorted.Length / 2]) / 2;
     }
-
-    using var load = new Load(shape);
-    return await load.RunAsync(TimeSpan.FromSeconds(seconds), system);
-}
-
-private double Median(LoadShape load, ClusterSystem system, Func<Sample, double> figure)
-{
-    var sorted = _samples[(load, system.Name)].Select(figure).Order().ToArray();
-    return sorted.Length % 2 == 1
-        ? sorted[sorted.Length / 2]
-        : (sorted[sorted.Length / 2 - 1] + sorted[sorted.Length / 2]) / 2;
-}
 }

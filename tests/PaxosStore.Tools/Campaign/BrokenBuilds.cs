@@ -1,6 +1,6 @@
-using PaxosStore.Testing.Processes;
 using System.Diagnostics;
 using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Campaign;
 

@@ -1,5 +1,5 @@
-using PaxosStore.Testing.Processes;
 using System.Text;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Campaign;
 

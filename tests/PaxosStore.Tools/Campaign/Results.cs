@@ -1,7 +1,7 @@
-using PaxosStore.Testing.Processes;
 using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Campaign;
 
@@ -102,7 +102,8 @@ internal static class Results
     public static string Folder { get; } =
         Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "campaign")).FullName;
 
-    private static string FilePath => Path.Combine(Repository.Root, "tests", "PaxosStore.Tools", "Campaign", "campaigns.jsonl");
+    private static string FilePath =>
+        Path.Combine(Repository.Root, "tests", "PaxosStore.Tools", "Campaign", "campaigns.jsonl");
 
     /// <summary>Today's date and the commit of the working tree, with a plus if the sources differ from it.</summary>
     public static RunStamp Stamp() =>
@@ -159,7 +160,11 @@ internal static class Results
 
     private static string Git(string arguments)
     {
-        var start = new ProcessStartInfo("git", arguments) { WorkingDirectory = Repository.Root, RedirectStandardOutput = true };
+        var start = new ProcessStartInfo("git", arguments)
+        {
+            WorkingDirectory = Repository.Root,
+            RedirectStandardOutput = true,
+        };
         using var git = Process.Start(start)!;
         var output = git.StandardOutput.ReadToEnd().Trim();
         git.WaitForExit();

@@ -5,21 +5,21 @@ namespace PaxosStore.Tools.Differential;
 /// <summary>Compares the etcd API with a real etcd, seed after seed.</summary>
 internal static class DifferentialCommand
 {
-public static async Task<int> RunAsync(string[] args)
-{
-    var options = Options.Parse(args);
-    if (options.Help)
+    public static async Task<int> RunAsync(string[] args)
     {
-        Console.WriteLine(Options.Usage);
-        return 0;
-    }
+        var options = Options.Parse(args);
+        if (options.Help)
+        {
+            Console.WriteLine(Options.Usage);
+            return 0;
+        }
 
-    if (RealEtcd.Missing() is { } missing)
-    {
-        await Console.Error.WriteLineAsync($"differential: {missing} scripts/install-test-tools.sh installs one.");
-        return 2;
-    }
+        if (RealEtcd.Missing() is { } missing)
+        {
+            await Console.Error.WriteLineAsync($"differential: {missing} scripts/install-test-tools.sh installs one.");
+            return 2;
+        }
 
-    return await new DifferentialCampaign(options).RunAsync() ? 0 : 1;
-}
+        return await new DifferentialCampaign(options).RunAsync() ? 0 : 1;
+    }
 }

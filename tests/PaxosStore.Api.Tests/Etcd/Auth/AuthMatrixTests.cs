@@ -1,9 +1,9 @@
-using PaxosStore.Testing.Users;
 using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 

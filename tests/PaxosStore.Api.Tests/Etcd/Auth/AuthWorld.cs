@@ -1,9 +1,9 @@
-using PaxosStore.Testing.Users;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
