@@ -39,11 +39,24 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
 
     internal override KvErrorCode Validate(KvState state) => Check(state.AuthorizerFor(Caller));
 
-    internal override KvResult Apply(KvState state) =>
-        new SequenceResult([.. Commands.Select(command => state.Run(command with { Caller = Caller }))]);
+    internal override KvResult Apply(KvState state)
+    {
+        var results = ImmutableArray.CreateBuilder<KvResult>(Commands.Length);
+        var spent = 0L;
+        while (results.Count < Commands.Length && spent <= WorkBudget.MaxUnits)
+        {
+            results.Add(state.Run(Commands[results.Count] with { Caller = Caller }));
+            spent += state.Budget.Spent;
+        }
+
+        return new SequenceResult(results.DrainToImmutable());
+    }
 }
 
-/// <summary>The result of a <see cref="SequenceCommand"/>, with one entry per command.</summary>
+/// <summary>
+/// The results of the commands of a <see cref="SequenceCommand"/> that ran. A sequence stops when it has exhausted the
+/// work budget. The sender must then send the remaining commands again.
+/// </summary>
 public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
 {
     internal const byte Tag = 8;

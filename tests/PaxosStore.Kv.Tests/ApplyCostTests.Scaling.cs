@@ -73,30 +73,48 @@ public partial class ApplyCostTests
         ),
         ["delete role"] = After(AddTokens, new RoleDeleteCommand("r")),
         ["delete user"] = After(AddTokens, new UserDeleteCommand(Token(0).Token.User)),
-        ["touch tokens"] = After(AddTokens, n => new TouchTokensCommand(Many(n, i => $"t{i}"))),
+        ["touch tokens"] = After(AddLogins, n => new TouchTokensCommand(Many(n, i => $"t{i}"))),
+        ["disable auth"] = After(AddTokens, new AuthSwitchCommand(false)),
+        ["add role"] = After(AddTokens, new RoleAddCommand("other")),
+        ["add user"] = After(AddTokens, new UserAddCommand("other", null)),
+        ["grant role"] = After(AddTokens, new UserRoleCommand("root", "r", Grant: true)),
+        ["grant permission"] = After(AddPermissions, Grant(-1)),
+        ["revoke permission"] = After(AddPermissions, new RoleRevokeCommand("r", Grant(0).Permission.Range)),
+        ["change password"] = After(AddLogins, new UserPasswordCommand("u", "other")),
+        ["authenticate"] = (machine, n) =>
+        {
+            AddLogins(machine, n);
+            return Login(machine, -1);
+        },
+        ["probe"] = (machine, n) =>
+        {
+            AddLocks(machine, n);
+            var runner = new CatalogRunner(1, machine.Run(new RunnerAliveCommand(1, TimeSpan.FromHours(1))).Revision);
+            var definition = machine.View.Find(CatalogKeys.Of(CatalogKeys.Checks, "n", "s0"))!.ModRevision;
+            return new ProbeCommand(
+                runner,
+                default,
+                new CheckStatusCommand("n", "s0", CheckStatus.Critical, "", definition)
+            );
+        },
+        ["rename service"] = After(
+            (machine, n) => machine.Run(ManyChecks(n, "c")),
+            _ => Registration("s") with { Service = Registration("s").Service! with { Name = "t" } }
+        ),
     };
 
-    /// <summary>Commands that write a fixed number of records. A probe does the work of its check status.</summary>
+    /// <summary>Commands that touch a bounded number of records.</summary>
     private static readonly Type[] Unmeasured =
     [
         typeof(AlarmCommand),
-        typeof(AuthSwitchCommand),
-        typeof(AuthenticateCommand),
         typeof(ConfigureCommand),
         typeof(FireEventCommand),
         typeof(ForgetMemberCommand),
         typeof(OpenClientSessionCommand),
-        typeof(ProbeCommand),
         typeof(PublishMemberCommand),
         typeof(PublishSettingsCommand),
-        typeof(RoleAddCommand),
-        typeof(RoleGrantCommand),
-        typeof(RoleRevokeCommand),
         typeof(RunnerAliveCommand),
         typeof(SessionRenewCommand),
-        typeof(UserAddCommand),
-        typeof(UserPasswordCommand),
-        typeof(UserRoleCommand),
         typeof(ZnodeConnectCommand),
         typeof(ZnodeRenewCommand),
     ];
@@ -122,7 +140,11 @@ public partial class ApplyCostTests
         // With 100 records, the logarithm of sorting all their keys would exceed the factor by itself.
         Measure(scenario, 2);
         var probe = Scenarios[scenario](new Machine(), 2);
-        var n = probe is AclCommand or AuthCommand && scenario != "expired tokens" ? 100 : 400;
+        var n =
+            probe is AclCommand or AuthCommand
+            && scenario is not ("expired tokens" or "touch tokens" or "change password")
+                ? 100
+                : 400;
         var small = Measure(scenario, n);
         var large = Measure(scenario, 10 * n);
 
@@ -183,6 +205,24 @@ public partial class ApplyCostTests
             session,
             [],
             Many<ZnodeOp>(n, i => new ZnodeCreate($"/e{i}", null, ZnodeAcl.Open, CreateMode.Ephemeral))
+        );
+    }
+
+    private static RoleGrantCommand Grant(int i) =>
+        new("r", new Permission(Access.Read, KeyRange.SingleKey(Bytes.Of($"k{i}"))));
+
+    private static AuthenticateCommand Login(Machine machine, int i) =>
+        new("u", machine.View.Auth.Revision, $"t{i}", 300) { Caller = Caller.Node };
+
+    private static void AddPermissions(Machine machine, int n) =>
+        machine.RunAll([new RoleAddCommand("r"), .. Many(n, Grant)]);
+
+    private static void AddLogins(Machine machine, int n)
+    {
+        machine.Run(new UserAddCommand("u", "hash"));
+        AddTokens(machine, 0);
+        Assert.All(machine.RunAll(Many(n, i => Login(machine, i))), applied =>
+            Assert.IsType<DoneResult>(applied.Result)
         );
     }
 

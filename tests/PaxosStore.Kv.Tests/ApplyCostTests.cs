@@ -143,6 +143,62 @@ public partial class ApplyCostTests
         Caller User() => new(Token(0).Token.User, _machine.View.Auth.Revision);
     }
 
+    [Theory]
+    [InlineData(1_000, KvErrorCode.NoSpace)]
+    [InlineData(100_000, KvErrorCode.TooCostly)]
+    public void A_rename_that_multiplies_the_service_name_is_refused(int nameLength, KvErrorCode expected)
+    {
+        _machine.Run(ManyChecks(2_000, "c"));
+        var quotaBytes = _machine.View.UsedBytes + (1 << 20);
+        _machine.Run(new PublishSettingsCommand(1, new MemberSettings(1, 1, quotaBytes, default)));
+        _machine.Run(new ConfigureCommand([1]));
+        var revision = _machine.View.Revision;
+        var renamed = Registration("s").Service! with { Name = new string('n', nameLength) };
+        KvCommand[] commands =
+        [
+            Registration("s") with
+            {
+                Service = renamed,
+                Checks = [],
+            },
+            new CatalogTxnCommand([new CatalogOp(ConsulVerb.Set, 0, renamed)]),
+        ];
+
+        Assert.All(commands, command =>
+            Assert.Equal(expected, Assert.IsType<RefusedResult>(_machine.Run(command)).Code)
+        );
+        Assert.Equal(revision, _machine.View.Revision);
+    }
+
+    [Fact]
+    public void A_policy_that_multiplies_over_its_tokens_is_refused_without_effect()
+    {
+        AddTokens(_machine, 200);
+        var auth = _machine.View.Auth;
+        var rule = new AclRule(AclResource.Key, new string('k', 500_000), IsPrefix: true, Access.Read);
+        var command = new AclPolicyCommand(new AclPolicy("p", "p", "", "", [rule]), IsNew: true)
+        {
+            Caller = Caller.Node,
+        };
+
+        Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(_machine.Run(command)).Code);
+        Assert.Same(auth, _machine.View.Auth);
+    }
+
+    [Fact]
+    public void A_sequence_stops_when_its_commands_together_exhaust_the_budget()
+    {
+        _machine.Put("k", new string('v', 1 << 20));
+        var revision = _machine.View.Revision;
+        var reads = Enumerable.Repeat(new RangeOp(KeyRange.SingleKey(Bytes.Of("k"))), 40);
+        var command = new WriteCommand(new TxnOp([], [new PutOp(Bytes.Of("x"), default), .. reads], []));
+
+        var result = _machine.Run(new SequenceCommand(Many<KvCommand>(100, _ => command)));
+
+        Assert.Equal(2, Assert.IsType<SequenceResult>(result).Results.Length);
+        Assert.Equal(revision + 2, result.Revision);
+    }
+
     private static CatalogCheck Check(string id, string service) =>
         new("n", id, "", service, service, CheckStatus.Passing, "", "", "ttl", "", TimeSpan.Zero, TimeSpan.Zero);
 

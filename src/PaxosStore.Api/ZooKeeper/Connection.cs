@@ -186,17 +186,21 @@ internal sealed class Connection(
     /// </summary>
     private async ValueTask<int> WriteAsync(int first)
     {
-        var (commands, last) = CollectWrites(first);
+        var (commands, positions) = CollectWrites(first);
         await FlushAsync();
-        await SendResultsAsync(first, last, await ExecuteAsync(commands));
+        var results = await ExecuteAsync(commands);
+
+        // Writes without a result did not run. They start the next batch.
+        var last = positions[results.Count - 1];
+        await SendResultsAsync(first, last, results);
         return last - first + 1;
     }
 
-    /// <summary>Returns the commands for consecutive writes, and the index of the last write.</summary>
-    private (List<KvCommand> Commands, int Last) CollectWrites(int first)
+    /// <summary>Returns the commands for consecutive writes, and the positions of their requests.</summary>
+    private (List<KvCommand> Commands, List<int> Positions) CollectWrites(int first)
     {
         var commands = new List<KvCommand>();
-        var last = first;
+        var positions = new List<int>();
         HashSet<string>? copiedPaths = null;
         for (var i = first; i < _calls.Count; i++)
         {
@@ -213,7 +217,7 @@ internal sealed class Connection(
             commands.Add(
                 new ZnodeWriteCommand(client.Lease.Session, client.Identity.Ids, write.Ops, options.EnforceQuota)
             );
-            last = i;
+            positions.Add(i);
 
             // These small requests copy the znode's data, and the quota is checked only between commands. End the batch
             // when a path repeats.
@@ -225,15 +229,9 @@ internal sealed class Connection(
                     break;
                 }
             }
-
-            // End the batch after an expensive subtree count, so that other clients are not starved.
-            if (write.Ops.Any(static op => op is ZnodeCreate create && create.CountsSubtree()))
-            {
-                break;
-            }
         }
 
-        return (commands, last);
+        return (commands, positions);
     }
 
     private async ValueTask SendResultsAsync(int first, int last, IReadOnlyList<KvResult> results)

@@ -23,6 +23,11 @@ public abstract record AclCommand : CatalogCommand
         var error = Change(acl);
         if (error == KvErrorCode.None)
         {
+            error = edit.Validate(AddedBytes());
+        }
+
+        if (error == KvErrorCode.None)
+        {
             acl.Commit();
         }
 

@@ -8,6 +8,8 @@ namespace PaxosStore.Kv.Catalog;
 /// </summary>
 internal sealed class AclEdit
 {
+    private const long RuleBytes = 256;
+
     private readonly CatalogEdit _edit;
     private ImmutableSortedDictionary<string, AuthUser> _users;
     private ImmutableSortedDictionary<string, AuthRole> _roles;
@@ -75,6 +77,12 @@ internal sealed class AclEdit
             var token in Tokens.Where(token => HasRole(token.User) && (affectsAllTokens || token.Policies.Contains(id)))
         )
         {
+            // A policy can always be deleted, because that shrinks the roles.
+            if (policy is not null && !_edit.TryContinue())
+            {
+                return;
+            }
+
             WriteRole(token, defaults);
         }
     }
@@ -135,12 +143,15 @@ internal sealed class AclEdit
     /// <summary>
     /// Merges all policies of a token into one role, because one policy may deny what another allows.
     /// </summary>
-    private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults) =>
-        _roles = _roles.SetItem(
-            token.User,
-            new AuthRole(
-                token.User,
-                AclRule.Permissions(token.Policies.SelectMany(id => Policy(id)?.Rules ?? []), defaults)
-            )
-        );
+    private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults)
+    {
+        var rules = token.Policies.Distinct().SelectMany(id => Policy(id)?.Rules ?? []).ToList();
+
+        // The size of the old role is credited, so the budget limits only the growth.
+        var budget = _edit.State.Budget;
+        var old = _roles.GetValueOrDefault(token.User)?.Permissions ?? [];
+        budget.AllowChange(old.Sum(permission => RuleBytes + permission.Range.Start.Length));
+        budget.ChargeBytes(rules.Concat(defaults).Sum(rule => RuleBytes + rule.Name.Length));
+        _roles = _roles.SetItem(token.User, new AuthRole(token.User, AclRule.Permissions(rules, defaults)));
+    }
 }

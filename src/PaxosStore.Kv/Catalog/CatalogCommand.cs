@@ -139,7 +139,7 @@ public sealed record CatalogRegisterCommand(
 
         foreach (var check in Checks)
         {
-            if (edit.IsTooCostly)
+            if (!edit.TryContinue())
             {
                 return new RefusedResult(KvErrorCode.TooCostly);
             }
@@ -161,7 +161,7 @@ public sealed record CatalogRegisterCommand(
             );
         }
 
-        return new DoneResult();
+        return KvResult.Of(edit.Validate(AddedBytes()));
     }
 }
 

@@ -28,6 +28,7 @@ internal sealed class CatalogEdit
 
     private readonly KvState? _state;
     private readonly WorkBudget _budget;
+    private bool _isIncomplete;
 
     public CatalogEdit(KvState state)
         : this(state.Store.Reader, state.Budget) => _state = state;
@@ -44,10 +45,28 @@ internal sealed class CatalogEdit
     public KvState State => _state ?? throw new InvalidOperationException("A write must go through the log.");
 
     /// <summary>
-    /// Gets whether the command has exhausted its work budget. Read-only edits are exempt, because they block no other
-    /// request.
+    /// Checks the work budget before another step. After it returns false, the edit is incomplete and
+    /// <see cref="Validate"/> rejects it. Read-only edits are exempt, because they block no other request.
     /// </summary>
-    public bool IsTooCostly => _state is not null && _budget.IsExhausted;
+    public bool TryContinue()
+    {
+        _isIncomplete |= _state is not null && _budget.IsExhausted;
+        return !_isIncomplete;
+    }
+
+    /// <summary>Returns why the staged changes must not be committed, or <see cref="KvErrorCode.None"/>.</summary>
+    /// <param name="admittedBytes">The size that the quota has already admitted for the command.</param>
+    public KvErrorCode Validate(long admittedBytes)
+    {
+        if (_isIncomplete)
+        {
+            return KvErrorCode.TooCostly;
+        }
+
+        // A cascade can add far more than the command contains. Deletes and renewals declare no size and always pass.
+        var isAmplified = admittedBytes > 0 && Keys.GrowthBytes > admittedBytes;
+        return isAmplified && !State.Quota.Fits(Keys.GrowthBytes) ? KvErrorCode.NoSpace : KvErrorCode.None;
+    }
 
     /// <summary>Charges reply bytes to the budget, because replies are cached in the replicated state.</summary>
     public void ChargeReply(long bytes) => _budget.ChargeBytes(bytes);
@@ -134,6 +153,11 @@ internal sealed class CatalogEdit
         MarkInstance(service);
         foreach (var check in ChecksOf(service.Node, service.Id).Where(check => check.ServiceName != service.Name))
         {
+            if (!TryContinue())
+            {
+                return;
+            }
+
             Rename(check with { ServiceName = service.Name });
         }
     }

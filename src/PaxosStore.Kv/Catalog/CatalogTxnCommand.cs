@@ -43,11 +43,18 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     {
         var edit = new CatalogEdit(state);
         var result = Prepare(edit, state.AuthorizerFor(by), ops);
-        if (result is CatalogTxnResult { Failures.IsEmpty: true })
+        if (result is not CatalogTxnResult { Failures.IsEmpty: true })
         {
-            edit.Commit();
+            return result;
         }
 
+        var refusal = edit.Validate(ops.Sum(op => op.AddedBytes()));
+        if (refusal != KvErrorCode.None)
+        {
+            return new RefusedResult(refusal);
+        }
+
+        edit.Commit();
         return result;
     }
 
@@ -57,7 +64,7 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         var failures = ImmutableArray.CreateBuilder<ConsulFailure>();
         for (var i = 0; i < ops.Count; i++)
         {
-            if (edit.IsTooCostly)
+            if (!edit.TryContinue())
             {
                 return new RefusedResult(KvErrorCode.TooCostly);
             }

@@ -73,6 +73,9 @@ public sealed class KvView
     /// <summary>The size in bytes of live keys, leases and readable history. It is equal on all nodes.</summary>
     public long UsedBytes { get; }
 
+    /// <summary>Gets a counter of written bytes. Only the difference between consecutive views is meaningful.</summary>
+    public long WrittenBytes => UsedBytes + CompactedBytes;
+
     /// <summary>The users, roles and tokens.</summary>
     public AuthState Auth { get; }
 

@@ -27,6 +27,9 @@ internal readonly struct Quota(KvState state)
     // With automatic compaction, history does not count against the quota.
     private long FreeBytes => Limit - (CompactsAutomatically ? LiveBytes : UsedBytes);
 
+    /// <summary>Returns whether the bytes fit into the quota.</summary>
+    public bool Fits(long bytes) => bytes <= FreeBytes;
+
     /// <summary>Returns whether the bytes fit into the quota plus a reserve of one sixteenth of the quota.</summary>
     public bool FitsReserve(long bytes) => bytes - FreeBytes <= Math.Max(Limit / 16, MinReserveBytes);
 

@@ -34,6 +34,9 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     /// <summary>Revision at which the changes will be written.</summary>
     public long Revision => stored.Revision + 1;
 
+    /// <summary>Gets the number of bytes by which the staged puts enlarge the values.</summary>
+    public long GrowthBytes { get; private set; }
+
     /// <summary>Keys that this edit has put with a lease. A later step may have detached them.</summary>
     public IEnumerable<byte[]> AttachedTo(long lease) => _attached.GetValueOrDefault(lease) ?? [];
 
@@ -93,11 +96,13 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
     public void Put(byte[] key, KeyContent content)
     {
-        if (Find(key) == content)
+        var current = Find(key);
+        if (current == content)
         {
             return;
         }
 
+        GrowthBytes += content.Value.Length - (current?.Value.Length ?? 0);
         if (_changes.TryGetValue(key, out var changed) && changed is null)
         {
             _recreated.Add(key);

@@ -81,9 +81,6 @@ public sealed record ZnodeCreate(
 
     private const long MaxTtlMs = (1L << 40) - 1;
 
-    /// <summary>Returns whether this is a quota statistics znode, whose creation scans a whole subtree.</summary>
-    public bool CountsSubtree() => ZnodeQuota.CountedBy(Path) is not null;
-
     private bool IsValidMode =>
         Mode switch
         {

@@ -175,13 +175,14 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     {
         var (slot, value, next) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
+        var writtenBefore = _state.View.WrittenBytes;
         _progress.Watchdog.Begin(batch, _node.Elapsed);
         var commands = ApplyFailedException.Guard(_state, batch);
         _progress.Watchdog.End(_node.Elapsed, _log);
         var view = _state.View;
         RequireSupportedLevel(view);
         _progress.Applied(view, _node.Elapsed);
-        _trigger.Applied(value.Size);
+        _trigger.Applied(value.Size, view.WrittenBytes - writtenBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
         if (value.Next is { } configuration)
         {

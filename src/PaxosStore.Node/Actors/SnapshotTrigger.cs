@@ -12,6 +12,9 @@ namespace PaxosStore.Node.Actors;
 /// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
 internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogBytes = 16 << 20, double headStart = 0)
 {
+    // Replay writes at most this many bytes of state for each byte counted as log.
+    private const int MaxAmplification = 16;
+
     private long _slots = (long)(headStart * maxSlots);
     private long _logBytes = (long)(headStart * minLogBytes);
     private bool _running;
@@ -24,10 +27,11 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     public static double HeadStart(Configuration members, NodeId node) =>
         Math.Max(0.0, members.Voters.IndexOf(node)) / members.Voters.Length;
 
-    public void Applied(long valueBytes)
+    /// <summary>Records an applied entry. A small entry that writes much data counts for more than its size.</summary>
+    public void Applied(long valueBytes, long writtenBytes = 0)
     {
         _slots++;
-        _logBytes += valueBytes;
+        _logBytes += Math.Max(valueBytes, writtenBytes / MaxAmplification);
     }
 
     /// <summary>

@@ -23,7 +23,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         var facts = new DiskFacts
         {
             WasUsed = directory.Has(DataDirectory.IdentityName) || directory.HasSetAside,
-            Foreign = FindForeignStore(directory),
+            Foreign = FindForeignStore(directory.Path),
+            NestedStore = FindNestedStore(directory.Path),
             HasSnapshotFiles = files.PathsExcept([]).Count > 0,
             RecoverRequested = directory.Has(DataDirectory.RecoverName),
         };
@@ -57,20 +58,31 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return new DirectorySurvey(facts, snapshots).WithBackup(directory);
     }
 
-    private static ForeignStore FindForeignStore(DataDirectory directory)
+    private static ForeignStore FindForeignStore(string directory)
     {
-        if (directory.Has("member/snap") || directory.Has("member/wal"))
+        // "snap/db" is found when the path names etcd's "member" directory itself.
+        if (Has(directory, "member/snap") || Has(directory, "member/wal") || Has(directory, "snap/db"))
         {
             return ForeignStore.Etcd;
         }
 
-        if (directory.Has("raft"))
+        if (Has(directory, "raft"))
         {
             return ForeignStore.Consul;
         }
 
-        return directory.Has("version-2") ? ForeignStore.ZooKeeper : ForeignStore.None;
+        return Has(directory, "version-2") ? ForeignStore.ZooKeeper : ForeignStore.None;
     }
+
+    private static string? FindNestedStore(string directory) =>
+        Directory.EnumerateDirectories(directory).Order(StringComparer.Ordinal).FirstOrDefault(HoldsStore);
+
+    private static bool HoldsStore(string directory) =>
+        Has(directory, DataDirectory.IdentityName)
+        || Has(directory, DataDirectory.BackupName)
+        || FindForeignStore(directory) != ForeignStore.None;
+
+    private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
 
     private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity)
     {

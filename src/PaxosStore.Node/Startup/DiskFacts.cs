@@ -32,6 +32,9 @@ internal sealed record DiskFacts
     /// <summary>The other product, if any, whose files are in the directory.</summary>
     public ForeignStore Foreign { get; init; }
 
+    /// <summary>Gets a subdirectory that holds a store's data, which suggests a wrong <c>--data-dir</c>.</summary>
+    public string? NestedStore { get; init; }
+
     /// <summary>The journal.</summary>
     public JournalContents Journal { get; init; } = new();
 

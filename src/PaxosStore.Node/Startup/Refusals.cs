@@ -108,6 +108,12 @@ internal static class Refusals
                 + $"'paxosctl recover' on another member that survived, or {Restore}"
         );
 
+    public static StartRefusal NestedStore(StartFlags flags, string nested) =>
+        new(
+            $"{flags.Directory} holds no store, but its subdirectory does: start with --data-dir {nested}, "
+                + "or use an empty directory for a new cluster"
+        );
+
     public static StartRefusal ForeignData(StartFlags flags, ForeignStore store) =>
         new(
             store == ForeignStore.Etcd

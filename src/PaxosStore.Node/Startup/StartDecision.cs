@@ -114,6 +114,11 @@ internal static class StartDecision
             return Refusals.IdentityLost(flags);
         }
 
+        if (disk.NestedStore is { } nested)
+        {
+            return Refusals.NestedStore(flags, nested);
+        }
+
         if (flags.Joins)
         {
             if (founder.InitialCluster.Count == 1)

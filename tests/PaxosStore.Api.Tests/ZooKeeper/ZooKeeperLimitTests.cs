@@ -41,6 +41,17 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
+    public async Task A_pipeline_that_exceeds_the_work_budget_is_applied_completely_and_in_order()
+    {
+        const string stats = "/zookeeper/quota/zookeeper_stats";
+        ZkRequest[] round = [Create(stats), Exists(stats), Delete(stats)];
+
+        var errors = await PipelineAsync(await ConnectAsync(), [.. Enumerable.Repeat(round, 50).SelectMany(r => r)]);
+
+        Assert.Equal(Enumerable.Repeat(ZkError.Ok, 150), errors);
+    }
+
+    [Fact]
     public async Task A_setWatches_above_the_size_limit_arms_its_watches()
     {
         var client = await ConnectAsync();

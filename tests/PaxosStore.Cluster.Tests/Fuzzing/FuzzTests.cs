@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Etcdserverpb;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -15,6 +16,7 @@ public class FuzzTests(ITestOutputHelper output)
 {
     private const double CapMegabytes = 600;
     private const double KeptMegabytes = 150;
+    private const long KeptRevisions = 20_000;
     private static readonly TimeSpan Return = TimeSpan.FromSeconds(30);
 
     [SkippableTheory]
@@ -70,6 +72,11 @@ public class FuzzTests(ITestOutputHelper output)
                 await attack.PrepareAsync();
                 var run = new FuzzRun(prey, certificates.Client, attack, seed + (100 * (int)access));
                 var result = await run.RunAsync(TimeSpan.FromSeconds(seconds) / phases.Length);
+                using (var client = prey.Connect())
+                {
+                    await CompactAsync(client);
+                }
+
                 var after = await SettleAsync(node, before + KeptMegabytes);
                 var grants = attack.TakeGrants();
                 Figures.Tell(
@@ -100,6 +107,17 @@ public class FuzzTests(ITestOutputHelper output)
             Assert.Empty(Faults(node.LogSinceStart));
             Figures.Tell(output, $"{title}, restart from a snapshot: same hash at revision {hash.HashRevision}");
         });
+    }
+
+    // The history of a long run is data, and must not count as leaked memory.
+    private static async Task CompactAsync(NodeClient client)
+    {
+        var hash = await client.Maintenance.HashKVAsync(new HashKVRequest());
+        var revision = hash.Header.Revision - KeptRevisions;
+        if (revision > Math.Max(0, hash.CompactRevision))
+        {
+            await client.Kv.CompactAsync(new CompactionRequest { Revision = revision });
+        }
     }
 
     // The runtime returns memory to the system with a delay.

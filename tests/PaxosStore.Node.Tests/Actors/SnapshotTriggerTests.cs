@@ -104,4 +104,17 @@ public sealed class SnapshotTriggerTests
             return mebibytes;
         }
     }
+
+    [Fact]
+    public void Small_entries_that_write_much_data_make_a_snapshot_due()
+    {
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
+        for (var i = 0; i < 256; i++)
+        {
+            Assert.False(trigger.Due(0));
+            trigger.Applied(valueBytes: 100, writtenBytes: MiB);
+        }
+
+        Assert.True(trigger.Due(0));
+    }
 }

@@ -40,6 +40,9 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 
     [Theory]
     [InlineData("member/snap/db", "paxosctl snapshot restore {0} --data-dir")]
+    [InlineData("n1/identity", "--data-dir {0}/n1")]
+    [InlineData("default.etcd/member/snap/db", "--data-dir {0}/default.etcd")]
+    [InlineData("snap/db", "the data of etcd")]
     [InlineData("raft/raft.db", "Consul")]
     [InlineData("version-2/log.1", "ZooKeeper")]
     [InlineData("journal.damaged-1/0000000000000001.log", "'identity' is missing")]
