@@ -2,14 +2,14 @@
 
 namespace PaxosStore.Cluster.Tests;
 
-/// <summary>Tests with real processes. They run one after the other.</summary>
+/// <summary>Groups the tests that start real processes, so that they run sequentially.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 public class ProcessCollection
 {
     public const string Name = "processes";
 }
 
-/// <summary>Sizes of scenarios. Environment variables set larger ones than the defaults.</summary>
+/// <summary>Reads the size of a scenario from an environment variable.</summary>
 internal static class Amount
 {
     public static int From(string variable, int usual) =>

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace PaxosStore.Cluster.Tests;
 
-/// <summary>Sends bytes over plain connections that no honest client would send.</summary>
+/// <summary>Sends malformed data over plain TCP connections.</summary>
 internal static class RawAttack
 {
     /// <summary>The length that a frame or message claims to have, in bytes.</summary>
@@ -11,7 +11,7 @@ internal static class RawAttack
 
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
-    /// <summary>The first bytes of an HTTP/2 client.</summary>
+    /// <summary>Gets the first bytes of an HTTP/2 client.</summary>
     public static byte[] Preface { get; } = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 
     /// <summary>Sends random bytes after an optional valid prefix.</summary>
@@ -34,7 +34,7 @@ internal static class RawAttack
         return SendAsync(port, [prefix, header, .. Enumerable.Repeat(zeros, HugeLength >> 20)]);
     }
 
-    /// <summary>Connects, sends and leaves. The node may close the connection or not answer.</summary>
+    /// <summary>Connects, sends the data and disconnects. The node may close the connection or not respond.</summary>
     private static async Task SendAsync(int port, IEnumerable<byte[]> parts)
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);

@@ -8,8 +8,8 @@ namespace PaxosStore.Cluster.Tests;
 internal static class Restarts
 {
     /// <summary>
-    /// Kills each node in turn, which must serve again within PAXOSSTORE_READY_MS, and then all at once. The second
-    /// time is only reported, because here the starting nodes share one machine's processors.
+    /// Kills each node in turn and asserts that it serves again within PAXOSSTORE_READY_MS. Then kills all nodes
+    /// together and only reports the restart time, because the nodes compete for the same processors.
     /// </summary>
     public static async Task MeasureAsync(TestCluster cluster, ITestOutputHelper output)
     {

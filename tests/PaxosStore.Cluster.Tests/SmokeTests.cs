@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests;
 
-/// <summary>The quick suite's test of a cluster of real server processes.</summary>
+/// <summary>Tests a cluster of real server processes as part of the quick suite.</summary>
 [Collection(ProcessCollection.Name)]
 public class SmokeTests
 {

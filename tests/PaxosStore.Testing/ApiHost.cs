@@ -10,7 +10,7 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Testing;
 
-/// <summary>The etcd API on a real port, in front of an in-memory store.</summary>
+/// <summary>Hosts the etcd API on a real port, backed by an in-memory store.</summary>
 public sealed class ApiHost : IAsyncDisposable
 {
     private readonly WebApplication app;
@@ -23,27 +23,27 @@ public sealed class ApiHost : IAsyncDisposable
         Client = new EtcdClient(Endpoint);
     }
 
-    /// <summary>The store behind the API.</summary>
+    /// <summary>Gets the store behind the API.</summary>
     public InMemoryKvStore Store { get; }
 
-    /// <summary>The port of all protocols.</summary>
+    /// <summary>Gets the port that serves both gRPC and HTTP.</summary>
     public int Port { get; }
 
-    /// <summary>The address of the API.</summary>
+    /// <summary>Gets the address of the API.</summary>
     public string Endpoint => $"http://127.0.0.1:{Port}";
 
-    /// <summary>A client of the API.</summary>
+    /// <summary>Gets a client of the API.</summary>
     public EtcdClient Client { get; }
 
-    /// <summary>The services of the host.</summary>
+    /// <summary>Gets the services of the host.</summary>
     public IServiceProvider Services => app.Services;
 
-    /// <summary>The log of the host.</summary>
+    /// <summary>Gets the log of the host.</summary>
     public LogCounter Log { get; private init; } = null!;
 
     /// <summary>Starts a host.</summary>
     /// <param name="configure">Sets the options of the etcd API.</param>
-    /// <param name="common">Sets the options that all APIs share. By default passwords are cheap to check.</param>
+    /// <param name="common">Sets the options that all APIs share. The default is the minimum bcrypt cost.</param>
     /// <param name="before">Called with every request before the API handles it.</param>
     public static async Task<ApiHost> StartAsync(
         Action<EtcdApiOptions>? configure = null,
@@ -110,7 +110,7 @@ public sealed class LogCounter : ILoggerProvider, ILogger
 {
     private readonly List<string> lines = [];
 
-    /// <summary>The entries, one line each.</summary>
+    /// <summary>Gets the entries, one line each.</summary>
     public string[] Lines
     {
         get

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Testing;
 
-/// <summary>Shorthand for commands.</summary>
+/// <summary>Creates state machine commands for tests.</summary>
 public static class Commands
 {
     public static ReadOnlyMemory<byte> Bytes(string text) => Encoding.UTF8.GetBytes(text);

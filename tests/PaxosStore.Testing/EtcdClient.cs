@@ -6,7 +6,7 @@ using V3Electionpb;
 
 namespace PaxosStore.Testing;
 
-/// <summary>All services of one etcd endpoint over one connection.</summary>
+/// <summary>Provides clients for all services of an etcd endpoint over one connection.</summary>
 public sealed class EtcdClient : IDisposable
 {
     private readonly GrpcChannel? channel;
@@ -48,38 +48,38 @@ public sealed class EtcdClient : IDisposable
         Health = new Health.HealthClient(invoker);
     }
 
-    /// <summary>The endpoint's URL.</summary>
+    /// <summary>Gets the endpoint's URL.</summary>
     public string Endpoint { get; }
 
-    /// <summary>The connection.</summary>
+    /// <summary>Gets the connection.</summary>
     public GrpcChannel Channel =>
         channel ?? throw new InvalidOperationException("this client uses the JSON gateway and has no gRPC connection");
 
-    /// <summary>Keys and values.</summary>
+    /// <summary>Gets the KV service client.</summary>
     public KV.KVClient Kv { get; }
 
-    /// <summary>Watch streams.</summary>
+    /// <summary>Gets the Watch service client.</summary>
     public Watch.WatchClient Watch { get; }
 
-    /// <summary>Key leases.</summary>
+    /// <summary>Gets the Lease service client.</summary>
     public Lease.LeaseClient Lease { get; }
 
-    /// <summary>Locks.</summary>
+    /// <summary>Gets the Lock service client.</summary>
     public V3Lockpb.Lock.LockClient Lock { get; }
 
-    /// <summary>Elections.</summary>
+    /// <summary>Gets the Election service client.</summary>
     public Election.ElectionClient Election { get; }
 
-    /// <summary>Members.</summary>
+    /// <summary>Gets the Cluster service client.</summary>
     public Cluster.ClusterClient Cluster { get; }
 
-    /// <summary>Status of the member.</summary>
+    /// <summary>Gets the Maintenance service client.</summary>
     public Maintenance.MaintenanceClient Maintenance { get; }
 
-    /// <summary>Users and roles.</summary>
+    /// <summary>Gets the Auth service client.</summary>
     public Auth.AuthClient Auth { get; }
 
-    /// <summary>Health of the member.</summary>
+    /// <summary>Gets the gRPC health service client.</summary>
     public Health.HealthClient Health { get; }
 
     /// <inheritdoc/>

@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace PaxosStore.Testing;
 
-/// <summary>Short forms of requests and of expected errors.</summary>
+/// <summary>Provides helpers that build etcd requests and assert errors.</summary>
 internal static class Expect
 {
     internal static async Task ErrorAsync(StatusCode code, string text, Func<Task> call)

@@ -4,9 +4,8 @@ using System.Net.Sockets;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// Free loopback ports for listeners. They are below the ports that the kernel gives to outgoing connections, so that
-/// nothing else takes a port before a test listens on it, or between a kill and a restart. Test projects that run at
-/// the same time use different ranges.
+/// Allocates free loopback ports. The ports are below the ephemeral range, so outgoing connections cannot take a port
+/// before a test listens on it or while a node restarts. Concurrent test processes use different ranges.
 /// </summary>
 public static class FreePorts
 {
@@ -18,9 +17,7 @@ public static class FreePorts
     private static readonly (int First, FileStream Claim) Range = ClaimRange();
     private static int _next = Random.Shared.Next(RangeSize);
 
-    /// <summary>
-    /// Returns a port on which nothing listens. The same port returns only after all others of the range.
-    /// </summary>
+    /// <summary>Returns an unused port. A port is reused only after the whole range has been cycled through.</summary>
     public static int One()
     {
         lock (Gate)

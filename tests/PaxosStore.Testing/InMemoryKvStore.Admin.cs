@@ -7,18 +7,18 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// The administration of the store. Added members never start; the cluster has one running voter and room for one
-/// non-voting member.
+/// Implements the administrative operations. Added members never start. The cluster has one running voter and allows
+/// one non-voting member.
 /// </summary>
 public sealed partial class InMemoryKvStore
 {
     private ulong nextId = 0x100;
 
-    /// <summary>The members that this node reports.</summary>
+    /// <summary>Gets or sets the members that this node reports.</summary>
     public IReadOnlyList<MemberInfo> Members { get; set; } =
     [new MemberInfo(Self, "one", ["http://127.0.0.1:2380"], ["http://127.0.0.1:2379"], false)];
 
-    /// <summary>The cluster's quota; 0 for none.</summary>
+    /// <summary>Gets or sets the cluster's quota; 0 for none.</summary>
     public long QuotaBytes
     {
         get => View.Cluster.Settings.QuotaBytes;
@@ -30,7 +30,7 @@ public sealed partial class InMemoryKvStore
         }
     }
 
-    /// <summary>Number of defragmentations.</summary>
+    /// <summary>Gets the number of defragmentations.</summary>
     public int Defragmentations { get; private set; }
 
     /// <summary>If set, provides the backup instead of the node.</summary>

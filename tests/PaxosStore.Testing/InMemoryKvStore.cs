@@ -7,12 +7,12 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// The real state machine without replication: it applies every command at once, under a lock. Tests can switch faults
-/// on.
+/// Runs the real state machine without replication, applying each command immediately under a lock. Tests can inject
+/// faults.
 /// </summary>
 public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 {
-    /// <summary>The id of this node.</summary>
+    /// <summary>The ID of this node.</summary>
     public const ulong Self = 0x22;
 
     private const ulong Client = 1;
@@ -31,7 +31,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         ticks = new Timer(_ => Tick(), null, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(100));
     }
 
-    /// <summary>The leader that this node reports; 0 = none.</summary>
+    /// <summary>Gets or sets the leader that this node reports, or 0 for none.</summary>
     public ulong LeaderId { get; set; } = Self;
 
     /// <summary>If set, every write and linearizable read fails with this error.</summary>
@@ -40,15 +40,18 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>If set, every write and linearizable read first waits for this task.</summary>
     public TaskCompletionSource? Stall { get; set; }
 
-    /// <summary>Whether this node reports that it is a non-voting member.</summary>
+    /// <summary>Gets or sets a value indicating whether this node reports that it is a non-voting member.</summary>
     public bool IsNonVoting { get; set; }
 
     public bool LacksVote { get; set; }
 
-    /// <summary>The bytes of live data that this node reports.</summary>
+    /// <summary>Gets or sets the bytes of live data that this node reports.</summary>
     public long StorageBytesInUse { get; set; } = 1024;
 
-    /// <summary>Whether this node reports that it is still reading its journal, and so has applied nothing.</summary>
+    /// <summary>
+    /// Gets or sets a value indicating whether this node reports that it is still reading its journal, and so has
+    /// applied nothing.
+    /// </summary>
     public bool IsReading { get; set; }
 
     /// <inheritdoc/>
@@ -70,7 +73,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
             StuckSlot = StuckSlot,
         };
 
-    /// <summary>The slot that the status reports as stuck.</summary>
+    /// <summary>Gets or sets the slot that the status reports as stuck.</summary>
     public long? StuckSlot { get; set; }
 
     /// <inheritdoc/>
@@ -82,7 +85,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <inheritdoc/>
     public TimeSpan LogTimeEstimate => Now;
 
-    /// <summary>How far log time is ahead of real time.</summary>
+    /// <summary>Gets or sets how far log time is ahead of real time.</summary>
     public TimeSpan TimeJump { get; set; }
 
     /// <summary>If set, called with every command before the store applies it.</summary>

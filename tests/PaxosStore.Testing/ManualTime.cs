@@ -1,13 +1,13 @@
 namespace PaxosStore.Testing;
 
-/// <summary>Time that passes only when a test says so.</summary>
+/// <summary>A time provider that tests advance manually.</summary>
 public sealed class ManualTime : TimeProvider
 {
     private readonly Lock gate = new();
     private readonly List<ManualTimer> timers = [];
     private TimeSpan now;
 
-    /// <summary>Time until the next timer fires; null if none is set.</summary>
+    /// <summary>Gets the time until the next timer fires, or null if none is set.</summary>
     public TimeSpan? Next
     {
         get
@@ -43,7 +43,7 @@ public sealed class ManualTime : TimeProvider
         return timer;
     }
 
-    /// <summary>Lets time pass, and fires the timers that are due.</summary>
+    /// <summary>Advances the time and fires the timers that are due.</summary>
     public void Advance(TimeSpan by)
     {
         ManualTimer[] due;

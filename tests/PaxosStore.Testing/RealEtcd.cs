@@ -5,8 +5,8 @@ using Grpc.Core;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// A real etcd with one member, or another program that takes its flags, on free ports and in a temporary folder.
-/// Disposing it ends the process and deletes the folder.
+/// Runs a single etcd member, or another program that accepts etcd's flags, on free ports in a temporary folder.
+/// Disposal kills the process and deletes the folder.
 /// </summary>
 public sealed class RealEtcd : IAsyncDisposable
 {
@@ -20,11 +20,11 @@ public sealed class RealEtcd : IAsyncDisposable
         Endpoint = endpoint;
     }
 
-    /// <summary>The URL for clients.</summary>
+    /// <summary>Gets the URL for clients.</summary>
     public string Endpoint { get; }
 
     /// <summary>
-    /// The reason why tests that need a real etcd can't run here; null if they can. With
+    /// Returns the reason why tests that need a real etcd cannot run here, or null if they can. With
     /// <c>PAXOSSTORE_REQUIRE_ALL=1</c> a missing etcd fails the tests.
     /// </summary>
     public static string? Missing()
@@ -43,7 +43,9 @@ public sealed class RealEtcd : IAsyncDisposable
         return reason;
     }
 
-    /// <summary>Path of a program, from <c>PAXOSSTORE_(NAME)</c> or the PATH; null if there is none.</summary>
+    /// <summary>
+    /// Returns the path of a program, from <c>PAXOSSTORE_(NAME)</c> or the PATH, or null if there is none.
+    /// </summary>
     public static string? Find(string program)
     {
         var named = Environment.GetEnvironmentVariable("PAXOSSTORE_" + program.ToUpperInvariant());
@@ -59,10 +61,10 @@ public sealed class RealEtcd : IAsyncDisposable
         return folders.Select(f => Path.Combine(f, program)).FirstOrDefault(File.Exists);
     }
 
-    /// <summary>Whether the process has ended by itself.</summary>
+    /// <summary>Gets a value indicating whether the process has exited.</summary>
     public bool HasExited => process.HasExited;
 
-    /// <summary>Starts an etcd and waits until it answers.</summary>
+    /// <summary>Starts etcd and waits until it answers.</summary>
     public static Task<RealEtcd> StartAsync(params string[] flags) =>
         StartAsync(Find("etcd") ?? throw new InvalidOperationException("No etcd found."), flags);
 

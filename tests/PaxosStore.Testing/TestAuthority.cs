@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace PaxosStore.Testing;
 
-/// <summary>An authority that issues certificates for a test.</summary>
+/// <summary>A certificate authority for tests.</summary>
 public sealed class TestAuthority : IDisposable
 {
     private const string ServerUse = "1.3.6.1.5.5.7.3.1";
@@ -39,10 +39,10 @@ public sealed class TestAuthority : IDisposable
         Certificate = signed.CopyWithPrivateKey(key);
     }
 
-    /// <summary>The authority's own certificate.</summary>
+    /// <summary>Gets the authority's own certificate.</summary>
     public X509Certificate2 Certificate { get; }
 
-    /// <summary>The authority's own certificate in PEM form.</summary>
+    /// <summary>Gets the authority's own certificate in PEM form.</summary>
     public string Pem => Certificate.ExportCertificatePem() + "\n";
 
     private static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
@@ -118,8 +118,8 @@ public sealed class TestAuthority : IDisposable
 
 /// <summary>A certificate with its intermediates, and its key, both in PEM form.</summary>
 /// <param name="Chain">The certificate, followed by its intermediates.</param>
-/// <param name="Key">Its private key.</param>
-/// <param name="Serial">Its serial number.</param>
+/// <param name="Key">The private key.</param>
+/// <param name="Serial">The serial number.</param>
 public sealed record TestIdentity(string Chain, string Key, string Serial)
 {
     /// <summary>Writes the files <c>name.crt</c> and <c>name.key</c>.</summary>
@@ -129,6 +129,6 @@ public sealed record TestIdentity(string Chain, string Key, string Serial)
         File.WriteAllText(Path.Combine(directory, name + ".crt"), Chain);
     }
 
-    /// <summary>The certificate with its key, for a client.</summary>
+    /// <summary>Returns the certificate with its key, for a client.</summary>
     public X509Certificate2 Load() => X509Certificate2.CreateFromPem(Chain, Key);
 }

@@ -7,7 +7,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Availability;
 
-/// <summary>After kill -9 under load the store recovers by itself, without lost writes or stale reads.</summary>
+/// <summary>After kill -9 under load the store recovers automatically, without lost writes or stale reads.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class LeaderKillTests(ITestOutputHelper output)

@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Availability;
 
-/// <summary>A leader that was paused must not answer from its old state.</summary>
+/// <summary>Verifies that a leader does not serve stale reads after a pause.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class LeaderPauseTests

@@ -6,7 +6,9 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Availability;
 
-/// <summary>Members join and leave under load, without lost writes, stale reads or long pauses for writes.</summary>
+/// <summary>
+/// Verifies that membership changes under load cause no lost writes, stale reads or long write outages.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class MembershipTests(ITestOutputHelper output)
@@ -14,8 +16,7 @@ public class MembershipTests(ITestOutputHelper output)
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// PAXOSSTORE_SILENCE_MS sets the longest allowed time without an acknowledged write; 1800 is three election
-    /// time-outs.
+    /// PAXOSSTORE_SILENCE_MS sets the maximum time without an acknowledged write; 1800 is three election timeouts.
     /// </summary>
     [SkippableFact]
     public async Task Growing_replacing_and_shrinking_lose_nothing()
@@ -38,7 +39,7 @@ public class MembershipTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Adds members one by one, every second one as a learner that is then promoted.</summary>
+    /// <summary>Adds members one at a time. Every second member joins as a learner and is then promoted.</summary>
     private static async Task GrowAsync(TestCluster cluster, Membership membership, Func<Task> step, int size)
     {
         while (cluster.Nodes.Length < size)
@@ -48,7 +49,7 @@ public class MembershipTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Replaces every member, including the leader, by a new one with an empty directory.</summary>
+    /// <summary>Replaces every member, including the leader, with a new one with an empty directory.</summary>
     private static async Task ReplaceEachAsync(TestCluster cluster, Membership membership, Func<Task> step)
     {
         foreach (var old in cluster.Nodes)
@@ -59,7 +60,7 @@ public class MembershipTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Removes the leader again and again until one member is left.</summary>
+    /// <summary>Removes the leader repeatedly until one member is left.</summary>
     private static async Task ShrinkAsync(TestCluster cluster, Membership membership, Func<Task> step)
     {
         while (cluster.Nodes.Length > 1)

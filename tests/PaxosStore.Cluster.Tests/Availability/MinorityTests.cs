@@ -7,7 +7,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>
-/// One node of three refuses writes and linearizable reads in time, and still serves serializable reads.
+/// Verifies that a node without a quorum fails writes and linearizable reads within the request timeout, and still
+/// serves serializable reads.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]

@@ -5,13 +5,13 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
 /// <summary>
-/// Three short black-box runs with two faults each. <c>scripts/campaign.sh blackbox</c> does many longer ones.
+/// Performs three short black-box runs with two faults each. Use <c>scripts/campaign.sh blackbox</c> for longer runs.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {
-    /// <summary>PAXOSSTORE_BLACKBOX_RATE sets the operations a second that make a run valid.</summary>
+    /// <summary>PAXOSSTORE_BLACKBOX_RATE sets the minimum number of operations per second for a valid run.</summary>
     [SkippableTheory]
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
@@ -65,7 +65,7 @@ public class BlackboxTests(ITestOutputHelper output)
         );
     }
 
-    /// <summary><c>scripts/campaign.sh broken</c> builds servers with these mistakes.</summary>
+    /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>
     [Fact]
     public void Every_mistake_made_on_purpose_fits_the_sources()
     {
@@ -76,7 +76,7 @@ public class BlackboxTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>The count that proves that a fault of this kind happened.</summary>
+    /// <summary>Returns the name of the counter that proves that a fault of this kind was injected.</summary>
     private static string Evidence(string kind) =>
         kind switch
         {

@@ -5,7 +5,7 @@ using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
-/// <summary>Plans and recorded histories survive a round trip through their files.</summary>
+/// <summary>Verifies that plans and recorded histories survive a round trip through their files.</summary>
 public class PlanTests
 {
     [Fact]

@@ -6,8 +6,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>
-/// With much live data, snapshots hardly delay writes, an empty member receives all data under load, and a restart is
-/// short.
+/// Tests a large state: write latency during snapshots, snapshot transfer to a new member under load, and restart time.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -17,9 +16,9 @@ public class BigStateTests(ITestOutputHelper output)
     private const int Clients = 32;
 
     /// <summary>
-    /// PAXOSSTORE_BIG_KEYS sets the number of keys, PAXOSSTORE_BIG_SECONDS the time for which writes are measured,
-    /// PAXOSSTORE_BIG_SNAPSHOT_COUNT the most log entries between snapshots, and PAXOSSTORE_READY_MS the time within
-    /// which a killed node must serve again.
+    /// PAXOSSTORE_BIG_KEYS sets the number of keys. PAXOSSTORE_BIG_SECONDS sets how long writes are measured.
+    /// PAXOSSTORE_BIG_SNAPSHOT_COUNT sets the maximum number of log entries between snapshots. PAXOSSTORE_READY_MS sets
+    /// the maximum restart time.
     /// </summary>
     [SkippableFact]
     public async Task A_large_state_is_snapshotted_transferred_and_loaded()
@@ -60,8 +59,8 @@ public class BigStateTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Measures writes during snapshots and between them, until each node has two snapshots. Nodes truncate the log
-    /// only below the older one, and from a whole log a new member would need no snapshot.
+    /// Measures write latency during and between snapshots until each node has two snapshots. A node truncates its log
+    /// only below the older snapshot, and a new member needs a snapshot only if the log is truncated.
     /// </summary>
     private async Task TimeWritesAsync(TestCluster cluster, BulkLoad load, TimeSpan time)
     {
@@ -100,7 +99,7 @@ public class BigStateTests(ITestOutputHelper output)
 
     private static int SnapshotsOf(NodeProcess node) => node.LogSinceStart.Split("snapshot written").Length - 1;
 
-    /// <summary>Replaces a member by one with an empty directory, which must receive all data under load.</summary>
+    /// <summary>Replaces a member with one with an empty directory, which must receive all data under load.</summary>
     private async Task ReplaceAsync(TestCluster cluster, BulkLoad load)
     {
         var membership = new Membership(cluster);

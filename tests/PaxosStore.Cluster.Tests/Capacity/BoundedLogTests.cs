@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Capacity;
 
-/// <summary>After many writes to few keys, disk and memory follow the live data, not the number of writes.</summary>
+/// <summary>Verifies that disk and memory usage depend on the live data, not on the number of writes.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class BoundedLogTests(ITestOutputHelper output)
@@ -17,8 +17,7 @@ public class BoundedLogTests(ITestOutputHelper output)
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// PAXOSSTORE_BOUNDED_PUTS sets the number of writes, PAXOSSTORE_READY_MS the time within which a killed node must
-    /// serve again.
+    /// PAXOSSTORE_BOUNDED_PUTS sets the number of writes. PAXOSSTORE_READY_MS sets the maximum restart time.
     /// </summary>
     [SkippableFact]
     public async Task Data_directories_and_memory_stay_bounded_by_the_live_data()
@@ -65,7 +64,9 @@ public class BoundedLogTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Compacts an etcd, whose automatic compaction runs only every few minutes.</summary>
+    /// <summary>
+    /// Compacts explicitly if the target is etcd, whose automatic compaction runs only every few minutes.
+    /// </summary>
     private static async Task CompactAsync(TestCluster cluster)
     {
         if (!cluster.Target.IsEtcd)
@@ -78,8 +79,8 @@ public class BoundedLogTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Checks that memory does not grow. A short run ends before the heap has reached its size, so it has more
-    /// tolerance.
+    /// Asserts that memory usage does not grow. A short run has a larger tolerance, because it ends before the heap
+    /// reaches its steady size.
     /// </summary>
     private static void AssertFlat(Gauge gauge, int puts)
     {

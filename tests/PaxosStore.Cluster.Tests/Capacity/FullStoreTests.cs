@@ -8,7 +8,9 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Capacity;
 
-/// <summary>History does not fill the store, and a full store keeps its clients alive.</summary>
+/// <summary>
+/// Verifies that history does not exhaust the quota, and that sessions and health checks survive a full store.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class FullStoreTests

@@ -6,7 +6,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>
-/// Over its quota the store refuses data with etcd's errors, and accepts it again once there is room.
+/// Verifies that the store rejects writes with etcd's errors while it exceeds its quota, and recovers when space is
+/// freed.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -31,11 +32,11 @@ public class QuotaTests
             var differences = new List<string>();
             await Task.WhenAll(FillAsync(subject), FillAsync(reference));
 
-            // The alarm holds for the whole cluster, so the test asks another member than the one that it filled.
+            // The alarm is cluster-wide, so query a member that did not receive the writes.
             await CompareAsync(subject, reference, differences, endpoint: 1, Refusals());
             await Task.WhenAll(MakeRoomAsync(subject), MakeRoomAsync(reference));
 
-            // Only etcd needs an operator to end the alarm.
+            // Only etcd needs an operator to disarm the alarm.
             var etcd = new EtcdctlSession(reference, 1, Target.Etcd);
             await etcd.RunAsync(new(["defrag"], AllEndpoints: true));
             await etcd.RunAsync(new(["alarm", "disarm"]));

@@ -167,7 +167,7 @@ public class ScaleTests(ITestOutputHelper output)
     private void Tell(string what, string figures, double before, NodeProcess node) =>
         Figures.Tell(output, $"scale | {what} | {figures} | {before:F0} MB | {node.ResidentMegabytes:F0} MB |");
 
-    /// <summary>Overwrites one key; returns the node's largest memory meanwhile, and the last revision.</summary>
+    /// <summary>Overwrites one key repeatedly. Returns the node's peak memory usage and the last revision.</summary>
     private static async Task<(double Megabytes, long Last)> WriteAsync(
         NodeProcess node,
         NodeClient client,

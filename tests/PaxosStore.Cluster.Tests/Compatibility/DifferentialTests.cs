@@ -6,7 +6,8 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>
-/// At each of three nodes random requests get the same replies, errors, revisions and events as from a real etcd.
+/// Verifies that each of three nodes returns the same replies, errors, revisions and events as etcd for random
+/// requests.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]

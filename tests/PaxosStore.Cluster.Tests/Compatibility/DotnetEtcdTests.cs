@@ -10,7 +10,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>The unmodified package dotnet-etcd on three nodes.</summary>
+/// <summary>Runs the unmodified dotnet-etcd package against a three-node cluster.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<DotnetEtcdTests.ThreeNodes>
@@ -136,7 +136,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
                 await Task.WhenAny(keeping, Task.Delay(Limit));
             }
 
-            // Nobody keeps the lease alive any more, so its key expires.
+            // The keep-alives have stopped, so the key expires.
             using var limit = new CancellationTokenSource(Limit);
             while (await etcd.GetValAsync("mortal") != "")
             {
@@ -307,7 +307,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    /// <summary>The cluster that tests share if they leave it unchanged. The first of them starts it.</summary>
+    /// <summary>A lazily started cluster, shared by the tests that do not reconfigure it.</summary>
     public sealed class ThreeNodes : IAsyncLifetime
     {
         internal Lazy<Task<TestCluster>> Cluster { get; } = new(() => TestCluster.StartAsync("dotnet-etcd"));

@@ -3,22 +3,22 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>
-/// Every command of etcdctl 3.4 and 3.5 with each of its flags, in addition to the <see cref="EtcdctlScript"/>. The
-/// order provides what later commands need. Errors that etcdctl finds without a server are left out.
+/// Lists every command and flag of etcdctl 3.4 and 3.5 that <see cref="EtcdctlScript"/> does not cover. Later commands
+/// depend on earlier ones. Errors that etcdctl detects without a server are omitted.
 /// </summary>
 internal static class EtcdctlCommands
 {
     /// <summary>
-    /// The output formats that the tests compare for every command. Only members, endpoints and backups have tables
-    /// too.
+    /// Gets the output formats that are compared for every command. Only the member, endpoint and snapshot commands
+    /// also support tables.
     /// </summary>
     public static IReadOnlyList<string> OutputFormats { get; } = ["simple", "json", "fields", "protobuf"];
 
-    /// <summary>The etcds to compare with, by the version of etcdctl.</summary>
+    /// <summary>Gets the reference servers, keyed by etcdctl version.</summary>
     public static IReadOnlyDictionary<string, Target> Versions { get; } =
         new Dictionary<string, Target> { ["3.4"] = Target.Etcd, ["3.5"] = Target.Etcd35 };
 
-    /// <summary>Commands, flags and output formats that the tests do not compare, by the reason.</summary>
+    /// <summary>Gets the commands, flags and output formats that are not compared, keyed by reason.</summary>
     public static IReadOnlyDictionary<string, string[]> NotCompared { get; } =
         new Dictionary<string, string[]>
         {
@@ -72,7 +72,8 @@ internal static class EtcdctlCommands
         };
 
     /// <summary>
-    /// Commands that take a minute. They run only with PAXOSSTORE_ETCDCTL_CHECKS=1, and only their verdicts count.
+    /// Gets the slow <c>check</c> commands. They run only with PAXOSSTORE_ETCDCTL_CHECKS=1, and only PASS or FAIL is
+    /// checked.
     /// </summary>
     public static IReadOnlyList<EtcdctlStep> Checks { get; } =
     [
@@ -81,7 +82,7 @@ internal static class EtcdctlCommands
         new(["check", "datascale", "--load=s", "--auto-compact", "--auto-defrag", "--prefix=/datascale/"]),
     ];
 
-    /// <summary>All other commands of this etcd's etcdctl.</summary>
+    /// <summary>Returns the remaining commands that the specified etcd version supports.</summary>
     public static IEnumerable<EtcdctlStep> Steps(Target etcd)
     {
         EtcdctlStep[] all =
@@ -203,7 +204,7 @@ internal static class EtcdctlCommands
             new(["watch", "k/", "--prefix", "--rev", "3"], IsWatch: true),
         ];
 
-    /// <summary>Commands for backups. In 3.5 both etcdctl and etcdutl check and restore them.</summary>
+    /// <summary>Returns the commands for backups. In 3.5 both etcdctl and etcdutl check and restore them.</summary>
     private static EtcdctlStep[] Backups() =>
         [
             new(["put", "k/last", "1"]),
@@ -283,8 +284,8 @@ internal static class EtcdctlCommands
         ];
 
     /// <summary>
-    /// Commands for members. Each uses a new address: etcd derives a member's id from the address and the time in
-    /// seconds, and a removed id never returns.
+    /// Returns the commands for members. Each uses a new address: etcd derives a member's ID from the address and the
+    /// time in seconds, and a removed ID never returns.
     /// </summary>
     private static EtcdctlStep[] Members() =>
         [
@@ -307,7 +308,7 @@ internal static class EtcdctlCommands
             new(["member", "list"]),
         ];
 
-    /// <summary>Commands in the output formats other than simple, which the other steps use.</summary>
+    /// <summary>Returns the commands in the output formats other than simple, which the other steps use.</summary>
     private static IEnumerable<EtcdctlStep> Formats() =>
         OutputFormats
             .Skip(1)

@@ -2,7 +2,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>The most common commands, for keys under one prefix, locks and elections.</summary>
+/// <summary>Lists the most common etcdctl commands: key operations under one prefix, locks and elections.</summary>
 internal static class EtcdctlScript
 {
     public static IEnumerable<EtcdctlStep> Steps(string prefix) =>
@@ -113,7 +113,8 @@ internal static class EtcdctlScript
         ];
 
     /// <summary>
-    /// Locks and elections. They come last, because an election leaves a lease behind that ends about a minute later.
+    /// Returns the lock and election commands. They run last, because an election leaves a lease that expires about a
+    /// minute later.
     /// </summary>
     private static EtcdctlStep[] Recipes() =>
         [

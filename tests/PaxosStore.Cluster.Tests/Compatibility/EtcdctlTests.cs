@@ -53,8 +53,8 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// etcd refuses a new member until its peers have been connected for five seconds, and a fast machine gets there
-    /// sooner.
+    /// Runs a step and retries <c>member add</c>, which etcd rejects until its peers have been connected for five
+    /// seconds.
     /// </summary>
     private static async Task<string> OnceHealthyAsync(EtcdctlSession etcd, EtcdctlStep step)
     {
@@ -113,8 +113,8 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The load is too large for two cores. So the test only reports the verdicts on this store and on a real etcd,
-    /// twice each in turn.
+    /// The load is too high for two cores, so the test only reports the results. It alternates twice between PaxosStore
+    /// and etcd.
     /// </summary>
     [SkippableFact]
     public async Task Checks_with_the_largest_load_are_told_beside_a_real_etcd()
@@ -200,7 +200,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         Assert.True(missing.All(skipped.Contains), $"no step uses {string.Join(", ", missing.Except(skipped))}");
     }
 
-    /// <summary>The long flags in a help text.</summary>
+    /// <summary>Returns the long flags in a help text.</summary>
     private static IEnumerable<string> Flags(string help) =>
         help.Split('\n')
             .SkipWhile(l => l != "OPTIONS:")
@@ -209,7 +209,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
             .Select(l => FlagName().Match(l).Value)
             .Where(flag => flag.Length > 0 && flag != "--help");
 
-    /// <summary>The flags of a step, and its output format.</summary>
+    /// <summary>Returns the flags of a step, and its output format.</summary>
     private static IEnumerable<string> Used(EtcdctlStep step)
     {
         var written = step.Arguments.Select(a =>

@@ -8,8 +8,8 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>
-/// A real kube-apiserver on the store misses no change and sees all in order while the leader is killed.
-/// scripts/kubernetes.sh runs it.
+/// Verifies that kube-apiserver sees every change in order while the leader is killed. Run it with
+/// scripts/kubernetes.sh.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]

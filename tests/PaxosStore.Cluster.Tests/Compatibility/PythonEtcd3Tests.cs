@@ -2,7 +2,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>Debian's python3-etcd3, driven by <c>python_etcd3.py</c>, on three nodes.</summary>
+/// <summary>Runs Debian's python3-etcd3 against a three-node cluster, using <c>python_etcd3.py</c>.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class PythonEtcd3Tests
@@ -60,7 +60,7 @@ public class PythonEtcd3Tests
         Assert.True(result.ExitCode == 0 && result.Output == $"{part}: ok\n", $"{part}: {result}");
     }
 
-    // Uses the distribution's own Python, because another one does not find its packages.
+    // Use the system Python, because other installations do not find Debian's packages.
     private static async Task RequireAsync()
     {
         var found = File.Exists(Python) && (await Programs.RunAsync(Python, ["-c", "import etcd3"])).ExitCode == 0;

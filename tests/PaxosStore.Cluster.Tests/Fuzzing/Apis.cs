@@ -1,14 +1,18 @@
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>One kind of attack. The random numbers determine everything that it does.</summary>
+/// <summary>
+/// Sends malformed requests to one protocol. The requests depend only on the random number generator.
+/// </summary>
 internal abstract class Api : IDisposable
 {
     private int _grants;
 
-    /// <summary>Whether the attack counts the successful requests that need a permission.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the fuzzer counts successful requests that require a permission.
+    /// </summary>
     public virtual bool CountsGrants => false;
 
-    /// <summary>Prepares the attack with a name.</summary>
+    /// <summary>Creates the fuzzer with the specified name.</summary>
     public static async Task<Api> OpenAsync(string name, Prey prey) =>
         name switch
         {
@@ -26,14 +30,14 @@ internal abstract class Api : IDisposable
     public virtual void Dispose() { }
 
     /// <summary>
-    /// Sends one request and waits for its end. Returns its name, or null if its answer may take long.
+    /// Sends one request and waits for it to complete. Returns the request's name, or null if the request may block.
     /// </summary>
     public abstract Task<string?> AttackAsync(Random random);
 
-    /// <summary>Prepares the phase that the node has just entered.</summary>
+    /// <summary>Prepares the fuzzer for the node's current authentication phase.</summary>
     public virtual Task PrepareAsync() => Task.CompletedTask;
 
-    /// <summary>Returns the number of grants since the last call.</summary>
+    /// <summary>Returns and resets the number of successful requests that required a permission.</summary>
     public int TakeGrants() => Interlocked.Exchange(ref _grants, 0);
 
     protected void CountGrant() => Interlocked.Increment(ref _grants);

@@ -1,13 +1,13 @@
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>Damages valid bytes at random.</summary>
+/// <summary>Applies random mutations to valid input.</summary>
 internal static class Damage
 {
     private static readonly byte[] Extremes = [0, 1, 0x7F, 0x80, 0xFE, 0xFF];
 
     /// <summary>
-    /// Changes bytes in up to <paramref name="most"/> places, possibly none. <paramref name="splinters"/> are pieces
-    /// with a meaning in the format, to insert.
+    /// Applies up to <paramref name="most"/> mutations, possibly none. A mutation may insert one of
+    /// <paramref name="splinters"/>, which are byte sequences with a meaning in the format.
     /// </summary>
     public static byte[] Do(byte[] whole, Random random, int most, byte[][] splinters)
     {
@@ -54,7 +54,7 @@ internal static class Damage
         }
     }
 
-    /// <summary>Random bytes.</summary>
+    /// <summary>Returns random bytes.</summary>
     public static byte[] Noise(Random random, int length)
     {
         var bytes = new byte[length];

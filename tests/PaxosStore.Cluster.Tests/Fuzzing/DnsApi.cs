@@ -6,7 +6,9 @@ using System.Text;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>DNS queries from valid to noise, over UDP and TCP, about a catalog with extreme values.</summary>
+/// <summary>
+/// Sends valid and malformed DNS queries over UDP and TCP, and fills the catalog with extreme values.
+/// </summary>
 internal sealed class DnsApi(Prey prey) : Api
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);

@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>HTTP/2 conversations with frames that are lost, repeated, swapped, altered or sent in floods.</summary>
+/// <summary>Sends HTTP/2 frames that are dropped, repeated, reordered, corrupted or flooded.</summary>
 internal sealed class FrameApi(Prey prey) : Api
 {
     private const byte Data = 0,

@@ -7,12 +7,12 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>The result of an attack.</summary>
-/// <param name="Requests">Number of requests or connections sent to the API.</param>
-/// <param name="SlowestAnswer">Longest wait of an attacker for an answer that is due at once.</param>
-/// <param name="SlowestHonest">Longest wait of the honest client for an answer.</param>
-/// <param name="HonestCalls">Number of the honest client's calls.</param>
-/// <param name="PeakMegabytes">Largest resident memory of the node during the attack.</param>
+/// <summary>The result of a fuzzing run.</summary>
+/// <param name="Requests">The number of requests or connections sent to the API.</param>
+/// <param name="SlowestAnswer">The slowest non-blocking request of the fuzzer.</param>
+/// <param name="SlowestHonest">The slowest request of the well-behaved client.</param>
+/// <param name="HonestCalls">The number of calls that the well-behaved client made.</param>
+/// <param name="PeakMegabytes">The node's peak resident memory during the run.</param>
 internal sealed record FuzzResult(
     long Requests,
     Wait SlowestAnswer,
@@ -22,14 +22,14 @@ internal sealed record FuzzResult(
 );
 
 /// <summary>
-/// A wait for an answer: its length, the request, and its end, which leads to the right lines of the node's log.
+/// The duration, name and completion time of a request. Use the time to find the request in the node's log.
 /// </summary>
 internal readonly record struct Wait(TimeSpan Took, string What, DateTimeOffset At)
 {
     public override string ToString() => $"{Took.TotalMilliseconds:F0} ms ({What}, until {At:HH:mm:ss.fff})";
 }
 
-/// <summary>Attacks one API of a node, while an honest client works, and measures the node's memory.</summary>
+/// <summary>Fuzzes one API of a node while a well-behaved client runs, and measures the node's memory usage.</summary>
 internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, Api api, int seed)
 {
     private const int Attackers = 3;
@@ -67,7 +67,7 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
 
     private async Task AttackAsync(Random random, TimeSpan duration)
     {
-        // The test expects some grants, however slow the machine is.
+        // The test expects some authorized requests to succeed, even on a slow machine.
         var minRequests = api.CountsGrants ? MinRequests : 1;
         var watch = Stopwatch.StartNew();
         for (var sent = 0; sent < minRequests || watch.Elapsed < duration; sent++)
@@ -91,7 +91,7 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
         }
     }
 
-    // Writes and reads on the plain port, and now and then over a new TLS connection.
+    // Writes and reads on the plain port, and occasionally over a new TLS connection.
     private async Task<long> BeHonestAsync(CancellationToken stop)
     {
         using var client = prey.Connect();
@@ -135,7 +135,7 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
         }
         catch (RpcException e) when (e.StatusCode is StatusCode.ResourceExhausted or StatusCode.DataLoss)
         {
-            // An attacker has raised an alarm, as every client may while users are off.
+            // The fuzzer raised an alarm, which any client can do while authentication is disabled.
             var raised = await TimeAsync("alarms", () =>
                 client.Maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get })
             );

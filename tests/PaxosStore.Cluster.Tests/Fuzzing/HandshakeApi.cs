@@ -5,10 +5,7 @@ using System.Security.Authentication;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>
-/// TLS handshakes that are cut, altered, repeated or not TLS at all, or that fail later, on the ports of clients and
-/// peers.
-/// </summary>
+/// <summary>Sends truncated, corrupted, repeated and non-TLS handshakes to the client and peer ports.</summary>
 internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
@@ -51,7 +48,7 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
         return port == prey.SecurePort ? "a greeting to the clients' port" : "a greeting to the peers' port";
     }
 
-    // A handshake with damage in one of the client's later messages, or in the first bytes after it.
+    // Performs a handshake and corrupts one of the client's later messages or the first application data.
     private static async Task ShakeAsync(int port, Random random)
     {
         using var limit = new CancellationTokenSource(MaxWait);
@@ -81,7 +78,7 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
         }
     }
 
-    /// <summary>The first bytes of a real client.</summary>
+    /// <summary>Captures the ClientHello message of a real TLS client.</summary>
     private static async Task<byte[]> GreetingAsync()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
@@ -97,7 +94,7 @@ internal sealed class HandshakeApi(Prey prey, byte[] hello) : Api
         return buffer[..length];
     }
 
-    /// <summary>Passes everything on, but damages one of the writes.</summary>
+    /// <summary>Forwards all calls to the inner stream and corrupts one write.</summary>
     private sealed class DamagingStream(Stream inner, Random random, int message) : Stream
     {
         private int _written;

@@ -5,7 +5,7 @@ using Google.Protobuf.Reflection;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>JSON bodies from valid to broken, for every path of the gateway.</summary>
+/// <summary>Sends valid and malformed JSON bodies to every path of the JSON gateway.</summary>
 internal sealed class JsonApi(Prey prey) : Api
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
@@ -96,7 +96,7 @@ internal sealed class JsonApi(Prey prey) : Api
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {
-            // The client left in the middle of the answer.
+            // The client canceled the request before the response was complete.
         }
         catch (HttpRequestException)
         {

@@ -5,7 +5,7 @@ using Grpc.Net.Client;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>Well-formed gRPC calls of every method, with messages from valid to noise.</summary>
+/// <summary>Calls every gRPC method with correct framing and valid or malformed messages.</summary>
 internal sealed class MessageApi(Prey prey) : Api
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
@@ -57,7 +57,7 @@ internal sealed class MessageApi(Prey prey) : Api
         }
         catch (RpcException)
         {
-            // An error is a correct answer. The node's log shows whether the server blamed itself.
+            // An error status is acceptable. The test looks for internal errors in the node's log.
         }
 
         return waits ? null : method.FullName;

@@ -9,7 +9,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>The phases of a run, in their order.</summary>
+/// <summary>The authentication phases of a fuzzing run, in order.</summary>
 internal enum Access
 {
     /// <summary>Authentication is off.</summary>
@@ -38,7 +38,9 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
     /// <summary>Root's token for the etcd API, once authentication is on.</summary>
     public string? RootToken { get; private set; }
 
-    /// <summary>The token that attackers send. They get none to switch authentication off.</summary>
+    /// <summary>
+    /// Returns the token that the fuzzer sends. AuthDisable gets no token, so that authentication stays enabled.
+    /// </summary>
     public string? AttackerToken(MethodDescriptor? method = null) =>
         Access == Access.Root && method?.Name != "AuthDisable" ? RootToken : null;
 
@@ -68,14 +70,14 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
         RootToken = reply.Token;
     }
 
-    /// <summary>Makes the node write a snapshot of all that has happened. Returns a slot that it includes.</summary>
+    /// <summary>Forces a snapshot of the current state. Returns a slot that the snapshot includes.</summary>
     public async Task<ulong> SnapshotAsync()
     {
         using var client = Connect();
         await DisarmAsync(client);
         var slot = (await client.Maintenance.StatusAsync(new StatusRequest())).RaftAppliedIndex;
 
-        // The branch that is not taken fills the log and leaves the state alone.
+        // The failure branch never runs, so it fills the log without changing the state.
         var put = new PutRequest
         {
             Key = ByteString.CopyFromUtf8("pad"),
@@ -92,7 +94,9 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
         return slot;
     }
 
-    /// <summary>Restarts the node, which must load a snapshot with the slot and then have the same history.</summary>
+    /// <summary>
+    /// Restarts the node, and asserts that it loads a snapshot that includes the slot and that its hash is unchanged.
+    /// </summary>
     public async Task<HashKVResponse> RestartAndCompareAsync(ulong slot)
     {
         // Maintenance.Hash also covers the slot and the members' sessions, which a restart changes.
@@ -109,7 +113,8 @@ internal sealed partial record Prey(NodeProcess Node, int SecurePort, int Consul
     {
         using var client = Connect();
 
-        // The write orders the hash behind all earlier commands, and above the revision of an attacker's compaction.
+        // The write ensures that all earlier commands are applied and that the revision is above any compaction by the
+        // fuzzer.
         await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("honest") });
         return await client.Maintenance.HashKVAsync(new HashKVRequest { Revision = revision });
     }

@@ -37,7 +37,7 @@ internal static class RandomMessages
         new string('x', 300),
     ];
 
-    /// <summary>The methods of all services on the port.</summary>
+    /// <summary>Gets the methods of all services on the port.</summary>
     public static IReadOnlyList<MethodDescriptor> Methods { get; } =
     [
         .. new[]
@@ -51,7 +51,7 @@ internal static class RandomMessages
             .SelectMany(service => service.Methods),
     ];
 
-    /// <summary>Whether an answer may take long.</summary>
+    /// <summary>Returns whether a call to the method may block.</summary>
     public static bool Waits(MethodDescriptor method) =>
         method.IsServerStreaming || method.IsClientStreaming || method.Name is "Lock" or "Campaign";
 

@@ -9,8 +9,8 @@ internal static class RawExchange
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// An answer, a close and a reset are all correct ends. A server that lets the client wait shows in the time of the
-    /// call.
+    /// Sends the bytes and accepts a response, a close or a reset. The caller detects an unresponsive server by the
+    /// duration of the call.
     /// </summary>
     public static async Task RunAsync(int port, byte[] bytes, bool abort)
     {

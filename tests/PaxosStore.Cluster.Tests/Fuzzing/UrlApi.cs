@@ -2,7 +2,7 @@ using System.Text;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>HTTP/1.1 requests with strange methods, paths, queries, versions and headers.</summary>
+/// <summary>Sends HTTP/1.1 requests with malformed methods, paths, queries, versions and headers.</summary>
 internal sealed class UrlApi(Prey prey) : Api
 {
     private static readonly string[] Methods =

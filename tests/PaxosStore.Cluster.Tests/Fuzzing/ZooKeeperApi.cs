@@ -4,7 +4,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
-/// <summary>ZooKeeper connections whose requests are valid, have extreme fields, or are damaged.</summary>
+/// <summary>Sends ZooKeeper requests that are valid, contain extreme values or are corrupted.</summary>
 internal sealed class ZooKeeperApi(Prey prey) : Api
 {
     private const int SessionTimeoutMs = 20_000;

@@ -4,7 +4,8 @@ using PaxosStore.Testing.Judges;
 namespace PaxosStore.Cluster.Tests.Judges;
 
 /// <summary>
-/// The judges accept a thousand histories of a correct store, and reject them once an event is falsified.
+/// Verifies that the checkers accept a thousand histories of a correct store, and reject them once an event is
+/// falsified.
 /// </summary>
 public class GoodHistoryTests
 {

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>The lease witness accepts leases that end on time and as a whole, and rejects all others.</summary>
+/// <summary>Verifies that the lease checker accepts only leases that expire on time and atomically.</summary>
 public class LeaseWitnessTests
 {
     private const long Second = 1_000_000_000;

@@ -3,9 +3,7 @@ using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>
-/// The search accepts histories that a single copy of the data could produce, and rejects all others.
-/// </summary>
+/// <summary>Verifies that the checker accepts exactly the linearizable histories.</summary>
 public class LinearizabilityTests
 {
     [Fact]

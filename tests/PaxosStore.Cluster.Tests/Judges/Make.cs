@@ -3,7 +3,7 @@ using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>Shorthand for hand-made histories.</summary>
+/// <summary>Creates operations and logs for handwritten histories.</summary>
 internal static class Make
 {
     public static Operation Get(long call, long ret, string key, string? seen, long revision = 0) =>
@@ -57,7 +57,9 @@ internal static class Make
             Value = value,
         };
 
-    /// <summary>A log from changes written as "revision key value". A change without a value is a delete.</summary>
+    /// <summary>
+    /// Returns a log from changes written as "revision key value". A change without a value is a delete.
+    /// </summary>
     public static LogDump Log(params string[] changes)
     {
         var parsed = changes

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>The witness accepts correct histories and rejects each kind of wrong answer.</summary>
+/// <summary>Verifies that the revision checker accepts correct histories and rejects each kind of violation.</summary>
 public class RevisionWitnessTests
 {
     private static readonly Operation[] Good =

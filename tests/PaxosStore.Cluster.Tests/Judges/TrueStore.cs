@@ -5,7 +5,7 @@ namespace PaxosStore.Cluster.Tests.Judges;
 
 /// <summary>
 /// Generates random histories of a correct store: clients overlap, each operation takes effect between its call and its
-/// return, some never return, leases expire, and watchers break off and resume.
+/// return, some never return, leases expire, and watchers disconnect and resume.
 /// </summary>
 internal sealed class TrueStore(Random random)
 {
@@ -19,16 +19,16 @@ internal sealed class TrueStore(Random random)
     private long _revision = 1;
     private int _names;
 
-    /// <summary>The recorded operations.</summary>
+    /// <summary>Gets the recorded operations.</summary>
     public List<Operation> Operations { get; } = [];
 
-    /// <summary>The time at which each revision happened.</summary>
+    /// <summary>Gets the time at which each revision happened.</summary>
     public IReadOnlyDictionary<long, long> SeenAt => _seenAt;
 
-    /// <summary>The log.</summary>
+    /// <summary>Gets the log.</summary>
     public LogDump Log => new(_log, 2, _revision);
 
-    /// <summary>Lets clients work, and then all leases expire.</summary>
+    /// <summary>Simulates the clients, then expires all leases.</summary>
     public void Run(int clients, int operations)
     {
         var free = new long[clients];
@@ -199,7 +199,7 @@ internal sealed class TrueStore(Random random)
         }
     }
 
-    /// <summary>The operation as its client knew it before the answer.</summary>
+    /// <summary>Returns the operation as the client sent it, with a unique value if it is a write.</summary>
     private Operation Draft(Operation o) =>
         o.Kind is OperationKind.Put or OperationKind.CompareAndSet or OperationKind.Delete
             ? o with

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Judges;
 
-/// <summary>The watch witness accepts correct replies and rejects each kind of wrong one.</summary>
+/// <summary>Verifies that the watch checker accepts correct replies and rejects each kind of wrong one.</summary>
 public class WatchWitnessTests
 {
     private static readonly LogDump Log = Make.Log("2 a v1", "3 a v2", "4 a", "4 b v3", "5 b v4");

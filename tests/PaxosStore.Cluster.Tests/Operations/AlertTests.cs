@@ -156,7 +156,7 @@ public class AlertTests
         });
     }
 
-    /// <summary>Normal work of clients: writes, reads, and watches that they end.</summary>
+    /// <summary>Generates normal client traffic: writes, reads and short-lived watches.</summary>
     private static async Task WorkAsync(NodeClient client)
     {
         using var end = new CancellationTokenSource(Look);

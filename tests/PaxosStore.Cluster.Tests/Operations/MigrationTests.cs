@@ -164,7 +164,7 @@ public sealed class MigrationTests
         });
     }
 
-    /// <summary>Writes keys with history, deletes, leases and users; returns the compacted revision.</summary>
+    /// <summary>Writes keys with history, deletes, leases and users. Returns the compacted revision.</summary>
     private static async Task<long> FillAsync(NodeClient client)
     {
         for (var lease = 1; lease <= Leases; lease++)
@@ -227,7 +227,7 @@ public sealed class MigrationTests
         return await client.Kv.TxnAsync(txn, deadline: NodeClient.Within(Limit));
     }
 
-    /// <summary>A cluster's answers by question, with hashes for long replies.</summary>
+    /// <summary>Runs a fixed set of queries and returns the results by query name. Long results are hashed.</summary>
     private static async Task<Dictionary<string, string>> AnswersAsync(NodeClient client, long compacted)
     {
         var newest = (await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) }, deadline: NodeClient.Within(Limit)))

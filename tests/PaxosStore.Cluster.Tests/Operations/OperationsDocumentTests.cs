@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>The procedures of docs/operations.md do what the page says.</summary>
+/// <summary>Runs the procedures in docs/operations.md and verifies their results.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class OperationsDocumentTests
@@ -96,8 +96,8 @@ public class OperationsDocumentTests
     }
 
     /// <summary>
-    /// Runs the procedures for users. etcd can't switch users off without root's password, so they run only on
-    /// PaxosStore.
+    /// Runs the authentication procedures. They run only on PaxosStore, because etcd cannot disable authentication
+    /// without the root password.
     /// </summary>
     private static async Task UsersAsync(DocumentedWorld world, Func<string, Task> followAsync, HashSet<string> left)
     {

@@ -2,7 +2,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>The commands of docs/tls.md do what the page says.</summary>
+/// <summary>Runs the commands in docs/tls.md and verifies their results.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class TlsDocumentTests

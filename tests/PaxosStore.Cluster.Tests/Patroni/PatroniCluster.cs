@@ -7,7 +7,7 @@ namespace PaxosStore.Cluster.Tests.Patroni;
 /// <summary>Three Patroni members that keep their state in a store.</summary>
 internal sealed class PatroniCluster : IAsyncDisposable
 {
-    // The shortest that Patroni accepts.
+    // The minimum TTL that Patroni accepts.
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(20);
 
     private const int Size = 3;
@@ -19,11 +19,11 @@ internal sealed class PatroniCluster : IAsyncDisposable
     private bool _keep;
 
     /// <param name="section">
-    /// Name of Patroni's section for the store: <c>etcd3</c>, <c>consul</c> or <c>zookeeper</c>.
+    /// The name of Patroni's section for the store: <c>etcd3</c>, <c>consul</c> or <c>zookeeper</c>.
     /// </param>
     /// <param name="store">
-    /// Takes a folder for files that Patroni may read and the number of the member, from 0; returns the lines of the
-    /// section, without indentation.
+    /// Returns the unindented lines of the section, given a folder that Patroni can read and the zero-based member
+    /// index.
     /// </param>
     public PatroniCluster(string section, Func<string, int, IReadOnlyList<string>> store) =>
         _members = [.. Enumerable.Range(0, Size).Select(i => NewMember($"p{i + 1}", section, store(_folder, i)))];
@@ -83,7 +83,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>Waits until another member than <paramref name="former"/> takes writes.</summary>
+    /// <summary>Waits until a member other than <paramref name="former"/> accepts writes.</summary>
     public async Task<PatroniMember> WaitFailoverAsync(PatroniMember former, TimeSpan limit)
     {
         PatroniMember? leader = null;
@@ -93,7 +93,9 @@ internal sealed class PatroniCluster : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>The member whose PostgreSQL takes writes; null if there is none. Fails if there are two.</summary>
+    /// <summary>
+    /// Returns the member whose PostgreSQL is the primary, or null. Fails if there are two primaries.
+    /// </summary>
     public async Task<PatroniMember?> LeaderAsync()
     {
         var primaries = new List<PatroniMember>();
@@ -109,7 +111,9 @@ internal sealed class PatroniCluster : IAsyncDisposable
         return primaries is [var one] ? one : null;
     }
 
-    /// <summary>Checks for a time, by repeated writes, that <paramref name="leader"/> keeps taking writes.</summary>
+    /// <summary>
+    /// Writes repeatedly for the specified time to verify that <paramref name="leader"/> remains the primary.
+    /// </summary>
     public static async Task StaysLeaderAsync(PatroniMember leader, TimeSpan time)
     {
         for (var watch = Stopwatch.StartNew(); watch.Elapsed < time; await Task.Delay(Poll))

@@ -11,7 +11,9 @@ namespace PaxosStore.Cluster.Tests.Patroni;
 /// <param name="State">running, streaming, stopped, …</param>
 internal sealed record MemberState(string Name, string Role, string State);
 
-/// <summary>One Patroni with its PostgreSQL: real processes from Debian's packages, without root's rights.</summary>
+/// <summary>
+/// Runs one Patroni process and its PostgreSQL server, from Debian's packages, as an unprivileged user.
+/// </summary>
 internal sealed class PatroniMember(string name, string folder, string configuration, int restPort, int sqlPort)
     : IDisposable
 {
@@ -35,7 +37,9 @@ internal sealed class PatroniMember(string name, string folder, string configura
     public string LogTail =>
         $"--- {LogFile}\n" + (File.Exists(LogFile) ? string.Join('\n', File.ReadLines(LogFile).TakeLast(25)) : "");
 
-    /// <summary>The command that runs a program as the user postgres; empty if the tests do not run as root.</summary>
+    /// <summary>
+    /// Gets the command that runs a program as the user postgres, or empty if the tests do not run as root.
+    /// </summary>
     public static string[] AsUser =>
         Environment.IsPrivilegedProcess ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] : [];
 
@@ -54,7 +58,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
         _process = Process.Start(start)!;
     }
 
-    /// <summary>Kills Patroni and PostgreSQL at once, as when the machine is lost.</summary>
+    /// <summary>Kills both Patroni and PostgreSQL to simulate a machine failure.</summary>
     public void Kill()
     {
         if (_process is { HasExited: false })
@@ -69,7 +73,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
         }
     }
 
-    /// <summary>All members as this one sees them; null if it does not answer.</summary>
+    /// <summary>Returns the member states that this member reports, or null if it does not respond.</summary>
     public async Task<IReadOnlyList<MemberState>?> ClusterAsync()
     {
         try
@@ -101,7 +105,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
         Assert.True(reply.IsSuccessStatusCode, $"{reply.StatusCode}: {await reply.Content.ReadAsStringAsync()}");
     }
 
-    /// <summary>Whether its PostgreSQL takes writes; null if it does not answer.</summary>
+    /// <summary>Returns whether PostgreSQL is the primary, or null if it does not respond.</summary>
     public async Task<bool?> IsPrimaryAsync() =>
         await SqlAsync("SELECT pg_is_in_recovery()") switch
         {
@@ -109,7 +113,7 @@ internal sealed class PatroniMember(string name, string folder, string configura
             _ => null,
         };
 
-    /// <summary>Runs a statement in its PostgreSQL.</summary>
+    /// <summary>Runs a SQL statement on this member.</summary>
     public Task<ProgramResult> SqlAsync(string sql) =>
         Testing.Processes.Programs.RunAsync(
             Path.Combine(Programs, "psql"),

@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Patroni;
 
-/// <summary>Patroni and PostgreSQL on a store of three nodes, through failures of either.</summary>
+/// <summary>Runs Patroni and PostgreSQL on a three-node store and injects failures into both systems.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class PatroniTests(ITestOutputHelper output)
@@ -45,7 +45,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Each Patroni asks the node beside it, as it would ask Consul's agent.</summary>
+    /// <summary>Each Patroni member uses one node as its local Consul agent.</summary>
     [SkippableFact]
     public async Task PostgreSQL_fails_over_by_Consuls_API_too()
     {
@@ -76,7 +76,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Patroni's certificate admits it as a user of the store, and its ACLs name that certificate.</summary>
+    /// <summary>Patroni authenticates with a client certificate, and its ACLs refer to that certificate.</summary>
     [SkippableFact]
     public async Task PostgreSQL_fails_over_by_ZooKeepers_protocol_too()
     {
@@ -124,9 +124,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
             "password: secret",
         ];
 
-    /// <summary>
-    /// Copies the certificates to where Patroni may read them, and returns the settings that name them.
-    /// </summary>
+    /// <summary>Copies the certificates to a folder that Patroni can read, and returns the matching settings.</summary>
     private static string[] Files(TestCertificates certificates, string folder)
     {
         foreach (var file in (string[])["ca.crt", "client.crt", "client.key"])
@@ -138,7 +136,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Switches users on, and gives Patroni one with access to its keys only. The tests' own clients authenticate by
+    /// Enables authentication and adds a user that can access only Patroni's keys. The test's clients authenticate by
     /// certificate.
     /// </summary>
     private static async Task CheckCallersAsync(TestCluster store)
@@ -232,7 +230,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
         await store.StartAllAsync();
     }
 
-    /// <summary>Makes another node of the store lead than the one at <paramref name="place"/>.</summary>
+    /// <summary>Transfers leadership to another node if the node at <paramref name="place"/> is the leader.</summary>
     private static async Task LeadAwayFromAsync(TestCluster store, int place)
     {
         if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != place)

@@ -8,13 +8,13 @@ using PaxosStore.Testing.Users;
 namespace PaxosStore.Cluster.Tests.Security;
 
 /// <summary>
-/// A follower gives the same verdicts on users and permissions as the leader, for the whole matrix of requests.
+/// Verifies that a follower makes the same authorization decisions as the leader for every row of the matrix.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class ForwardedAuthTests
 {
-    // Index of the credential that needs a change of users before every command; this test leaves it out.
+    // Index of the credential that needs a change of users before every command; this test skips it.
     private const int ChangingUsers = 2;
     private static readonly ByteString Everything = ByteString.CopyFrom(0);
 
@@ -55,7 +55,7 @@ public class ForwardedAuthTests
         var verdicts = new List<char>();
         var root = await SignInAsync(other, AuthPeople.Root);
 
-        // A serializable read must not see a state older than the users.
+        // Let the follower catch up, so that serializable reads see the new users.
         await asked.Kv.RangeAsync(new RangeRequest { Key = Everything }, root);
         foreach (
             var credential in (Metadata[])
@@ -98,7 +98,7 @@ public class ForwardedAuthTests
         return (followers[0], followers[^1]);
     }
 
-    /// <summary>Empties the store and switches users off.</summary>
+    /// <summary>Empties the store and disables authentication.</summary>
     private static async Task ForgetAsync(EtcdClient client)
     {
         if ((await client.Auth.AuthStatusAsync(new AuthStatusRequest())).Enabled)

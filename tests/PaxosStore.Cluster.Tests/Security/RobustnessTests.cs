@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Security;
 
-/// <summary>Under attacks on its ports a node stays up, serves, and does not use more memory.</summary>
+/// <summary>Verifies that a node keeps serving, with stable memory usage, while its ports are attacked.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class RobustnessTests

@@ -58,8 +58,8 @@ public class TlsTests
                 status.ToString()
             );
 
-            // The nodes share their certificate files. Running etcds open new connections with the foreign certificate,
-            // so this part does not fit etcd.
+            // Skip etcd: the nodes share their certificate files, so running etcd members would also use the untrusted
+            // certificate.
             if (!Target.UnderTest.IsEtcd)
             {
                 await AssertForeignPeerStaysOutAsync(certificates, cluster);
@@ -218,8 +218,7 @@ public class TlsTests
     }
 
     /// <summary>
-    /// Checks that a member that restarts with a certificate of another authority stays out, until it has the right one
-    /// again.
+    /// Asserts that a member with a certificate from an untrusted CA cannot rejoin until it has a trusted certificate.
     /// </summary>
     private static async Task AssertForeignPeerStaysOutAsync(TestCertificates certificates, TestCluster cluster)
     {
@@ -249,7 +248,7 @@ public class TlsTests
         await client.Kv.PutAsync(request, deadline: NodeClient.Within(Limit));
     }
 
-    /// <summary>The serial number of the node's certificate, as a new connection sees it.</summary>
+    /// <summary>Returns the serial number of the node's certificate, as a new connection sees it.</summary>
     private static async Task<string> ShownAsync(TestCertificates certificates, NodeProcess node)
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Client);

@@ -8,14 +8,14 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Security;
 
-/// <summary>A client without credentials gets neither data nor much memory.</summary>
+/// <summary>Verifies that an unauthenticated client can neither read data nor exhaust the server's memory.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class UnauthenticatedTests
 {
     private const int DnsServerFailure = 2;
 
-    /// <summary>The member restarts without its peers, so it stays in the phase that is otherwise short.</summary>
+    /// <summary>The member restarts without its peers, which prolongs the normally short startup phase.</summary>
     [Fact]
     public Task A_restarted_member_answers_nothing_before_it_has_its_state() =>
         AllApisNode.RunAsync(3, ["--request-timeout=3s"], async node =>
@@ -110,7 +110,7 @@ public sealed class UnauthenticatedTests
             )
             .ToList();
 
-        // The time-out is shorter than that of the clients and of their sessions.
+        // This timeout is shorter than the client and session timeouts.
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
         while ((long)closed.Count * request.Length > 64 << 20)
         {

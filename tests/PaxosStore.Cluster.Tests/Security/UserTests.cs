@@ -25,7 +25,7 @@ public class UserTests
             await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
             await auth.AuthEnableAsync(new AuthEnableRequest());
 
-            // The test uses each new token at another member at once. A member that lags behind must not refuse it.
+            // The test uses each new token at another member immediately. A member that lags behind must not refuse it.
             var root = new Metadata();
             for (var round = 0; round < 10; round++)
             {
@@ -40,7 +40,7 @@ public class UserTests
                     .Clients[(round + 2) % 3]
                     .Kv.RangeAsync(new RangeRequest { Key = Key, Serializable = true }, root, NodeClient.Within(Limit));
 
-                // Changes of users must not disturb the client either, at any member.
+                // Role changes must not invalidate the token on any member.
                 await other.Auth.RoleAddAsync(
                     new AuthRoleAddRequest { Name = $"role{round}" },
                     root,

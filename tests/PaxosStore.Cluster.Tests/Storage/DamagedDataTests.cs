@@ -89,7 +89,9 @@ public class DamagedDataTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Reads from the survivors. The judges check that answered reads show the acknowledged writes.</summary>
+    /// <summary>
+    /// Reads from the survivors. The checkers check that answered reads show the acknowledged writes.
+    /// </summary>
     private static async Task ReadFromSurvivorsAsync(TestCluster cluster, HistoryRecorder recorder, int leader)
     {
         for (var i = 0; i < 8; i++)
@@ -157,7 +159,7 @@ public class DamagedDataTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Replaces a node that refuses to start, as its error message says.</summary>
+    /// <summary>Replaces a node that refuses to start, following the instructions in its error message.</summary>
     private static async Task ReplaceAsync(Membership membership, NodeProcess victim)
     {
         var code = await membership.RemoveAsync(victim);

@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>How a node protects its data directory.</summary>
+/// <summary>Tests data directory locking, graceful shutdown and restart.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DataDirectoryTests

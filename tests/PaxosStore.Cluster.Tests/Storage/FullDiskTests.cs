@@ -9,7 +9,9 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>A node with a full disk stays up, serves reads, and votes again by itself when there is space.</summary>
+/// <summary>
+/// A node with a full disk stays up, serves reads, and votes again automatically when there is space.
+/// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class FullDiskTests(ITestOutputHelper output)
@@ -58,7 +60,10 @@ public class FullDiskTests(ITestOutputHelper output)
         );
     }
 
-    /// <summary>The full member reports its disk. A healthy one does so once it lacks a quorum for writes.</summary>
+    /// <summary>
+    /// Asserts that the member with the full disk reports it, and that a healthy member also reports it when writes
+    /// lose their quorum.
+    /// </summary>
     private static async Task AssertProbesAsync(TestCluster cluster, int full)
     {
         await WaitForDiskProblemAsync(cluster.Nodes[full], "/readyz/vote");
@@ -107,7 +112,8 @@ public class FullDiskTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Writes large values until the nodes refuse one, because their files still have some free space inside.
+    /// Writes large values until one is rejected. The first writes may still fit into space that the files have already
+    /// allocated.
     /// </summary>
     private static async Task<string> WriteUntilRefusedAsync(TestCluster cluster, HistoryRecorder recorder)
     {

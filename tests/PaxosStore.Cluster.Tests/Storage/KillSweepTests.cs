@@ -21,7 +21,7 @@ public class KillSweepTests(ITestOutputHelper output)
     private static readonly TimeSpan WriteLimit = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// With PAXOSSTORE_KILL_SWEEP=N the test kills a node at each of the first N calls instead of some.
+    /// With PAXOSSTORE_KILL_SWEEP=N, the test kills a node at each of the first N calls instead of at a sample of them.
     /// </summary>
     [SkippableFact]
     public async Task A_node_killed_at_its_nth_durable_call_loses_nothing()

@@ -5,8 +5,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>
-/// Three nodes that serve ZooKeeper's protocol, shared by the tests of a class. Numbers of nodes wrap around, so leader
-/// + 1 is a follower.
+/// A three-node cluster that serves the ZooKeeper API and is shared by a test class. Node indexes wrap around, so
+/// leader + 1 is a follower.
 /// </summary>
 public sealed class Ensemble : IAsyncLifetime
 {
@@ -34,7 +34,7 @@ public sealed class Ensemble : IAsyncLifetime
     internal string Hosts(int first) =>
         string.Join(',', Enumerable.Range(first, 3).Select(node => $"127.0.0.1:{Port(node)}"));
 
-    /// <summary>Starts the nodes that are down, and runs a scenario with the number of the leader.</summary>
+    /// <summary>Starts any stopped nodes and runs a scenario, passing it the leader's index.</summary>
     internal Task RunAsync(Func<int, Task> scenario) =>
         Cluster.RunAsync(async () =>
         {
@@ -42,11 +42,11 @@ public sealed class Ensemble : IAsyncLifetime
             await scenario(await Cluster.LeaderAsync(MaxWait));
         });
 
-    /// <summary>Opens a session, or resumes that of <paramref name="former"/>.</summary>
+    /// <summary>Opens a new session, or resumes the session of <paramref name="former"/>.</summary>
     internal Task<ZkClient> ConnectAsync(int node, ZkClient? former = null, int timeoutMs = 40_000) =>
         RetryAsync(() => ZkClient.ConnectAsync(Port(node), timeoutMs, former?.Session, former?.LastZxid ?? 0));
 
-    /// <summary>Tries again while the node does not listen yet, or closes connections for lack of a leader.</summary>
+    /// <summary>Retries while the node is not listening yet or closes connections because it has no leader.</summary>
     internal static async Task<T> RetryAsync<T>(Func<Task<T>> attempt)
     {
         var watch = Stopwatch.StartNew();

@@ -11,7 +11,7 @@ internal static class Kazoo
             "python3-kazoo is not installed (scripts/install-test-tools.sh)"
         );
 
-    /// <summary>Fails if the script does; returns what it printed.</summary>
+    /// <summary>Runs a script, asserts that it succeeds, and returns its output.</summary>
     public static async Task<string> RunAsync(string script, params string[] arguments)
     {
         Require();

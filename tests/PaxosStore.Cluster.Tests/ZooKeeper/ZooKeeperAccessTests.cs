@@ -7,7 +7,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
-/// <summary>TLS, certificates in ACLs, and the store's users on ZooKeeper's ports.</summary>
+/// <summary>Tests TLS, certificate-based ACLs and user authentication on the ZooKeeper API.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class ZooKeeperAccessTests : IDisposable
@@ -93,7 +93,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
             await client.DoAsync(Auth("ann:secret"), GetData("/open"), SetData("/open", ""));
         }
 
-        // Programs add digests for their own ACLs, which are no users of the store.
+        // Applications also send digest credentials for their own ACLs. These do not belong to a user of the store.
         foreach (var client in (ZkClient[])[clear, certified])
         {
             await client.DoAsync(Auth("app:own"), GetData("/app"), SetData("/app", ""));

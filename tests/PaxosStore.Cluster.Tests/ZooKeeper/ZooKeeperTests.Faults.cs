@@ -4,7 +4,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
-/// <summary>The order of a connection and the life of a session, while nodes die and hang.</summary>
+/// <summary>Tests request ordering and session lifetime while nodes are killed or paused.</summary>
 public sealed partial class ZooKeeperTests
 {
     private const int Creates = 1000;
@@ -26,7 +26,7 @@ public sealed partial class ZooKeeperTests
                 await client.DoAsync(Create(parent));
                 var replies = await PipelineAsync(client, parent, killAt, ensemble.Node(leader).Kill);
 
-                // The resume shuts out writes of the old connection that are still under way.
+                // Resuming the session fences off in-flight writes from the old connection.
                 using var resumed = await ensemble.ConnectAsync(leader + 2, client);
                 Assert.Equal(client.Session.Id, resumed.Session.Id);
                 var paths = (await resumed.DoAsync(GetChildren(parent)))
@@ -54,8 +54,8 @@ public sealed partial class ZooKeeperTests
     }
 
     /// <summary>
-    /// An owner trusts its lock for the time-out after it sent its last answered request. Any later reply would renew
-    /// that trust.
+    /// A client assumes that it holds its lock for one session timeout after it sent its last acknowledged request. The
+    /// node therefore must not reply after the session has expired.
     /// </summary>
     [SkippableTheory]
     [InlineData("leader", 0)]
@@ -68,7 +68,7 @@ public sealed partial class ZooKeeperTests
             using var owner = await ensemble.ConnectAsync(node, timeoutMs: TimeoutMs);
             await owner.DoAsync(Create(path, "owner", ZkMode.Ephemeral));
 
-            // The last reply comes late in a tick, when the node has not renewed the session for the longest time.
+            // Send the last request late in a tick, when the node's last session renewal is oldest.
             await Task.Delay(TickMs * 3 / 4);
             var trusted = Stopwatch.StartNew();
             await owner.DoAsync(Ping());
@@ -183,7 +183,7 @@ public sealed partial class ZooKeeperTests
 
     /// <summary>
     /// Sends sequential creates, whose suffixes show their order, and returns the replies. The window keeps the server
-    /// from taking all creates as one batch, so the kill finds some answered, some under way and some unsent.
+    /// from taking all creates as one batch, so the kill finds some answered, some in flight and some unsent.
     /// </summary>
     private static async Task<List<ZkReply>> PipelineAsync(ZkClient client, string parent, int killAt, Action kill)
     {

@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
-/// <summary>Programs made for ZooKeeper, unmodified, on a real cluster.</summary>
+/// <summary>Runs unmodified ZooKeeper clients against a real cluster.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
@@ -25,8 +25,8 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
             );
             output.WriteLine(texts[1]);
 
-            // ZooKeeper lists identities in the order of a hash set. Its error for reconfig is one that old clients do
-            // not survive.
+            // ZooKeeper lists identities in hash order. PaxosStore avoids ZooKeeper's reconfig error code, which
+            // crashes old clients.
             var expected = texts[0]
                 .Replace("digest: ann\nip: 127.0.0.1", "ip: 127.0.0.1\ndigest: ann", StringComparison.Ordinal)
                 .Replace("Reconfig is disabled", "Unimplemented", StringComparison.Ordinal);
@@ -57,7 +57,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
         });
 
     /// <summary>
-    /// Returns the output with the events of znodes at its end, because another thread prints them at any time.
+    /// Runs zkCli and returns its output. Watch events are moved to the end, because zkCli prints them asynchronously.
     /// </summary>
     private static async Task<string> ZkCliAsync(string[] commands, int port, int otherPort)
     {
@@ -80,7 +80,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
     [GeneratedRegex(@"(\nWATCHER::|\nWatchedEvent .*|SLF4J: .*)\n")]
     private static partial Regex Asynchronous();
 
-    /// <summary>Ports, times, and zxids and session ids other than 0.</summary>
+    /// <summary>Matches ports, timestamps, and nonzero zxids and session IDs.</summary>
     [GeneratedRegex(@"(?<=127\.0\.0\.1:)\d+|(?<=time = ).*|0x[1-9a-f][0-9a-f]*")]
     private static partial Regex Varying();
 }

@@ -8,8 +8,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// One run: real processes, clients over the real protocol, and the faults of a plan. The clients work before, during
-/// and after the faults. Then the run reads the log back, compares all nodes, and lets the judges decide.
+/// Runs clients against real server processes before, during and after the faults of a plan. Then reads the log back,
+/// compares all nodes and runs the checkers.
 /// </summary>
 public sealed class BlackboxRun
 {
@@ -31,13 +31,13 @@ public sealed class BlackboxRun
         _options = options;
     }
 
-    /// <summary>Makes the plan of a seed.</summary>
+    /// <summary>Generates the plan for a seed.</summary>
     public static RunPlan PlanOf(int seed) => PlanMaker.FromSeed(seed);
 
-    /// <summary>The faults that this machine can't make, in words.</summary>
+    /// <summary>Gets descriptions of the faults that this machine cannot inject.</summary>
     public static IReadOnlyList<string> Missing => [.. Tools.Missing()];
 
-    /// <summary>Carries out a plan.</summary>
+    /// <summary>Executes a plan.</summary>
     public static Task<RunOutcome> RunAsync(RunPlan plan, RunOptions options) =>
         new BlackboxRun(plan, options).RunAsync();
 
@@ -75,7 +75,7 @@ public sealed class BlackboxRun
         };
 
     /// <summary>
-    /// Runs the cluster under load and faults until the clients have stopped. Errors on the way are findings too.
+    /// Runs the cluster under load and faults until the clients stop. Exceptions are recorded as findings.
     /// </summary>
     private async Task<Evidence> LiveAsync(TestCluster cluster, PeerNetwork network)
     {
@@ -129,8 +129,7 @@ public sealed class BlackboxRun
     }
 
     /// <summary>
-    /// Loads the cluster before, during and after the faults; returns false when the clients did too little before
-    /// them.
+    /// Applies load before, during and after the faults. Returns false if the throughput before the faults is too low.
     /// </summary>
     private async Task<bool> LoadAsync(World world)
     {
@@ -173,7 +172,7 @@ public sealed class BlackboxRun
         world.Mark("faults", "", HistoryRecorder.Now - (long)begin.Elapsed.TotalNanoseconds);
     }
 
-    /// <summary>Waits until every member serves. The faults have already undone themselves.</summary>
+    /// <summary>Waits until every member serves requests. The faults have already been reverted.</summary>
     private async Task HealAsync(World world)
     {
         var from = HistoryRecorder.Now;
@@ -190,7 +189,7 @@ public sealed class BlackboxRun
         world.Mark("healing", "", from);
     }
 
-    /// <summary>Compacts history that the scribes have already recorded.</summary>
+    /// <summary>Periodically compacts the revisions that the log recorder already has.</summary>
     private async Task CompactAsync(TestCluster cluster, CancellationToken stop)
     {
         var random = new Random(_plan.Seed);
@@ -219,8 +218,8 @@ public sealed class BlackboxRun
             }
             catch (RpcException)
             {
-                // A later compaction may succeed. The log book has noted this one, so the judges know that it may have
-                // happened.
+                // A later compaction may succeed. This attempt is recorded, so the checkers know that it may have been
+                // applied.
             }
         }
     }

@@ -4,16 +4,16 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>The evidence of a run: the clients' history, the watchers' replies, the log, and the leaders.</summary>
+/// <summary>Holds the data that a run records: client history, watch replies, the log and leader changes.</summary>
 internal sealed class Evidence(HistoryRecorder recorder, LogBook book, LeaderWatch leaders, World world)
 {
-    /// <summary>The watchers' replies.</summary>
+    /// <summary>Gets or sets the watchers' replies.</summary>
     public IReadOnlyList<Subscription> Subscriptions { get; set; } = [];
 
-    /// <summary>The log as different sources show it; empty if the run ended earlier.</summary>
+    /// <summary>Gets or sets the log as read from each source. The list is empty if the run was aborted.</summary>
     public IReadOnlyList<(string Node, LogDump Log)> Dumps { get; set; } = [];
 
-    /// <summary>Lets all judges check a directory that <see cref="SaveAsync"/> wrote.</summary>
+    /// <summary>Runs all checkers on a directory that <see cref="SaveAsync"/> wrote.</summary>
     public static IEnumerable<string> Judge(string directory)
     {
         string At(string file) => Path.Combine(directory, file);
@@ -28,7 +28,7 @@ internal sealed class Evidence(HistoryRecorder recorder, LogBook book, LeaderWat
         );
     }
 
-    /// <summary>The findings of all judges. Without a log only the search can judge.</summary>
+    /// <summary>Returns the findings of all checkers. Without a log, only linearizability is checked.</summary>
     public IEnumerable<string> Judge()
     {
         var operations = recorder.Snapshot();
@@ -45,7 +45,7 @@ internal sealed class Evidence(HistoryRecorder recorder, LogBook book, LeaderWat
             .Concat(Judge(operations, log, Subscriptions, book.SeenAt()));
     }
 
-    /// <summary>Writes everything into a new directory; returns its path.</summary>
+    /// <summary>Writes everything into a new directory. Returns its path.</summary>
     public async Task<string> SaveAsync(RunOutcome outcome, TestCluster cluster, string parent)
     {
         var directory = Directory

@@ -16,6 +16,6 @@ internal sealed class FaultCounts
         }
     }
 
-    /// <summary>The counts, ordered by name.</summary>
+    /// <summary>Returns the counts, ordered by name.</summary>
     public SortedDictionary<string, long> Snapshot() => new(_counts.ToDictionary(), StringComparer.Ordinal);
 }

@@ -2,10 +2,10 @@ using PaxosStore.Testing.Blackbox.Faults;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>Causes a fault until its time is over or all faults are healed, then undoes it.</summary>
+/// <summary>Injects a fault, and reverts it when its duration elapses or the fault phase ends.</summary>
 internal delegate Task Injection(World world, PlannedFault fault, CancellationToken heal);
 
-/// <summary>All kinds of faults.</summary>
+/// <summary>Maps each fault kind to its implementation.</summary>
 internal static class FaultTable
 {
     private static readonly Dictionary<string, (Injection Inject, Func<bool> IsPossible)> Table = new()
@@ -31,10 +31,10 @@ internal static class FaultTable
         ["full-disk"] = (DiskFaults.FillAsync, () => Tools.OwnNamespaces),
     };
 
-    /// <summary>The names of all kinds.</summary>
+    /// <summary>Gets the names of all kinds.</summary>
     public static IReadOnlyCollection<string> Kinds => Table.Keys;
 
-    /// <summary>Causes one fault, or counts it as skipped if this machine can't make it.</summary>
+    /// <summary>Injects one fault, or counts it as skipped if this machine does not support it.</summary>
     public static async Task InjectAsync(World world, PlannedFault fault, CancellationToken heal)
     {
         var (inject, isPossible) = Table[fault.Kind];

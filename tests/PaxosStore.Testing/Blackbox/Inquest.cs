@@ -8,8 +8,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// The checks after the load: every lease ends, every watcher and node reaches the same revision, and all nodes hold
-/// the state that the log gives.
+/// Verifies the final state after the load stops: all leases expire, all watchers and nodes reach the same revision,
+/// and each node's state matches the log.
 /// </summary>
 internal sealed class Inquest(World world, LogBook book, Watchers watchers, List<string> findings)
 {
@@ -18,8 +18,8 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
     private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
 
     /// <summary>
-    /// Runs the checks. Returns the log as the watchers and, if <paramref name="whole"/>, each node show it; compacted
-    /// nodes can't show theirs.
+    /// Runs the checks and returns the log that the watchers recorded. If <paramref name="whole"/> is true, also
+    /// returns each node's log, which requires uncompacted history.
     /// </summary>
     public async Task<IReadOnlyList<(string Node, LogDump Log)>> RunAsync(bool whole)
     {
@@ -153,7 +153,7 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
             }
             catch (RpcException) when (HistoryRecorder.Now < end)
             {
-                // The loop asks again.
+                // Retry until the deadline.
             }
 
             if (HistoryRecorder.Now > end)
@@ -169,7 +169,7 @@ internal sealed class Inquest(World world, LogBook book, Watchers watchers, List
 /// <summary>A node's hash of the keys' history above its compacted revision.</summary>
 internal readonly record struct NodeHash(uint Hash, long CompactRevision)
 {
-    /// <summary>Whether the hashes cover histories that begin at the same revision.</summary>
+    /// <summary>Returns whether the hashes cover histories that begin at the same revision.</summary>
     public static bool AreComparable(IEnumerable<NodeHash> hashes) =>
         hashes.Select(h => h.CompactRevision).Distinct().Count() <= 1;
 

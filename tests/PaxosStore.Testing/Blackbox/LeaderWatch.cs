@@ -5,17 +5,17 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>The time from which a node leads.</summary>
+/// <summary>Records when a node became the leader.</summary>
 internal readonly record struct LeaderChange(long Time, string Node, ulong Term);
 
-/// <summary>Asks all nodes for the leader, again and again.</summary>
+/// <summary>Polls all nodes and records leader changes.</summary>
 internal sealed class LeaderWatch
 {
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(200);
     private readonly List<LeaderChange> _changes = [];
     private readonly Lock _gate = new();
 
-    /// <summary>The last known leader; empty before the first.</summary>
+    /// <summary>Gets the name of the last known leader, or an empty string.</summary>
     public string Current
     {
         get
@@ -27,7 +27,7 @@ internal sealed class LeaderWatch
         }
     }
 
-    /// <summary>All changes so far.</summary>
+    /// <summary>Gets all changes so far.</summary>
     public IReadOnlyList<LeaderChange> Changes
     {
         get
@@ -39,7 +39,7 @@ internal sealed class LeaderWatch
         }
     }
 
-    /// <summary>Asks until it is stopped.</summary>
+    /// <summary>Polls until canceled.</summary>
     public async Task RunAsync(TestCluster cluster, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)

@@ -3,8 +3,8 @@ using PaxosStore.Testing.History;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Records the log while it grows, from watches on all keys: every revision with the time at which a watcher first saw
-/// it. The store may compact recorded revisions.
+/// Records each revision that the watchers on all keys receive, and when it was first received. The store can then
+/// compact recorded revisions.
 /// </summary>
 internal sealed class LogBook
 {
@@ -15,7 +15,7 @@ internal sealed class LogBook
     private readonly List<Compaction> _compactions = [];
     private long _contiguous = 1;
 
-    /// <summary>The revision up to which the record is complete.</summary>
+    /// <summary>Gets the revision up to which the record is complete.</summary>
     public long Contiguous
     {
         get
@@ -27,7 +27,7 @@ internal sealed class LogBook
         }
     }
 
-    /// <summary>Revisions that two watchers saw differently.</summary>
+    /// <summary>Gets the revisions that two watchers saw differently.</summary>
     public IReadOnlyList<string> Conflicts
     {
         get
@@ -78,7 +78,7 @@ internal sealed class LogBook
         }
     }
 
-    /// <summary>The time at which a watcher first saw each revision.</summary>
+    /// <summary>Returns the time at which a watcher first saw each revision.</summary>
     public IReadOnlyDictionary<long, long> SeenAt()
     {
         lock (_gate)
@@ -87,7 +87,7 @@ internal sealed class LogBook
         }
     }
 
-    /// <summary>The log up to <see cref="Contiguous"/>.</summary>
+    /// <summary>Returns the log up to <see cref="Contiguous"/>.</summary>
     public LogDump Dump()
     {
         lock (_gate)

@@ -3,15 +3,17 @@ using System.Text.RegularExpressions;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// A deliberate mistake that <c>scripts/campaign.sh broken</c> builds into a copy of the sources. It replaces one
-/// expression, in whatever file of the project and with whatever line breaks that is written.
+/// A deliberate bug that <c>scripts/campaign.sh broken</c> injects into a copy of the sources. It replaces one
+/// expression, regardless of the file that contains it and of its formatting.
 /// </summary>
-/// <param name="Name">Its name in reports.</param>
-/// <param name="Description">The wrong behaviour.</param>
-/// <param name="Faults">The faults that can show it: "kind", "kind target" or "any", separated by commas.</param>
+/// <param name="Name">The name used in reports.</param>
+/// <param name="Description">The wrong behavior.</param>
+/// <param name="Faults">
+/// A comma-separated list of the faults that can expose the bug: "kind", "kind target" or "any".
+/// </param>
 /// <param name="Project">The project that holds the expression.</param>
-/// <param name="Find">The expression; white space does not count.</param>
-/// <param name="Replace">Its replacement, in which <c>$0</c> is the original.</param>
+/// <param name="Find">The expression to replace. White space is ignored.</param>
+/// <param name="Replace">The replacement, in which <c>$0</c> is the original.</param>
 internal sealed record Mistake(
     string Name,
     string Description,

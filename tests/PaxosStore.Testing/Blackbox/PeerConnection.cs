@@ -6,8 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Carries one connection between two nodes. Each direction has a short queue of bytes that were read and not yet
-/// passed on.
+/// Proxies one connection between two nodes. Each direction has a short queue of data that is waiting to be forwarded.
 /// </summary>
 internal sealed class PeerConnection(
     PeerNetwork network,
@@ -23,13 +22,13 @@ internal sealed class PeerConnection(
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(5);
     private readonly CancellationTokenSource _closed = new();
 
-    /// <summary>The node that opened the connection.</summary>
+    /// <summary>Gets the node that opened the connection.</summary>
     public NodeProcess Caller => caller;
 
-    /// <summary>The node that accepted the connection.</summary>
+    /// <summary>Gets the node that accepted the connection.</summary>
     public NodeProcess Called => called;
 
-    /// <summary>Passes bytes on until one side closes the connection.</summary>
+    /// <summary>Forwards data until one side closes the connection.</summary>
     public async Task RunAsync()
     {
         Task[] directions =
@@ -42,7 +41,7 @@ internal sealed class PeerConnection(
         await Task.WhenAll(directions);
     }
 
-    /// <summary>Closes both sides. A reset loses the bytes under way and shows the nodes an error.</summary>
+    /// <summary>Closes both sides. A reset discards in-flight data and causes a socket error on both nodes.</summary>
     public void Close(bool reset)
     {
         if (_closed.IsCancellationRequested)
@@ -105,13 +104,13 @@ internal sealed class PeerConnection(
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // CarryAsync closes the connection.
+            // RunAsync closes the connection.
         }
 
         queue.TryComplete();
     }
 
-    /// <summary>Waits until the chunk may arrive.</summary>
+    /// <summary>Applies the link's delay, stall and bandwidth limit to a chunk.</summary>
     private async Task PassAsync(int bytes, long due, NodeProcess sender, NodeProcess receiver)
     {
         if (due - HistoryRecorder.Now is var wait and > 0)

@@ -7,9 +7,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// The network between the nodes. Peers reach each node through a port of this class, which passes the bytes on by
-/// rules for each direction of each pair. As with TCP, no byte is lost or changed within a connection; connections
-/// break, stall and slow down.
+/// A TCP proxy between the nodes that applies fault rules to each direction of each link. Connections can break, stall
+/// or slow down, but no data is lost or changed within a connection.
 /// </summary>
 internal sealed class PeerNetwork : IDisposable
 {
@@ -26,7 +25,7 @@ internal sealed class PeerNetwork : IDisposable
     /// <summary>Sets the nodes that the network connects.</summary>
     public void Serve(Func<IReadOnlyList<NodeProcess>> nodes) => _nodes = nodes;
 
-    /// <summary>Ports for a new node that its peers reach through this network.</summary>
+    /// <summary>Allocates ports for a new node and starts proxying its peer port.</summary>
     public NodePorts NewPorts()
     {
         var ports = new NodePorts(FreePorts.One(), FreePorts.One(), FreePorts.One());
@@ -57,7 +56,7 @@ internal sealed class PeerNetwork : IDisposable
         return imposed;
     }
 
-    /// <summary>Resets or closes all connections between two groups of nodes; returns their number.</summary>
+    /// <summary>Resets or closes all connections between two groups of nodes. Returns their number.</summary>
     public int Break(Func<NodeProcess, bool> from, Func<NodeProcess, bool> to, bool reset)
     {
         var broken = 0;
@@ -115,7 +114,10 @@ internal sealed class PeerNetwork : IDisposable
         }
     }
 
-    /// <summary>Passes one connection on. If its owner can't be found, closes it; the node will try again.</summary>
+    /// <summary>
+    /// Proxies one connection. If the calling node cannot be identified, closes the connection so that the node
+    /// retries.
+    /// </summary>
     private async Task ForwardAsync(Socket socket, int port)
     {
         using var incoming = socket;

@@ -1,12 +1,12 @@
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>Makes the plan of a seed.</summary>
+/// <summary>Generates random fault plans.</summary>
 internal static class PlanMaker
 {
     private static readonly string[] One = ["leader", "leader", "follower", "n1", "n2", "n3"];
     private static readonly int[] SnapshotCounts = [50, 500, 5_000];
 
-    /// <summary>Kinds of faults with their relative frequencies.</summary>
+    /// <summary>The kinds of faults with their relative frequencies.</summary>
     private static readonly (string Kind, int Weight)[] Weights =
     [
         ("kill", 5),
@@ -30,7 +30,7 @@ internal static class PlanMaker
         ("move-leader", 1),
     ];
 
-    /// <summary>The same seed makes the same plan.</summary>
+    /// <summary>Generates a plan. The same seed always produces the same plan.</summary>
     public static RunPlan FromSeed(int seed)
     {
         var random = new Random(seed);

@@ -4,11 +4,11 @@ using System.Text.Json.Serialization;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>One fault of a plan.</summary>
-/// <param name="At">Seconds from the beginning of the faults.</param>
-/// <param name="Kind">Name of the kind in <see cref="FaultTable"/>.</param>
+/// <param name="At">The start time, in seconds from the start of the fault phase.</param>
+/// <param name="Kind">The name of the kind in <see cref="FaultTable"/>.</param>
 /// <param name="Target">The affected nodes: n1 to n5, leader, follower, minority, majority or all.</param>
-/// <param name="Seconds">Duration; 0 where the kind has none.</param>
-/// <param name="Amount">Strength, in the unit of its kind.</param>
+/// <param name="Seconds">The duration in seconds, or 0 if the fault has no duration.</param>
+/// <param name="Amount">The intensity of the fault. The unit depends on the kind.</param>
 public sealed record PlannedFault(double At, string Kind, string Target, double Seconds = 0, int Amount = 0)
 {
     public override string ToString() =>
@@ -17,7 +17,7 @@ public sealed record PlannedFault(double At, string Kind, string Target, double 
         + (Amount != 0 ? $" ({Amount})" : "");
 }
 
-/// <summary>Everything that a run does, so that it can be repeated.</summary>
+/// <summary>Describes a run completely, so that it can be repeated.</summary>
 public sealed record RunPlan
 {
     private static readonly JsonSerializerOptions Json = new()
@@ -31,36 +31,36 @@ public sealed record RunPlan
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required int Seed { get; init; }
 
-    /// <summary>Number of nodes.</summary>
+    /// <summary>Gets the number of nodes.</summary>
     public required int Nodes { get; init; }
 
-    /// <summary>Flags of all nodes.</summary>
+    /// <summary>Gets the flags of all nodes.</summary>
     public required IReadOnlyList<string> Flags { get; init; }
 
-    /// <summary>Seconds of load before the faults.</summary>
+    /// <summary>Gets the seconds of load before the faults.</summary>
     public double Before { get; init; } = 5;
 
-    /// <summary>Seconds of load with faults. At the end all faults are healed.</summary>
+    /// <summary>Gets the seconds of load with faults. At the end all faults are healed.</summary>
     public required double Faulty { get; init; }
 
-    /// <summary>Seconds of load after all faults are healed.</summary>
+    /// <summary>Gets the seconds of load after all faults are healed.</summary>
     public double After { get; init; } = 5;
 
-    /// <summary>Milliseconds between compactions; 0 = none.</summary>
+    /// <summary>Gets the milliseconds between compactions, or 0 for none.</summary>
     public int CompactEvery { get; init; }
 
-    /// <summary>Number of clients that read and write.</summary>
+    /// <summary>Gets the number of clients that read and write.</summary>
     public int Clients { get; init; } = 8;
 
-    /// <summary>The faults in order.</summary>
+    /// <summary>Gets the faults in order.</summary>
     public required IReadOnlyList<PlannedFault> Faults { get; init; }
 
-    /// <summary>Whether any fault is of this kind.</summary>
+    /// <summary>Returns whether any fault is of this kind.</summary>
     public bool Has(string kind) => Faults.Any(f => f.Kind == kind);
 
     /// <summary>
-    /// The node whose clock faults can shift: the first that such a fault names; null if there is none. Only one node
-    /// runs with libfaketime, because it makes a node several times slower.
+    /// Gets the node that the first clock fault targets, or null. Only this node runs with libfaketime, which makes a
+    /// node several times slower.
     /// </summary>
     [JsonIgnore]
     public string? ClockNode =>
@@ -69,7 +69,7 @@ public sealed record RunPlan
     public string ToJson() => JsonSerializer.Serialize(this, Json);
 
     /// <summary>Reads the output of <see cref="ToJson"/>.</summary>
-    /// <exception cref="FormatException">The text is no plan; the message says why.</exception>
+    /// <exception cref="FormatException">The text is not a valid plan.</exception>
     public static RunPlan FromJson(string text)
     {
         RunPlan plan;

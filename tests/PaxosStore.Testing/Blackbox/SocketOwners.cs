@@ -6,7 +6,7 @@ namespace PaxosStore.Testing.Blackbox;
 /// <summary>Finds the node that owns one end of a local connection, through /proc.</summary>
 internal static class SocketOwners
 {
-    /// <summary>The node that connected from <paramref name="port"/>, or null.</summary>
+    /// <summary>Returns the node that connected from <paramref name="port"/>, or null.</summary>
     public static NodeProcess? Of(int port, IEnumerable<NodeProcess> nodes)
     {
         var link = (string[])["/proc/net/tcp", "/proc/net/tcp6"] is var tables
@@ -16,8 +16,8 @@ internal static class SocketOwners
     }
 
     /// <summary>
-    /// The inode of a socket. The second column of the table is the local address as hexadecimal host:port, the tenth
-    /// the inode.
+    /// Returns the inode of a socket. The second column of the table is the local address as hexadecimal host:port, the
+    /// tenth the inode.
     /// </summary>
     private static string? Inode(string table, int port)
     {

@@ -1,6 +1,6 @@
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>The means of this machine to make faults. Runs leave out faults that it can't make, and say so.</summary>
+/// <summary>Detects the fault injection tools on this machine. Runs skip and report unsupported faults.</summary>
 internal static class Tools
 {
     private static readonly string[] FakeTimePlaces =
@@ -10,22 +10,22 @@ internal static class Tools
         "/usr/lib/faketime/libfaketimeMT.so.1",
     ];
 
-    /// <summary>Whether strace is installed, which makes system calls fail.</summary>
+    /// <summary>Gets a value indicating whether strace is installed, which makes system calls fail.</summary>
     public static bool Strace { get; } = OnPath("strace");
 
-    /// <summary>Path of the library that shifts a process's wall clock; null if it is missing.</summary>
+    /// <summary>Gets the path of the library that shifts a process's wall clock, or null if it is missing.</summary>
     public static string? FakeTime { get; } = FakeTimePlaces.FirstOrDefault(File.Exists);
 
     /// <summary>
-    /// Whether this process has its own network and mounts, as scripts/campaign.sh arranges if it may. Then packet
-    /// filters and small disks affect no other process and end with this one.
+    /// Gets a value indicating whether this process has its own network and mount namespaces, which scripts/campaign.sh
+    /// creates if permitted. Packet filters and small disks then affect no other process and disappear on exit.
     /// </summary>
     public static bool OwnNamespaces { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_OWN_NAMESPACES") == "1";
 
-    /// <summary>Whether this process may set packet filters.</summary>
+    /// <summary>Gets a value indicating whether this process may set packet filters.</summary>
     public static bool PacketFilter { get; } = OwnNamespaces && OnPath("iptables");
 
-    /// <summary>The faults that this machine can't make, in words.</summary>
+    /// <summary>Returns descriptions of the faults that this machine cannot inject.</summary>
     public static IEnumerable<string> Missing()
     {
         if (!Strace)

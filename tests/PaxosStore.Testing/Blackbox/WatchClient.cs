@@ -7,11 +7,11 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>How a watcher behaves.</summary>
-/// <param name="Prefix">Prefix of the keys that it watches; empty = all keys.</param>
+/// <summary>The options of a watch client.</summary>
+/// <param name="Prefix">The key prefix to watch, or an empty string for all keys.</param>
 internal sealed record WatchHabit(string Prefix)
 {
-    /// <summary>Whether it asks for previous values.</summary>
+    /// <summary>Gets a value indicating whether the client requests previous values.</summary>
     public bool Previous { get; init; }
 
     public bool NoPut { get; init; }
@@ -20,22 +20,25 @@ internal sealed record WatchHabit(string Prefix)
 
     public bool Fragment { get; init; }
 
-    /// <summary>Whether it keeps asking for progress.</summary>
+    /// <summary>Gets a value indicating whether the client periodically requests progress notifications.</summary>
     public bool AsksProgress { get; init; }
 
-    /// <summary>Longest time (ms) after which it moves to another node by itself; 0 = it stays.</summary>
+    /// <summary>
+    /// Gets the maximum time, in milliseconds, before the client reconnects to a random node, or 0 for no limit.
+    /// </summary>
     public int LeavesAfter { get; init; }
 
     /// <summary>
-    /// Whether each of its streams is a new subscription, from a past, the current or a future revision.
+    /// Gets a value indicating whether each stream starts a new subscription at a random past, current or future
+    /// revision.
     /// </summary>
     public bool Wanders { get; init; }
 
-    /// <summary>Whether it records the log in the log book.</summary>
+    /// <summary>Gets a value indicating whether the client passes its events to the log recorder.</summary>
     public bool Scribe { get; init; }
 }
 
-/// <summary>A client that watches through all faults and records every reply.</summary>
+/// <summary>A watch client that reconnects after faults and records every reply.</summary>
 internal sealed class WatchClient
 {
     private const int ProgressEvery = 300;
@@ -69,19 +72,21 @@ internal sealed class WatchClient
     /// <summary>Completes when the client has stopped.</summary>
     public Task Running { get; }
 
-    /// <summary>The recorded replies. Read them only after <see cref="Running"/> has completed.</summary>
+    /// <summary>Gets the recorded replies. Read them only after <see cref="Running"/> has completed.</summary>
     public IReadOnlyList<Subscription> Subscriptions => _subscriptions;
 
-    /// <summary>Number of events received so far.</summary>
+    /// <summary>Gets the number of events received so far.</summary>
     public long Told => Interlocked.Read(ref _told);
 
-    /// <summary>The revision up to which it has received everything, by events or progress.</summary>
+    /// <summary>Gets the revision up to which the client has received all events.</summary>
     public long Covered => Interlocked.Read(ref _covered);
 
-    /// <summary>Whether it must have received everything at the end.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the client must have received all events by the end of the run.
+    /// </summary>
     public bool FollowsToTheEnd => !_habit.Wanders;
 
-    /// <summary>Makes it ask for progress from now on, because the load has ended.</summary>
+    /// <summary>Starts requesting progress notifications. Call this method after the load stops.</summary>
     public void Finish() => _finishing = true;
 
     private Subscription NewSubscription() =>
@@ -221,7 +226,7 @@ internal sealed class WatchClient
         }
     }
 
-    /// <summary>Records a reply; returns false for the last one.</summary>
+    /// <summary>Records a reply. Returns false if the watch was canceled.</summary>
     private bool Take(WatchResponse response, WatchStream stream)
     {
         var reply = Translate(response);

@@ -3,9 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>
-/// Eight clients that watch, each with other habits, and for each node a scribe that records the log.
-/// </summary>
+/// <summary>Runs eight watch clients with different options, plus one client per node that records the log.</summary>
 internal sealed class Watchers : IAsyncDisposable
 {
     private static readonly WatchHabit[] Habits =
@@ -33,7 +31,7 @@ internal sealed class Watchers : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly WatchClient[] _clients;
 
-    /// <summary>Starts them all.</summary>
+    /// <summary>Starts all watch clients.</summary>
     public Watchers(TestCluster cluster, LogBook book, int seed)
     {
         var scribes = cluster.Nodes.Select(_ => new WatchHabit("") { Scribe = true, AsksProgress = true });
@@ -45,15 +43,15 @@ internal sealed class Watchers : IAsyncDisposable
         ];
     }
 
-    /// <summary>Number of events that all watchers received.</summary>
+    /// <summary>Gets the number of events that all watchers received.</summary>
     public long Told => _clients.Sum(c => c.Told);
 
-    /// <summary>The recorded replies. Read them only after <see cref="StopAsync"/>.</summary>
+    /// <summary>Gets the recorded replies. Read them only after <see cref="StopAsync"/>.</summary>
     public IReadOnlyList<Subscription> Subscriptions => [.. _clients.SelectMany(c => c.Subscriptions)];
 
     /// <summary>
-    /// Waits until all watchers that follow to the end have received everything up to a revision; returns false after
-    /// <paramref name="limit"/>.
+    /// Waits until every continuous watcher has received all events up to a revision. Returns false if
+    /// <paramref name="limit"/> elapses first.
     /// </summary>
     public async Task<bool> KnowAsync(long revision, TimeSpan limit)
     {

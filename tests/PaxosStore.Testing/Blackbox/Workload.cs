@@ -5,9 +5,9 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Clients that read (linearizable and serializable, single keys and ranges), write, compare-and-set, delete, and hold
-/// keys by leases, at any node. They share ten keys, and move on to new ones now and then, because the search for a
-/// linearization can't handle too many operations on one key.
+/// Runs clients that send reads (linearizable and serializable, single keys and ranges), puts, compare-and-sets,
+/// deletes and lease operations to random nodes. The clients share ten keys and periodically switch to new keys, which
+/// keeps the linearizability search small.
 /// </summary>
 internal sealed class Workload : IAsyncDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class Workload : IAsyncDisposable
     private long _operations;
     private static long _leases;
 
-    /// <summary>Starts the load at once.</summary>
+    /// <summary>Starts the load immediately.</summary>
     public Workload(TestCluster cluster, HistoryRecorder recorder, int seed, int clients)
     {
         _cluster = cluster;
@@ -36,7 +36,7 @@ internal sealed class Workload : IAsyncDisposable
         ];
     }
 
-    /// <summary>Lets every client finish its last operation.</summary>
+    /// <summary>Stops the clients after their current operations.</summary>
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
@@ -102,7 +102,7 @@ internal sealed class Workload : IAsyncDisposable
         }
 
         /// <summary>
-        /// Grants a lease, attaches keys to it and reads them, keeps the lease alive now and then, and revokes it or
+        /// Grants a lease, attaches keys to it and reads them, keeps the lease alive occasionally, and revokes it or
         /// lets it expire.
         /// </summary>
         private async Task<Operation> LeaseStepAsync(NodeClient node)

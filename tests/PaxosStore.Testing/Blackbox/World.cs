@@ -4,10 +4,10 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>When a fault began and ended, by the clock of the history.</summary>
+/// <summary>The start and end time of a fault, on the history's clock.</summary>
 internal sealed record FaultMark(string What, string Nodes, long From, long To);
 
-/// <summary>The world that faults act on: a cluster, the network between its nodes, and its leader.</summary>
+/// <summary>Gives faults access to the cluster, the peer network and the current leader.</summary>
 internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatch leaders, FaultCounts counts, int seed)
 {
     private readonly ConcurrentDictionary<NodeProcess, bool> _taken = [];
@@ -23,13 +23,13 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
 
     public LeaderWatch Leaders => leaders;
 
-    /// <summary>The clients' token while users are on.</summary>
+    /// <summary>Gets the clients' token while authentication is enabled.</summary>
     public Credentials Credentials { get; init; } = new();
 
-    /// <summary>The faults so far.</summary>
+    /// <summary>Gets the faults so far.</summary>
     public IReadOnlyCollection<FaultMark> Marks => _marks;
 
-    /// <summary>Forbidden behaviour of nodes, even if no client noticed it.</summary>
+    /// <summary>Gets the violations that the harness observed on nodes, even if no client noticed them.</summary>
     public IReadOnlyCollection<string> Violations => _violations;
 
     public void Violate(string what) => _violations.Enqueue(what);
@@ -37,7 +37,7 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
     public void Mark(string what, string nodes, long from) =>
         _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
 
-    /// <summary>The nodes that a plan's target means now.</summary>
+    /// <summary>Resolves a fault's target to the current nodes.</summary>
     public IReadOnlyList<NodeProcess> Find(string target)
     {
         var nodes = cluster.Nodes;
@@ -79,7 +79,7 @@ internal sealed class World(TestCluster cluster, PeerNetwork network, LeaderWatc
         }
     }
 
-    /// <summary>Reports nodes that end without a fault, and starts them again.</summary>
+    /// <summary>Reports and restarts nodes that exit unexpectedly.</summary>
     public async Task WatchOverNodesAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
@@ -117,7 +117,7 @@ internal sealed class Credentials
 {
     private string? _token;
 
-    /// <summary>The token; null while users are off.</summary>
+    /// <summary>Gets or sets the token; null while authentication is disabled.</summary>
     public string? Token
     {
         get => Volatile.Read(ref _token);

@@ -7,8 +7,8 @@ namespace PaxosStore.Testing.Differential;
 
 /// <summary>
 /// Changes users, roles and permissions at random on two empty etcd endpoints, reads and writes as several users, some
-/// with wrong credentials or none, and compares replies and errors. The first endpoint is right by definition, except
-/// for the <see cref="NamedExceptions"/>.
+/// with wrong credentials or none, and compares replies and errors. The first endpoint defines the expected results,
+/// except for the <see cref="NamedExceptions"/>.
 /// </summary>
 public sealed class AuthDifferentialRun
 {
@@ -18,7 +18,7 @@ public sealed class AuthDifferentialRun
     private static readonly string[] Users = ["u0", "u1", "u2", "u3"];
     private static readonly string[] Roles = ["r0", "r1", "r2"];
 
-    // Each range begins at another key. If two begin at the same one, etcd keeps both grants for a range, while
+    // Each range starts at a different key. For two ranges with the same start, etcd keeps both grants, while
     // PaxosStore replaces the first.
     private static readonly (string Key, string End)[] Ranges =
     [
@@ -54,7 +54,7 @@ public sealed class AuthDifferentialRun
     }
 
     /// <summary>
-    /// Runs the comparison. It stops after a few differences, because later ones would only follow from them.
+    /// Runs the comparison. It stops after a few differences, because later ones are usually caused by the first.
     /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
@@ -162,7 +162,7 @@ public sealed class AuthDifferentialRun
 
     private Operation Manage()
     {
-        // Mostly root, because other users may change little.
+        // Usually act as root, because other users cannot make most changes.
         var who = random.Next(5) == 0 ? Anybody() : "root";
         var user = random.Next(12) == 0 ? "nope" : Pick([.. Users, "np", "root"]);
         var role = random.Next(12) == 0 ? "nope" : Pick([.. Roles, "root"]);
@@ -318,8 +318,8 @@ public sealed class AuthDifferentialRun
         }
     }
 
-    // A user who has not signed in, or can't, sends no token. While users are off, no user sends one, because etcd 3.4
-    // still refuses unknown tokens then.
+    // A user who has not signed in, or cannot, sends no token. While authentication is disabled, no user sends one,
+    // because etcd 3.4 still refuses unknown tokens then.
     private Metadata As(string who, Side side)
     {
         if (!enabled)

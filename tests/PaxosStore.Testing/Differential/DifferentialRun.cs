@@ -5,14 +5,15 @@ namespace PaxosStore.Testing.Differential;
 
 /// <summary>
 /// Sends the same random requests to two empty etcd endpoints, one after the other, and compares replies, errors (code
-/// and text), revisions and watch events. The first endpoint is right by definition. The seed determines all requests.
+/// and text), revisions and watch events. The first endpoint defines the expected results. The seed determines all
+/// requests.
 /// </summary>
 public sealed class DifferentialRun(string endpointA, string endpointB, int seed, int operations, bool overJson = false)
 {
     private const int MaxDifferences = 10;
 
     /// <summary>
-    /// Runs the comparison. It stops after a few differences, because later ones would only follow from them.
+    /// Runs the comparison. It stops after a few differences, because later ones are usually caused by the first.
     /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {

@@ -4,13 +4,13 @@ using System.Text.RegularExpressions;
 
 namespace PaxosStore.Testing.Differential;
 
-/// <summary>An answer of the JSON gateway.</summary>
+/// <summary>A response from the JSON gateway.</summary>
 /// <param name="Status">HTTP status.</param>
 /// <param name="ContentType">Media type.</param>
 /// <param name="Body">The body, or the requested number of lines.</param>
 public sealed record JsonAnswer(int Status, string ContentType, string Body);
 
-/// <summary>A client of the JSON gateway, as simple as curl.</summary>
+/// <summary>A minimal HTTP client for the JSON gateway.</summary>
 public sealed partial class JsonApi(string endpoint)
 {
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(20) };
@@ -51,7 +51,7 @@ public sealed partial class JsonApi(string endpoint)
         return answer with { Body = await LinesAsync(reader, lines) };
     }
 
-    /// <summary>Gets a page.</summary>
+    /// <summary>Sends a GET request.</summary>
     public async Task<JsonAnswer> GetAsync(string path)
     {
         using var response = await Http.GetAsync(endpoint + path);
@@ -81,7 +81,7 @@ public sealed partial class JsonApi(string endpoint)
         return read.ToString();
     }
 
-    /// <summary>The body without the ids and terms that differ between clusters.</summary>
+    /// <summary>Returns the body without the IDs and terms that differ between clusters.</summary>
     public static string Comparable(string body) => Identities().Replace(body, "\"$1\":\"*\"");
 
     [GeneratedRegex("\"(cluster_id|member_id|raft_term|memberID)\":\"[0-9]+\"")]

@@ -2,14 +2,14 @@ namespace PaxosStore.Testing.Differential;
 
 /// <summary>
 /// Sends random JSON, in every spelling that the gateway understands, to two empty etcd endpoints, and compares the
-/// answers byte for byte. The first endpoint is right by definition.
+/// answers byte for byte. The first endpoint defines the expected results.
 /// </summary>
 public sealed class JsonDifferentialRun(string endpointA, string endpointB, int seed, int operations)
 {
     private const int MaxDifferences = 10;
 
     /// <summary>
-    /// Runs the comparison. It stops after a few differences, because later ones would only follow from them.
+    /// Runs the comparison. It stops after a few differences, because later ones are usually caused by the first.
     /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
@@ -48,9 +48,9 @@ public sealed class JsonDifferentialRun(string endpointA, string endpointB, int 
     }
 
     /// <summary>
-    /// Removes from an answer what two correct servers may answer differently. A failed precondition has the HTTP
-    /// status 412 in etcd 3.4 and 400 in later versions. With <paramref name="textCounts"/> false the text of an error
-    /// does not count, because it names the place of a syntax error.
+    /// Normalizes the parts of a response that may differ between correct servers. A failed precondition has HTTP
+    /// status 412 in etcd 3.4 and 400 in later versions. If <paramref name="textCounts"/> is false, the error text is
+    /// ignored, because it contains the position of a syntax error.
     /// </summary>
     public static JsonAnswer Comparable(JsonAnswer answer, bool textCounts = true)
     {

@@ -5,7 +5,7 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>Generates random requests on a few keys, in every spelling that JSON allows.</summary>
 public sealed class JsonGenerator(Random random)
 {
-    /// <summary>The next request.</summary>
+    /// <summary>Returns the next request.</summary>
     public (string Path, string Body) Next() =>
         random.Next(10) switch
         {

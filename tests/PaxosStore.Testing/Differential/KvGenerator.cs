@@ -126,8 +126,8 @@ internal sealed class KvGenerator(Random random, World world)
         };
 
     /// <summary>
-    /// A transaction. Its puts mostly use different keys, because the duplicate-key rule would refuse nearly all
-    /// transactions otherwise.
+    /// Returns a transaction. Its puts mostly use different keys, because the duplicate-key rule would refuse nearly
+    /// all transactions otherwise.
     /// </summary>
     internal TxnRequest Txn(int depth = 0)
     {
@@ -194,7 +194,7 @@ internal sealed class KvGenerator(Random random, World world)
             _ => ByteString.CopyFrom(Encoding.UTF8.GetBytes("l")),
         };
 
-    /// <summary>A compacted, old, current or future revision.</summary>
+    /// <summary>Returns a compacted, old, current or future revision.</summary>
     internal long AnyRevision() =>
         random.Next(20) switch
         {

@@ -3,9 +3,7 @@ using Google.Protobuf;
 
 namespace PaxosStore.Testing.Differential;
 
-/// <summary>
-/// Random requests of the Lease service. TTLs are long, so that no lease expires during a comparison.
-/// </summary>
+/// <summary>Generates random Lease requests. The TTLs are long, so that no lease expires during a comparison.</summary>
 internal sealed class LeaseOperations(Random random, World world)
 {
     private const int MaxLeases = 8;
@@ -59,7 +57,7 @@ internal sealed class LeaseOperations(Random random, World world)
         });
     }
 
-    // The server chooses the id, so the comparison only checks that it is positive.
+    // The server chooses the ID, so the comparison only checks that it is positive.
     private Operation GrantAutomatic()
     {
         var request = new LeaseGrantRequest { TTL = random.Next(1000, 5000) };

@@ -19,8 +19,8 @@ internal static class NamedExceptions
     internal const string PreconditionStatus = "HTTP status of FailedPrecondition is 400, not 412";
 
     /// <summary>
-    /// While users are off, etcd 3.4 still refuses unknown tokens; later versions and PaxosStore ignore them. So the
-    /// run sends no tokens then.
+    /// While authentication is disabled, etcd 3.4 still refuses unknown tokens; later versions and PaxosStore ignore
+    /// them. Therefore, the run sends no tokens then.
     /// </summary>
     internal const string TokenUnchecked = "no token sent while nobody is checked";
 
@@ -30,14 +30,14 @@ internal static class NamedExceptions
     /// </summary>
     internal const string Progress = "progress of a watcher without being due in etcd";
 
-    /// <summary>Whether a reply is a periodic progress notification of one watcher.</summary>
+    /// <summary>Returns whether a reply is a periodic progress notification of one watcher.</summary>
     internal static bool IsProgress(WatchResponse reply) =>
         reply is { WatchId: >= 0, Events.Count: 0, Created: false, Canceled: false, CompactRevision: 0 };
 
     /// <summary>
-    /// A put that keeps value or lease, after a delete with an open end in the same transaction. etcd's duplicate-key
-    /// rule misses it, and every member panics when it applies the entry and the key is gone. PaxosStore uses the key
-    /// as it was before the transaction. The run does not send such puts to etcd.
+    /// Clears ignore_value and ignore_lease in a transaction that contains an open-ended delete. etcd's duplicate-key
+    /// check misses this case, and every member panics when the key is gone. PaxosStore uses the key's state from
+    /// before the transaction.
     /// </summary>
     internal static void DeleteThenKeep(World world, TxnRequest txn)
     {
@@ -68,8 +68,9 @@ internal static class NamedExceptions
         txn.Success.Concat(txn.Failure).SelectMany(op => op.RequestTxn is { } nested ? Ops(nested) : [op]);
 
     /// <summary>
-    /// A range with a limit, sorted by something other than the key, without an order. etcd sorts only the first keys
-    /// up to the limit and one more; PaxosStore sorts the whole range. So the keys may differ, but not their number.
+    /// Normalizes a range that has a limit and a sort target other than the key, but no sort order. etcd sorts only the
+    /// first limit + 1 keys, while PaxosStore sorts the whole range. The keys may therefore differ, but their count may
+    /// not.
     /// </summary>
     internal static void SortWithoutOrder(World world, RangeRequest request, RangeResponse reply)
     {
@@ -99,8 +100,8 @@ internal static class NamedExceptions
     }
 
     /// <summary>
-    /// For a range that ends before it begins, etcd's permission depends on the shape of its tree. So the run asks for
-    /// the first key alone.
+    /// Reduces a range that ends before it starts to a single key. etcd's permission check for such a range depends on
+    /// the shape of its interval tree.
     /// </summary>
     internal static ByteString Forward(World world, ByteString key, ByteString end)
     {
@@ -115,8 +116,7 @@ internal static class NamedExceptions
     }
 
     /// <summary>
-    /// Changes a put so that it keeps neither value nor lease. Keeping them reads the key, for which etcd 3.4 does not
-    /// check the permission.
+    /// Clears ignore_value and ignore_lease. Both read the key, and etcd 3.4 does not check the read permission.
     /// </summary>
     internal static PutRequest KeepNothing(World world, PutRequest put)
     {
@@ -130,9 +130,9 @@ internal static class NamedExceptions
     }
 
     /// <summary>
-    /// A transaction without the parts whose permissions etcd 3.4 does not check: nested transactions (CVE-2026-33343),
-    /// and puts that read the old value or attach a lease. It is never empty, because etcd 3.4 checks no caller for an
-    /// empty transaction.
+    /// Returns a transaction without the parts whose permissions etcd 3.4 does not check: nested transactions
+    /// (CVE-2026-33343), and puts that read the old value or attach a lease. It is never empty, because etcd 3.4 checks
+    /// no caller for an empty transaction.
     /// </summary>
     internal static TxnRequest JudgedByEtcd(World world, KvGenerator keys)
     {

@@ -6,10 +6,10 @@ using SortTarget = Etcdserverpb.RangeRequest.Types.SortTarget;
 
 namespace PaxosStore.Testing.Differential;
 
-/// <summary>Removes from replies what two correct servers may answer differently.</summary>
+/// <summary>Normalizes the parts of replies that may differ between correct servers.</summary>
 internal static class Normaliser
 {
-    /// <summary>Removes ids and terms from headers, which differ between clusters. Revisions stay.</summary>
+    /// <summary>Removes IDs and terms from headers, which differ between clusters. Revisions stay.</summary>
     internal static void Headers(IMessage message)
     {
         if (message is ResponseHeader header)
@@ -42,7 +42,7 @@ internal static class Normaliser
         }
     }
 
-    /// <summary>Normalises the ranges in a transaction's reply.</summary>
+    /// <summary>Normalizes the ranges in a transaction's reply.</summary>
     internal static void Ties(World world, TxnRequest request, TxnResponse reply)
     {
         var ops = reply.Succeeded ? request.Success : request.Failure;
@@ -63,8 +63,8 @@ internal static class Normaliser
     }
 
     /// <summary>
-    /// Orders keys with equal sort values by key, because etcd promises no order for them. If the limit cuts such a
-    /// group, it is open which of its keys return, so only the sort value stays.
+    /// Sorts entries with equal sort values by key, because etcd does not define their order. If the limit splits such
+    /// a group, any of its keys may be returned, so only the sort value is kept.
     /// </summary>
     internal static void Ties(World world, RangeRequest request, RangeResponse reply)
     {

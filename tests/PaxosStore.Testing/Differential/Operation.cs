@@ -7,7 +7,7 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>The two servers of a comparison.</summary>
 public enum Side
 {
-    /// <summary>The server that is right by definition.</summary>
+    /// <summary>The server whose replies are the expected results.</summary>
     Reference,
 
     /// <summary>The server under test.</summary>
@@ -15,10 +15,10 @@ public enum Side
 }
 
 /// <summary>One request for both servers.</summary>
-/// <param name="Name">Name of the operation.</param>
+/// <param name="Name">The name of the operation.</param>
 /// <param name="Request">The request, for the report.</param>
 /// <param name="Call">Sends the request.</param>
-/// <param name="Normalise">Removes from a reply what etcd does not promise.</param>
+/// <param name="Normalise">Removes the parts of a reply that etcd does not guarantee.</param>
 internal sealed record Operation(
     string Name,
     IMessage Request,
@@ -26,7 +26,7 @@ internal sealed record Operation(
     Action<IMessage>? Normalise = null
 )
 {
-    /// <summary>The service under which the report counts it.</summary>
+    /// <summary>Gets the service name under which the report counts the operation.</summary>
     internal string Service =>
         Request switch
         {
@@ -39,10 +39,10 @@ internal sealed record Operation(
         };
 }
 
-/// <summary>The outcome of a request: a normalised reply, or an error.</summary>
+/// <summary>The outcome of a request: a normalized reply, or an error.</summary>
 internal sealed record Outcome(StatusCode Code, string Text, IMessage? Reply)
 {
-    /// <summary>Whether the error comes from this side of the connection, because no server answered.</summary>
+    /// <summary>Gets a value indicating whether the error is a client-side connection failure.</summary>
     internal bool IsBroken { get; private init; }
 
     internal static async Task<Outcome> OfAsync(Operation operation, EtcdClient client, Side side)

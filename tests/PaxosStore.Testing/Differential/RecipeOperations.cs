@@ -5,8 +5,8 @@ using V3Lockpb;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>
-/// Random requests of the Lock and Election services. Each queue holds one lease at a time, so that no request waits.
-/// Scenarios compare the behaviour of waiters.
+/// Generates random Lock and Election requests. Each queue holds one lease at a time, so that no request blocks.
+/// Separate scenarios cover blocked requests.
 /// </summary>
 internal sealed class RecipeOperations(Random random, World world)
 {

@@ -13,28 +13,26 @@ public sealed class Report
 
     internal Report(int seed) => Seed = seed;
 
-    /// <summary>The seed, which repeats the same requests.</summary>
+    /// <summary>Gets the seed that reproduces the requests.</summary>
     public int Seed { get; }
 
-    /// <summary>Number of requests to both servers.</summary>
+    /// <summary>Gets the number of requests to both servers.</summary>
     public int Operations { get; private set; }
 
-    /// <summary>Number of compared watch events.</summary>
+    /// <summary>Gets the number of compared watch events.</summary>
     public long Events { get; internal set; }
 
-    /// <summary>The unintended differences.</summary>
+    /// <summary>Gets the unintended differences.</summary>
     public IReadOnlyList<string> Differences => differences;
 
-    /// <summary>Number of requests by service.</summary>
+    /// <summary>Gets the number of requests by service.</summary>
     public IReadOnlyDictionary<string, int> Services => services;
 
-    /// <summary>
-    /// By name, how often a comparison ignored an intended difference or avoided it by a changed request.
-    /// </summary>
+    /// <summary>Gets the number of times that each intended difference was ignored or avoided, by name.</summary>
     public IReadOnlyDictionary<string, int> Exceptions => exceptions;
 
     /// <summary>
-    /// The request at which the reference stopped answering, which ended the comparison; null if it did not.
+    /// Gets the request at which the reference stopped answering, which ended the comparison, or null if it did not.
     /// </summary>
     public string? ReferenceLost { get; private set; }
 
@@ -72,7 +70,7 @@ public sealed class Report
                 + $"{Short(reference)}\n    tested:    {Short(tested)}"
         );
 
-    /// <summary>All counts and differences, for people.</summary>
+    /// <summary>Formats all counts and differences as readable text.</summary>
     public override string ToString()
     {
         var text = new StringBuilder();

@@ -6,7 +6,8 @@ using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>
-/// The same watch stream on both servers. It compares replies at once, and events when both streams have caught up.
+/// Runs the same watch stream on both servers. Compares control replies immediately, and events after both streams have
+/// caught up.
 /// </summary>
 internal sealed class WatchPair(
     EtcdClient reference,
@@ -116,7 +117,7 @@ internal sealed class WatchPair(
 
         if (lost.Count > 0 && keys.Chance(30))
         {
-            // A watcher that ended by a compaction keeps its id until it is cancelled.
+            // A watcher that ended by a compaction keeps its ID until it is cancelled.
             await ExchangeAsync("Watch.Cancel(compacted)", Cancel(lost[0]), 1);
             lost.RemoveAt(0);
             return;

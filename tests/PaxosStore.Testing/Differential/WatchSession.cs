@@ -5,7 +5,7 @@ using Mvccpb;
 
 namespace PaxosStore.Testing.Differential;
 
-/// <summary>One watch stream to one server, with all its replies so far.</summary>
+/// <summary>A watch stream to one server that records all replies.</summary>
 internal sealed class WatchSession : IAsyncDisposable
 {
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call;
@@ -22,7 +22,7 @@ internal sealed class WatchSession : IAsyncDisposable
 
     internal Task SendAsync(WatchRequest request) => call.RequestStream.WriteAsync(request);
 
-    /// <summary>Replies other than events, in order.</summary>
+    /// <summary>Gets the replies other than events, in order.</summary>
     internal WatchResponse[] Control
     {
         get
@@ -34,10 +34,10 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    /// <summary>Number of periodic progress notifications.</summary>
+    /// <summary>Gets the number of periodic progress notifications.</summary>
     internal int Progresses { get; private set; }
 
-    /// <summary>The events of a watcher, in order.</summary>
+    /// <summary>Returns the events of a watcher, in order.</summary>
     internal Event[] Events(long id)
     {
         lock (gate)
@@ -46,7 +46,7 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    /// <summary>Number of events of all watchers.</summary>
+    /// <summary>Gets the number of events of all watchers.</summary>
     internal int EventCount
     {
         get
@@ -59,7 +59,7 @@ internal sealed class WatchSession : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until there are <paramref name="count"/> control replies; returns false if they do not come in time.
+    /// Waits until there are <paramref name="count"/> control replies. Returns false if they do not come in time.
     /// </summary>
     internal async Task<bool> ControlReachesAsync(int count, TimeSpan limit)
     {

@@ -4,9 +4,8 @@ using System.Text.Json.Nodes;
 namespace PaxosStore.Testing.History;
 
 /// <summary>
-/// Histories as JSON lines:
-/// <c>{"i":n,"client":c,"api":"etcd","op":..,"args":..,"call":ns,"ret":ns|null,"st":"ok|fail|info","rev":r,"res":..,"node":m}</c>.
-/// Judges can read them back.
+/// Reads and writes histories as JSON lines: <c>{"i":n, "client":c, "api":"etcd", "op":.., "args":.., "call":ns,
+/// "ret":ns|null, "st":"ok|fail|info", "rev":r, "res":.., "node":m}</c>.
 /// </summary>
 public static class HistoryFile
 {

@@ -9,10 +9,10 @@ public sealed class HistoryRecorder
     private readonly List<Operation> _operations = [];
     private int _acknowledged;
 
-    /// <summary>Time of the clock that all operations of a run share, ns.</summary>
+    /// <summary>Gets the current time, in nanoseconds, on the clock that all operations share.</summary>
     public static long Now => (long)(Stopwatch.GetTimestamp() * (1e9 / Stopwatch.Frequency));
 
-    /// <summary>Number of answered operations so far.</summary>
+    /// <summary>Gets the number of acknowledged operations so far.</summary>
     public int Acknowledged => Volatile.Read(ref _acknowledged);
 
     /// <summary>Adds a finished operation. Drops unanswered reads, because they prove nothing.</summary>
@@ -34,7 +34,7 @@ public sealed class HistoryRecorder
         }
     }
 
-    /// <summary>All operations so far.</summary>
+    /// <summary>Returns all operations so far.</summary>
     public IReadOnlyList<Operation> Snapshot()
     {
         lock (_gate)

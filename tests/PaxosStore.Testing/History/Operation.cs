@@ -1,6 +1,6 @@
 namespace PaxosStore.Testing.History;
 
-/// <summary>Kinds of operations.</summary>
+/// <summary>The kinds of operations.</summary>
 public enum OperationKind
 {
     /// <summary>Linearizable read of one key.</summary>
@@ -33,7 +33,7 @@ public enum OperationKind
     LeaseRevoke,
 }
 
-/// <summary>How an operation ended, as its client knows.</summary>
+/// <summary>The outcome of an operation from the client's point of view.</summary>
 public enum Outcome
 {
     /// <summary>The store answered.</summary>
@@ -52,66 +52,74 @@ public sealed record Operation
     /// <summary>The return time of an operation of unknown outcome.</summary>
     public const long Never = long.MaxValue;
 
-    /// <summary>Position in the history, in order of return.</summary>
+    /// <summary>Gets the position in the history, in order of return.</summary>
     public long Id { get; init; }
 
-    /// <summary>Number of the logical client. After an unknown outcome a client continues under a new number.</summary>
+    /// <summary>
+    /// Gets the ID of the logical client. After an unknown outcome a client continues under a new number.
+    /// </summary>
     public required int Client { get; init; }
 
-    /// <summary>Name of the node that received the request.</summary>
+    /// <summary>Gets the name of the node that received the request.</summary>
     public required string Node { get; init; }
 
-    /// <summary>Kind of operation.</summary>
+    /// <summary>Gets the kind of operation.</summary>
     public required OperationKind Kind { get; init; }
 
-    /// <summary>The key; for a range the prefix.</summary>
+    /// <summary>Gets the key; for a range the prefix.</summary>
     public required string Key { get; init; }
 
-    /// <summary>The unique value that it writes to the key (put, compare-and-set) or to the marker (delete).</summary>
+    /// <summary>
+    /// Gets the unique value written to the key (put, compare-and-set) or to the marker key (delete).
+    /// </summary>
     public string? Value { get; init; }
 
     /// <summary>Compare-and-set: the value the key must hold; null means the key must not exist.</summary>
     public string? Expected { get; init; }
 
-    /// <summary>Time of the call, by <see cref="HistoryRecorder.Now"/>.</summary>
+    /// <summary>Gets the time of the call, by <see cref="HistoryRecorder.Now"/>.</summary>
     public required long Call { get; init; }
 
-    /// <summary>Time of the return, or <see cref="Never"/>.</summary>
+    /// <summary>Gets the time of the return, or <see cref="Never"/>.</summary>
     public required long Return { get; init; }
 
-    /// <summary>How it ended.</summary>
+    /// <summary>Gets the outcome of the operation.</summary>
     public required Outcome Outcome { get; init; }
 
-    /// <summary>The revision in the reply's header; 0 unless <see cref="Outcome.Ok"/>.</summary>
+    /// <summary>Gets the revision in the reply's header; 0 unless <see cref="Outcome.Ok"/>.</summary>
     public long Revision { get; init; }
 
     /// <summary>Compare-and-set: whether the comparison held. Delete: whether a key was deleted.</summary>
     public bool Succeeded { get; init; }
 
     /// <summary>
-    /// The key's value in the reply to a get, a failed compare-and-set or a delete; null means absent.
+    /// Gets the key's value in the reply to a get, a failed compare-and-set or a delete; null means absent.
     /// </summary>
     public string? Seen { get; init; }
 
     /// <summary>Get, range: whether the read is serializable, so that the node answers from its own state.</summary>
     public bool Serializable { get; init; }
 
-    /// <summary>The lease of a lease operation, or the lease to which a put attaches its key; 0 = none.</summary>
+    /// <summary>
+    /// Gets the lease of a lease operation, or the lease to which a put attaches its key, or 0 for none.
+    /// </summary>
     public long Lease { get; init; }
 
-    /// <summary>Time to live of a granted or renewed lease, in seconds.</summary>
+    /// <summary>Gets the time to live of a granted or renewed lease, in seconds.</summary>
     public long Ttl { get; init; }
 
     /// <summary>Range: the keys and values in the reply, in order.</summary>
     public IReadOnlyList<KeyValuePair<string, string>>? SeenAll { get; init; }
 
-    /// <summary>The reason of a failure or unknown outcome, for people.</summary>
+    /// <summary>Gets the error message for a failed or unknown outcome.</summary>
     public string? Error { get; init; }
 
-    /// <summary>The key to which a delete of this key writes its unique value.</summary>
+    /// <summary>Gets the key to which a delete of this key writes its unique value.</summary>
     public string MarkerKey => Key + "#deleted";
 
-    /// <summary>Whether the operation changed the state, or may have if its outcome is unknown.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the operation changed the state, or may have if its outcome is unknown.
+    /// </summary>
     public bool Mutates =>
         Kind switch
         {
@@ -120,6 +128,6 @@ public sealed record Operation
             _ => false,
         };
 
-    /// <summary>Whether the operation only reads.</summary>
+    /// <summary>Gets a value indicating whether the operation only reads.</summary>
     public bool Reads => Kind is OperationKind.Get or OperationKind.Range;
 }

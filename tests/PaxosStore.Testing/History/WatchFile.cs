@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace PaxosStore.Testing.History;
 
-/// <summary>Watches and the log as JSON lines, so that judges can read them back.</summary>
+/// <summary>Reads and writes recorded watches and logs as JSON lines.</summary>
 public static class WatchFile
 {
     private static readonly JsonSerializerOptions Json = new()

@@ -16,17 +16,17 @@ public readonly record struct SeenEvent(
     long Version
 )
 {
-    /// <summary>The change as it is in the log.</summary>
+    /// <summary>Gets the change as it is in the log.</summary>
     public KeyChange Change => new(Revision, Key, Value);
 }
 
-/// <summary>Kinds of replies on a watch stream.</summary>
+/// <summary>The kinds of replies on a watch stream.</summary>
 public enum WatchReplyKind
 {
     /// <summary>The watch is open.</summary>
     Created,
 
-    /// <summary>Events.</summary>
+    /// <summary>The reply contains events.</summary>
     Events,
 
     /// <summary>The watcher has received all events up to the revision.</summary>
@@ -37,10 +37,10 @@ public enum WatchReplyKind
 }
 
 /// <summary>One reply on a watch stream.</summary>
-/// <param name="Time">Time of arrival, by <see cref="HistoryRecorder.Now"/>.</param>
-/// <param name="Kind">Kind of reply.</param>
+/// <param name="Time">The time of arrival, by <see cref="HistoryRecorder.Now"/>.</param>
+/// <param name="Kind">The kind of reply.</param>
 /// <param name="Revision">The revision in its header.</param>
-/// <param name="Events">Its events, in order.</param>
+/// <param name="Events">The events, in order.</param>
 /// <param name="IsFragment">Whether the next reply continues this one.</param>
 /// <param name="CompactRevision">The compacted revision, if that is why the watch was canceled; else 0.</param>
 public sealed record WatchReply(
@@ -55,16 +55,16 @@ public sealed record WatchReply(
 /// <summary>One stream of a watch, with all replies until it broke.</summary>
 public sealed class WatchStream(string node, long start, long call)
 {
-    /// <summary>The node asked.</summary>
+    /// <summary>Gets the name of the node that served the stream.</summary>
     public string Node { get; } = node;
 
-    /// <summary>The requested start revision; 0 = the next one.</summary>
+    /// <summary>Gets the requested start revision, or 0 for the next one.</summary>
     public long Start { get; } = start;
 
-    /// <summary>Time of the request, by <see cref="HistoryRecorder.Now"/>.</summary>
+    /// <summary>Gets the time of the request, by <see cref="HistoryRecorder.Now"/>.</summary>
     public long Call { get; } = call;
 
-    /// <summary>The replies, in order.</summary>
+    /// <summary>Gets the replies, in order.</summary>
     public List<WatchReply> Replies { get; init; } = [];
 }
 
@@ -80,31 +80,33 @@ public sealed class Subscription(
     bool fragment = false
 )
 {
-    /// <summary>Number of the client.</summary>
+    /// <summary>Gets the ID of the client.</summary>
     public int Watcher { get; } = watcher;
 
-    /// <summary>Prefix of the watched keys; empty = all keys.</summary>
+    /// <summary>Gets the prefix of the watched keys, or empty for all keys.</summary>
     public string Prefix { get; } = prefix;
 
-    /// <summary>Whether the client asks for previous values.</summary>
+    /// <summary>Gets a value indicating whether the client asks for previous values.</summary>
     public bool WantsPrevious { get; } = previous;
 
-    /// <summary>Whether the client excludes puts.</summary>
+    /// <summary>Gets a value indicating whether the client excludes puts.</summary>
     public bool NoPut { get; } = noPut;
 
-    /// <summary>Whether the client excludes deletes.</summary>
+    /// <summary>Gets a value indicating whether the client excludes deletes.</summary>
     public bool NoDelete { get; } = noDelete;
 
-    /// <summary>Whether the client accepts large replies in parts.</summary>
+    /// <summary>Gets a value indicating whether the client accepts large replies in parts.</summary>
     public bool Fragment { get; } = fragment;
 
-    /// <summary>Its streams, in order.</summary>
+    /// <summary>Gets the streams, in order.</summary>
     public List<WatchStream> Streams { get; init; } = [];
 
-    /// <summary>Whether the client must have received everything at the end of the run.</summary>
+    /// <summary>
+    /// Gets or sets a value indicating whether the client must have received everything at the end of the run.
+    /// </summary>
     public bool ToTheEnd { get; set; }
 
-    /// <summary>Whether the subscription includes a change.</summary>
+    /// <summary>Returns whether the subscription includes a change.</summary>
     public bool Wants(KeyChange change) =>
         change.Key.StartsWith(Prefix, StringComparison.Ordinal) && !(change.IsDelete ? NoDelete : NoPut);
 }

@@ -2,11 +2,11 @@ using PaxosStore.Testing.History;
 
 namespace PaxosStore.Testing.Judges;
 
-/// <summary>Lets all judges check one history.</summary>
+/// <summary>Runs the revision and linearizability checkers on a history.</summary>
 internal static class Court
 {
     /// <summary>
-    /// Fails the test and keeps the history in a file, if a judge finds a violation or too few operations were
+    /// Fails the test and keeps the history in a file, if a checker finds a violation or too few operations were
     /// answered.
     /// </summary>
     public static void Judge(HistoryRecorder recorder, LogDump log, int atLeast)

@@ -3,8 +3,8 @@ using PaxosStore.Testing.History;
 namespace PaxosStore.Testing.Judges;
 
 /// <summary>
-/// Checks the ends of leases in the log. A lease lasts at least its last acknowledged time to live, ends for all its
-/// keys in one revision, and gets no keys after its end. At the end of a run no lease may be left.
+/// Checks lease expiry in the log. A lease must last at least its last acknowledged TTL, delete all its keys in one
+/// revision, and get no new keys afterwards. No lease may remain at the end of a run.
 /// </summary>
 public sealed class LeaseWitness
 {
@@ -28,7 +28,7 @@ public sealed class LeaseWitness
     }
 
     /// <summary>
-    /// Judges the log. <paramref name="seenAt"/> has the time at which a client first saw each revision, where known.
+    /// Checks the log. <paramref name="seenAt"/> has the time at which a client first saw each revision, where known.
     /// With <paramref name="allEnded"/> every lease must have ended.
     /// </summary>
     public static Verdict Check(
@@ -132,7 +132,7 @@ public sealed class LeaseWitness
         }
     }
 
-    /// <summary>Checks that a revoked lease has ended at the revision that its client was told.</summary>
+    /// <summary>Checks that each revoked lease ended no later than the revision in the revoke response.</summary>
     private void CheckRevocations(LogDump log)
     {
         foreach (var revoked in _revocations.SelectMany(r => r).Where(r => r.Outcome == Outcome.Ok))

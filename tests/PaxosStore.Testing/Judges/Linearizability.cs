@@ -9,7 +9,7 @@ namespace PaxosStore.Testing.Judges;
 /// </summary>
 public static class Linearizability
 {
-    /// <summary>Judges all keys; <paramref name="stepsPerKey"/> bounds the search.</summary>
+    /// <summary>Checks all keys; <paramref name="stepsPerKey"/> bounds the search.</summary>
     public static Verdict Check(IReadOnlyList<Operation> operations, int stepsPerKey = 10_000_000)
     {
         var violations = new List<string>();
@@ -69,8 +69,8 @@ public static class Linearizability
 
                 if (entry is null || entry.IsReturn)
                 {
-                    // The entry is a return whose call is not placed yet, or the end of the list. So the last choice
-                    // was wrong.
+                    // The entry is a return whose call is not placed yet, or the end of the list. Therefore, the last
+                    // choice was wrong.
                     if (!_chosen.TryPop(out var last))
                     {
                         return Result.NotLinearizable;
@@ -106,8 +106,8 @@ public static class Linearizability
         }
 
         /// <summary>
-        /// Whether a call may follow. After an optional call only one that depends on the state may, because before any
-        /// other call the history fits without the optional one too.
+        /// Returns whether a call may be placed next. Only a call that depends on the state may follow an optional
+        /// call, because otherwise the optional call could be omitted.
         /// </summary>
         private bool MayFollow(RegisterCall call) => !_idle || call.DependsOnState;
 

@@ -3,18 +3,20 @@ using PaxosStore.Testing.History;
 namespace PaxosStore.Testing.Judges;
 
 /// <summary>
-/// One operation on a register: the states that it demands or refuses, and the state that it leaves. States are
-/// numbers; 0 means absent.
+/// An operation on a register, with its required, forbidden and resulting states. States are numbers, and 0 means that
+/// the key is absent.
 /// </summary>
 internal sealed record RegisterCall(long Call, long Return, int? Demands, int? Refuses, int? Leaves)
 {
-    /// <summary>Whether the operation need not have happened, because its outcome is unknown.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the operation need not have happened, because its outcome is unknown.
+    /// </summary>
     public bool Optional => Return == Operation.Never;
 
-    /// <summary>Whether the operation depends on the state before it.</summary>
+    /// <summary>Gets a value indicating whether the operation depends on the state before it.</summary>
     public bool DependsOnState => Demands is not null || Refuses is not null;
 
-    /// <summary>Whether the operation can happen in <paramref name="state"/>, and the state after it.</summary>
+    /// <summary>Returns whether the operation can happen in <paramref name="state"/>, and the state after it.</summary>
     public bool TryApply(int state, out int next)
     {
         next = Leaves ?? state;
@@ -28,8 +30,8 @@ internal sealed class RegisterCalls
     private readonly Dictionary<string, int> _numbers = [];
 
     /// <summary>
-    /// Leaves out a write of unknown outcome whose value no client ever saw. Only blind writes could follow it, and
-    /// they fit without it too. So the search stays small, and the verdict is the same.
+    /// Converts the operations, omitting writes with an unknown outcome whose value no client saw. Only blind writes
+    /// could follow such a write, so omitting it shrinks the search without changing the result.
     /// </summary>
     public static IReadOnlyList<RegisterCall> From(IEnumerable<Operation> operations)
     {

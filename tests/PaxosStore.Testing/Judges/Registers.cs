@@ -8,7 +8,7 @@ internal static class Registers
     /// <summary>
     /// Returns all operations that happened or may have happened, each on one key. A range becomes a read of each of
     /// its keys. A key with a lease gets one possible delete, from the earliest end of the lease on. Serializable reads
-    /// are left out.
+    /// are omitted.
     /// </summary>
     public static IEnumerable<Operation> Of(IReadOnlyList<Operation> operations)
     {
@@ -54,12 +54,12 @@ internal static class Registers
         };
 }
 
-/// <summary>The times at which leases may end, as their clients know.</summary>
+/// <summary>Computes the earliest times at which leases may end, from the clients' point of view.</summary>
 internal static class LeaseTimes
 {
     /// <summary>
-    /// The earliest end of each granted lease: its time to live after the call of the last acknowledged grant or
-    /// renewal, or the call of a revocation that may have happened.
+    /// Returns the earliest end of each granted lease: its time to live after the call of the last acknowledged grant
+    /// or renewal, or the call of a revocation that may have happened.
     /// </summary>
     public static Dictionary<long, long> EarliestEnds(IEnumerable<Operation> operations) =>
         operations

@@ -2,7 +2,7 @@ using PaxosStore.Testing.History;
 
 namespace PaxosStore.Testing.Judges;
 
-/// <summary>The log as events, each with its previous value, creation revision and version.</summary>
+/// <summary>Converts a log to events with previous values, create revisions and versions.</summary>
 public sealed class Replay
 {
     private readonly SeenEvent[] _events;
@@ -21,13 +21,13 @@ public sealed class Replay
         State = live;
     }
 
-    /// <summary>The last revision of the log.</summary>
+    /// <summary>Gets the last revision of the log.</summary>
     public long LastRevision { get; }
 
-    /// <summary>All events in order.</summary>
+    /// <summary>Gets all events in order.</summary>
     public IReadOnlyList<SeenEvent> Events => _events;
 
-    /// <summary>The last event of each key that exists at the end.</summary>
+    /// <summary>Gets the last event of each key that exists at the end.</summary>
     public IReadOnlyDictionary<string, SeenEvent> State { get; }
 
     private static SeenEvent Next(Dictionary<string, SeenEvent> live, KeyChange change)

@@ -3,10 +3,9 @@ using PaxosStore.Testing.History;
 namespace PaxosStore.Testing.Judges;
 
 /// <summary>
-/// Checks a history against the log that the store shows afterwards, in linear time. Every reply names its revision, so
-/// the order is known and needs only verification: the log is dense and applies nothing twice, it holds every
-/// acknowledged operation with the effect that the client was told, every change has an author, and revisions follow
-/// real time.
+/// Checks a history against the store's log in linear time. Every reply contains its revision, so the order is known
+/// and only needs to be verified. The log must have no gaps or duplicates, every acknowledged operation must have the
+/// effect that its reply reported, every change must come from an operation, and revisions must follow real time.
 /// </summary>
 public sealed class RevisionWitness
 {
@@ -23,7 +22,7 @@ public sealed class RevisionWitness
         _log = log;
     }
 
-    /// <summary>Judges the operations against the log.</summary>
+    /// <summary>Checks the operations against the log.</summary>
     public static Verdict Check(IReadOnlyList<Operation> operations, LogDump log)
     {
         var judge = new RevisionWitness(operations, log);
@@ -179,9 +178,9 @@ public sealed class RevisionWitness
     }
 
     /// <summary>
-    /// Checks the order in real time. If one operation returned before another one began, its revision is not higher
-    /// than the other's, and lower if the other one wrote. A serializable read may itself be old, but later operations
-    /// may not be older than it.
+    /// Checks real-time order. If operation A returned before B was called, B's revision must be at least A's, and
+    /// higher if B is a write. A serializable read may be stale, but later operations must not see an older revision
+    /// than it did.
     /// </summary>
     private void CheckRealTime()
     {
@@ -226,7 +225,7 @@ public sealed class RevisionWitness
 
     /// <summary>
     /// Checks that every change in the log belongs to an operation that was acknowledged there or has an unknown
-    /// outcome, or is the end of a lease, which <see cref="LeaseWitness"/> judges.
+    /// outcome, or is the end of a lease, which <see cref="LeaseWitness"/> checks.
     /// </summary>
     private void CheckAuthors()
     {

@@ -3,28 +3,21 @@ using PaxosStore.Testing.History;
 namespace PaxosStore.Testing.Judges;
 
 /// <summary>
-/// Checks the watchers' replies against a replay of the log. A violation begins with the name of the promise, as etcd
-/// names them:
+/// Checks the watchers' replies against a replay of the log. A violation begins with etcd's name for the guarantee:
 /// <list type="bullet">
-/// <item><c>ordered</c>: revisions never go back within a stream;</item>
+/// <item><c>ordered</c>: revisions never decrease within a stream;</item>
 /// <item><c>unique</c>: no event arrives twice;</item>
 /// <item><c>atomic</c>: the events of one revision come in one reply, unless the watcher asked for fragments;</item>
 /// <item><c>reliable</c>: no event is missing, neither between two others nor at the end of the run;</item>
-/// <item>
-/// <c>resumable</c>: a stream begins with the first event at or after its start revision, unless it says that history
-/// was compacted;
-/// </item>
-/// <item>
-/// <c>bookmarkable</c>: a progress notification arrives after all events up to its revision and before all others;
-/// </item>
+/// <item> <c>resumable</c>: a stream begins with the first event at or after its start revision, unless it says that
+/// history was compacted; </item>
+/// <item> <c>bookmarkable</c>: a progress notification arrives after all events up to its revision and before all
+/// others; </item>
 /// <item><c>prev_kv</c>: the previous value is the one in the log, if the watcher asked for it;</item>
 /// <item><c>filter</c>: the watcher gets only the keys and kinds of events that it asked for;</item>
-/// <item>
-/// <c>progress</c>: the revisions of notifications never go back, never run ahead of the store and never lie before the
-/// start of the watch (they may lag behind events);
-/// </item>
-/// <item>
-/// <c>version</c>: version and creation revision are those of the log; <c>false</c>: the event never happened.
+/// <item> <c>progress</c>: the revisions of notifications never decrease, never run ahead of the store and never
+/// precede the start of the watch (they may lag behind events); </item>
+/// <item> <c>version</c>: version and creation revision are those of the log; <c>false</c>: the event never happened.
 /// </item>
 /// </list>
 /// </summary>
@@ -55,14 +48,14 @@ public sealed class WatchWitness
         }
     }
 
-    /// <summary>Judges the replies to each subscription.</summary>
+    /// <summary>Checks the replies to each subscription.</summary>
     public static Verdict Check(IEnumerable<Subscription> subscriptions, LogDump log)
     {
         var replay = new Replay(log);
         return new Verdict([.. subscriptions.SelectMany(s => new WatchWitness(s, replay, log.Compactions).Run())]);
     }
 
-    /// <summary>Judges a watcher of all keys from the first revision on, by the changes that it saw.</summary>
+    /// <summary>Checks a watcher of all keys from the first revision on, by the changes that it saw.</summary>
     public static Verdict Check(IReadOnlyList<KeyChange> seen, LogDump log)
     {
         var replay = new Replay(log);
@@ -283,7 +276,8 @@ public sealed class WatchWitness
     }
 
     /// <summary>
-    /// Whether a compaction may have removed the previous value. A compaction at the event's own revision is enough.
+    /// Returns whether a compaction may have removed the previous value. A compaction at the event's own revision is
+    /// enough.
     /// </summary>
     private bool IsCompacted(long revision, long time) =>
         _compactions.Any(c => c.Revision >= revision && c.Call <= time);

@@ -37,10 +37,10 @@ internal sealed class BulkLoad : IDisposable
         }
     }
 
-    /// <summary>Size of all keys and values, in bytes.</summary>
+    /// <summary>Gets the size of all keys and values, in bytes.</summary>
     public long LiveBytes => _acknowledged.LongLength * (Key(0).Length + _padding.Length);
 
-    /// <summary>Number of failed requests so far.</summary>
+    /// <summary>Gets the number of failed requests so far.</summary>
     public long Errors => Interlocked.Read(ref _errors);
 
     /// <summary>Writes every key once, many keys per transaction.</summary>
@@ -184,7 +184,7 @@ internal sealed class BulkLoad : IDisposable
 /// <summary>When a put began (a timestamp of <see cref="Stopwatch"/>), and how long it took.</summary>
 internal readonly record struct PutTime(long Began, float Milliseconds)
 {
-    /// <summary>The longest time, in ms, of the fastest <paramref name="part"/> (0 to 1) of the puts.</summary>
+    /// <summary>Returns the latency, in milliseconds, at the quantile <paramref name="part"/> (0 to 1).</summary>
     public static double Percentile(IEnumerable<PutTime> times, double part)
     {
         var sorted = times.Select(t => t.Milliseconds).Order().ToArray();

@@ -7,7 +7,7 @@ internal sealed class Connections(TestCluster cluster) : IDisposable
 {
     private readonly Dictionary<NodeProcess, NodeClient> _clients = [];
 
-    /// <summary>The connection to a random member, other than <paramref name="except"/> if possible.</summary>
+    /// <summary>Returns the connection to a random member, other than <paramref name="except"/> if possible.</summary>
     public NodeClient Any(Random random, string? except = null)
     {
         var nodes = cluster.Nodes;
@@ -15,7 +15,7 @@ internal sealed class Connections(TestCluster cluster) : IDisposable
         return To(others.Length == 0 ? nodes[0] : others[random.Next(others.Length)]);
     }
 
-    /// <summary>The connection to one node.</summary>
+    /// <summary>Returns the connection to one node.</summary>
     public NodeClient To(NodeProcess node)
     {
         if (!_clients.TryGetValue(node, out var client))

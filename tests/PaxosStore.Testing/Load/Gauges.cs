@@ -16,7 +16,7 @@ internal sealed class Gauges : IAsyncDisposable
         _running = Task.Run(RunAsync);
     }
 
-    /// <summary>Ends one part of the run and begins the next, to compare the parts.</summary>
+    /// <summary>Marks the end of a phase, so that phases can be compared.</summary>
     public void Mark() => Array.ForEach(_series, s => s.Mark());
 
     /// <summary>Ends the run and returns the measurements of each node.</summary>
@@ -80,8 +80,8 @@ internal sealed class Gauges : IAsyncDisposable
 }
 
 /// <summary>
-/// The measurements of a node: largest and last size of its directory; largest memory in the first part, and typical
-/// memory in the last.
+/// The resource usage of a node: peak and final data size, peak memory in the first phase, and median memory in the
+/// last phase.
 /// </summary>
 internal sealed record Gauge(
     string Name,

@@ -4,8 +4,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Load;
 
 /// <summary>
-/// Concurrent clients that read, write, compare-and-set and delete ten keys, at all current members. They move on to
-/// new keys now and then, because the search for a linearization can't handle too many operations on one key.
+/// Runs concurrent clients that read, write, compare-and-set and delete ten keys on all current members. The clients
+/// periodically switch to new keys, which keeps the linearizability search small.
 /// </summary>
 internal sealed class LoadGenerator : IAsyncDisposable
 {
@@ -24,8 +24,8 @@ internal sealed class LoadGenerator : IAsyncDisposable
     private long _shift;
 
     /// <summary>
-    /// Starts the load at once. With <paramref name="retryOnce"/> a client repeats a failed request once, at another
-    /// node.
+    /// Starts the load immediately. With <paramref name="retryOnce"/> a client repeats a failed request once, at
+    /// another node.
     /// </summary>
     public LoadGenerator(
         TestCluster cluster,
@@ -44,7 +44,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
     }
 
     /// <summary>
-    /// The failed requests with the errors of their attempts. Read them only after the load has stopped.
+    /// Gets the failed requests with the errors of their attempts. Read them only after the load has stopped.
     /// </summary>
     public IReadOnlyList<string> Failed => _failed;
 
@@ -67,7 +67,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
         }
     }
 
-    /// <summary>Lets every client finish its last operation.</summary>
+    /// <summary>Stops the clients after their current operations.</summary>
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
@@ -140,7 +140,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
             _ => client.DeleteAsync(node, key, _limit),
         };
 
-    /// <summary>The key's value after the operation, as its client knows.</summary>
+    /// <summary>Returns the value that the client knows the key to have after the operation.</summary>
     private static string? Holds(Operation done) =>
         done switch
         {

@@ -47,7 +47,7 @@ internal sealed class ManyLeases(NodeProcess node, int ttl) : IDisposable
             )
         ).Sum();
 
-    /// <summary>The number of leases that the node has.</summary>
+    /// <summary>Returns the number of leases that the node has.</summary>
     public async Task<int> CountAsync() =>
         (await _clients[0].Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases.Count;
 

@@ -22,7 +22,7 @@ internal sealed class ManyWatchers : IDisposable
     private ManyWatchers(NodeProcess node) =>
         _clients = [.. Enumerable.Range(0, Connections).Select(i => new NodeClient($"watchers{i}", node.ClientUrl))];
 
-    /// <summary>Number of events that have arrived.</summary>
+    /// <summary>Gets the number of events that have arrived.</summary>
     public long Events => Interlocked.Read(ref _events);
 
     /// <summary>Opens <paramref name="count"/> watchers and waits until the node has confirmed all.</summary>

@@ -7,14 +7,14 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Load;
 
-/// <summary>One logical client. It carries out operations and records their replies.</summary>
+/// <summary>A logical client that performs operations and records their results.</summary>
 internal sealed class RecordingClient(HistoryRecorder recorder)
 {
     private static int _ids;
     private static long _values;
     private int _id = Interlocked.Increment(ref _ids);
 
-    /// <summary>A value that no other operation of this process writes.</summary>
+    /// <summary>Returns a value that no other operation of this process writes.</summary>
     public static string UniqueValue() => $"v{Interlocked.Increment(ref _values)}";
 
     public Task<Operation> GetAsync(NodeClient node, string key, TimeSpan limit, bool serializable = false) =>
@@ -138,7 +138,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
             };
         });
 
-    /// <summary>Grants a lease with an id that the client chose.</summary>
+    /// <summary>Grants a lease with an ID that the client chose.</summary>
     public Task<Operation> GrantAsync(NodeClient node, long lease, long seconds, TimeSpan limit) =>
         PerformAsync(Draft(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
         {
@@ -173,7 +173,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
             return draft with { Revision = reply.Header.Revision, Succeeded = true };
         });
 
-    /// <summary>The end of the range of all keys that begin with <paramref name="prefix"/>.</summary>
+    /// <summary>Returns the end of the range of all keys that begin with <paramref name="prefix"/>.</summary>
     public static ByteString PrefixEnd(string prefix)
     {
         var end = Bytes(prefix).ToByteArray();
@@ -184,8 +184,8 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     /// <summary>
-    /// The outcome after an error. A request that never left this process, or that the store refused, certainly did not
-    /// happen. After any other error the outcome is unknown.
+    /// Returns the outcome after an error. A request that never left this process, or that the store refused, certainly
+    /// did not happen. After any other error the outcome is unknown.
     /// </summary>
     private static Outcome FateOf(RpcException e) =>
         e.StatusCode

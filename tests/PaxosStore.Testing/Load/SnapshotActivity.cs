@@ -3,9 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Load;
 
-/// <summary>
-/// Observes from outside when nodes write snapshots: a file in a node's snapshot folder is new or has changed.
-/// </summary>
+/// <summary>Detects when nodes write snapshots by polling their snapshot folders for changes.</summary>
 internal sealed class SnapshotActivity : IAsyncDisposable
 {
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(20);
@@ -15,14 +13,14 @@ internal sealed class SnapshotActivity : IAsyncDisposable
     private readonly Task _running;
     private long _ticks;
 
-    /// <summary>Begins to observe.</summary>
+    /// <summary>Starts polling.</summary>
     public SnapshotActivity(TestCluster cluster)
     {
         _folders = [.. cluster.Nodes.Select(n => Path.Combine(n.DataDirectory, "snapshots"))];
         _running = Task.Run(WatchAsync);
     }
 
-    /// <summary>Total time during which a node wrote a snapshot.</summary>
+    /// <summary>Gets the total time during which a node wrote a snapshot.</summary>
     public TimeSpan Total => TimeSpan.FromTicks(Interlocked.Read(ref _ticks));
 
     /// <summary>Stops observing.</summary>
@@ -39,7 +37,7 @@ internal sealed class SnapshotActivity : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether a node was writing a snapshot at a timestamp of <see cref="Stopwatch"/>. Call it only after
+    /// Returns whether a node was writing a snapshot at a timestamp of <see cref="Stopwatch"/>. Call it only after
     /// <see cref="StopAsync"/>.
     /// </summary>
     public bool Covers(long timestamp)

@@ -69,7 +69,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
 
         public long LastRevision => Interlocked.Read(ref _last);
 
-        /// <summary>The changes seen. Read them only after <see cref="Running"/> has completed.</summary>
+        /// <summary>Gets the changes seen. Read them only after <see cref="Running"/> has completed.</summary>
         public IReadOnlyList<KeyChange> Seen => _seen;
 
         private async Task RunAsync()

@@ -4,9 +4,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Load;
 
 /// <summary>
-/// Sends a write every 20 ms to one member after the other, without waiting for answers. So the longest time between
-/// two acknowledgements is the time during which the cluster accepted no writes, not the time that a client waited for
-/// a dead node.
+/// Sends a write every 20 ms to the members in turn, without waiting for replies. The longest gap between
+/// acknowledgments therefore measures the cluster's write outage, not a client's wait for a dead node.
 /// </summary>
 internal sealed class WriteProbe : IAsyncDisposable
 {
@@ -19,7 +18,7 @@ internal sealed class WriteProbe : IAsyncDisposable
     private readonly HistoryRecorder _recorder;
     private readonly Task _running;
 
-    /// <summary>Starts at once.</summary>
+    /// <summary>Starts sending writes.</summary>
     public WriteProbe(TestCluster cluster, HistoryRecorder recorder)
     {
         _cluster = cluster;

@@ -4,28 +4,30 @@ using System.Text.Json;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Finds the alerts that would fire if a cluster stayed as it is for an hour. It reads the metrics pages twice,
-/// extrapolates the counters, keeps the gauges, and lets promtool evaluate the rules over that hour. So no test waits
-/// for their time windows.
+/// Finds the alerts that would fire if a cluster stayed in its current state for an hour. Scrapes the metrics twice,
+/// extrapolates the counters, holds the gauges constant and evaluates the rules with promtool, so that tests need not
+/// wait for the rules' time windows.
 /// </summary>
 internal static class Alerts
 {
     private const int Minutes = 60;
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
 
-    /// <summary>The file of the rules. PAXOSSTORE_ALERT_RULES names another one, such as etcd's.</summary>
+    /// <summary>
+    /// Gets the path of the rules file. PAXOSSTORE_ALERT_RULES overrides it, for example with etcd's rules.
+    /// </summary>
     private static string Rules =>
         Environment.GetEnvironmentVariable("PAXOSSTORE_ALERT_RULES")
         ?? Path.Combine(Repository.Root, "config", "prometheus-alerts.yml");
 
     /// <summary>
-    /// Waits until exactly the alerts <paramref name="expected"/> fire, because a busy machine may be slow for a
-    /// moment.
+    /// Retries until exactly the <paramref name="expected"/> alerts fire. A busy machine can briefly trigger other
+    /// alerts.
     /// </summary>
-    /// <param name="nodes">The nodes that Prometheus knows.</param>
-    /// <param name="meanwhile">The clients' work between the two readings.</param>
-    /// <param name="limit">Longest time to wait.</param>
-    /// <param name="expected">Names of alerts.</param>
+    /// <param name="nodes">The nodes to scrape.</param>
+    /// <param name="meanwhile">The workload to run between the two scrapes.</param>
+    /// <param name="limit">The maximum time to wait.</param>
+    /// <param name="expected">The names of alerts.</param>
     public static async Task WaitFiringAsync(
         IReadOnlyList<NodeProcess> nodes,
         Func<Task> meanwhile,
@@ -136,7 +138,7 @@ internal static class Alerts
                 : string.Create(CultureInfo.InvariantCulture, $"{value:F6}{(step < 0 ? "" : "+")}{step:F6}x{Minutes}"),
         };
 
-    /// <summary>The samples of a node by name and labels; null when it does not answer.</summary>
+    /// <summary>Returns the samples of a node by name and labels, or null if it does not answer.</summary>
     private static async Task<Dictionary<string, MetricSample>?> ScrapeAsync(NodeProcess node)
     {
         try

@@ -3,34 +3,34 @@ using System.Net.Security;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// A cluster to start: its purpose (for the names of its directory and token), the number of its nodes, and further
-/// flags for all of them.
+/// Describes a cluster to start: its purpose (used in the directory name and cluster token), its size, and additional
+/// flags for all nodes.
 /// </summary>
 internal sealed record ClusterPlan(string Purpose, int Size, params string[] Flags)
 {
     public Target Target { get; init; } = Target.UnderTest;
 
-    /// <summary>The command through which each node starts; empty = none.</summary>
+    /// <summary>Gets a function that returns a node's wrapper command, or an empty list for none.</summary>
     public Func<NodeProcess, IReadOnlyList<string>> Wrapper { get; init; } = _ => [];
 
-    /// <summary>Further flags for one node, by its number from 0.</summary>
+    /// <summary>Gets a function that returns additional flags for a node, given its zero-based index.</summary>
     public Func<int, string[]> FlagsOf { get; init; } = _ => [];
 
     /// <summary>Provides the ports of the next node.</summary>
     public Func<NodePorts> Ports { get; init; } = NodePorts.Free;
 
-    /// <summary>Provides the token for the requests of the harness's clients; null = none.</summary>
+    /// <summary>Provides the token for the requests of the harness's clients, or null for none.</summary>
     public Func<string?>? Token { get; init; }
 
-    /// <summary>The scheme of client URLs: http or https.</summary>
+    /// <summary>Gets the scheme of client URLs: http or https.</summary>
     public string ClientScheme { get; init; } = "http";
 
-    /// <summary>A further port on which a single node serves clients over TLS; 0 = none.</summary>
+    /// <summary>Gets an additional port on which a single node serves clients over TLS, or 0 for none.</summary>
     public int SecurePort { get; init; }
 
-    /// <summary>The scheme of peer URLs: http or https.</summary>
+    /// <summary>Gets the scheme of peer URLs: http or https.</summary>
     public string PeerScheme { get; init; } = "http";
 
-    /// <summary>The TLS options of the harness's clients, for https.</summary>
+    /// <summary>Gets the TLS options of the harness's clients, for https.</summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 }

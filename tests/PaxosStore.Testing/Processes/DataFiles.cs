@@ -4,7 +4,7 @@ namespace PaxosStore.Testing.Processes;
 internal static class DataFiles
 {
     /// <summary>
-    /// Total size of all files below a directory, in bytes. Ignores files that disappear in the meantime.
+    /// Returns the total size of all files below a directory, in bytes. Ignores files that disappear in the meantime.
     /// </summary>
     public static long Size(string directory)
     {
@@ -18,7 +18,7 @@ internal static class DataFiles
         return total;
     }
 
-    /// <summary>The newest file of a node's folder, such as <c>journal</c>.</summary>
+    /// <summary>Returns the newest file of a node's folder, such as <c>journal</c>.</summary>
     public static string Newest(string dataDirectory, string folder) =>
         new DirectoryInfo(Path.Combine(dataDirectory, folder)).GetFiles("*.*").MaxBy(f => f.LastWriteTimeUtc)!.FullName;
 

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Executes the procedures of a documentation page as they stand there. Ports and directories of this machine replace
-/// the addresses and paths of the page, and <c>systemctl</c> and <c>paxosctl</c> are shell functions.
+/// Runs the procedures of a documentation page verbatim. Local ports and directories replace the page's addresses and
+/// paths, and <c>systemctl</c> and <c>paxosctl</c> are shell functions.
 /// </summary>
 internal sealed partial class DocumentedWorld : IAsyncDisposable
 {
@@ -38,13 +38,13 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
         return new DocumentedWorld(File.ReadAllText(Path.Combine(Repository.Root, "docs", page)));
     }
 
-    /// <summary>The names of all procedures.</summary>
+    /// <summary>Gets the names of all procedures.</summary>
     public IEnumerable<string> Procedures =>
         _blocks
             .Keys.Where(k => k.StartsWith("procedure: ", StringComparison.Ordinal))
             .Select(k => k["procedure: ".Length..]);
 
-    /// <summary>Writes the configurations of members n1 to n3, modelled on that of n1 on the page.</summary>
+    /// <summary>Writes configuration files for n1 to n3, based on the page's example for n1.</summary>
     public void Configure()
     {
         for (var i = 1; i <= 3; i++)
@@ -59,7 +59,7 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
     /// <summary>Executes a procedure; every command in it must succeed.</summary>
     public Task RunAsync(string procedure) => ShellAsync(_blocks["procedure: " + procedure]);
 
-    /// <summary>Executes a procedure for another machine than the page does.</summary>
+    /// <summary>Runs a procedure with a different member name and address.</summary>
     public Task RunAsync(string procedure, string name, string asName, string machine, string asMachine) =>
         ShellAsync(As(_blocks["procedure: " + procedure], name, asName, machine + ":", asMachine + ":"));
 
@@ -84,7 +84,7 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
         Assert.True(result.ExitCode == 0, $"{commands}\n{result}");
     }
 
-    /// <summary>A connection to the node on a machine of the page, named by its address.</summary>
+    /// <summary>Returns a connection to the node on a machine of the page, named by its address.</summary>
     public NodeClient Client(string machine)
     {
         var address = Translate($"{machine}:2379");
@@ -107,7 +107,7 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
         Directory.Delete(Path.Combine(_root, "lib", name), recursive: true);
     }
 
-    /// <summary>Runs a scenario. If it fails, keeps the logs and data and names their directory.</summary>
+    /// <summary>Runs a scenario. If it fails, keeps the logs and data and reports their directory.</summary>
     public async Task RunAsync(Func<Task> scenario)
     {
         try
@@ -150,7 +150,9 @@ internal sealed partial class DocumentedWorld : IAsyncDisposable
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>The process id of a service, if it runs. A reused id has another command line.</summary>
+    /// <summary>
+    /// Returns the process ID of a running service, or null. Checks the command line to detect a reused ID.
+    /// </summary>
     private int? Running(string name)
     {
         var file = Path.Combine(_root, name + ".pid");

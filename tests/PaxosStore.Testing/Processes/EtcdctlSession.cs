@@ -5,9 +5,8 @@ using Etcdserverpb;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// One command for etcdctl. A watch never ends by itself, so the session stops it when it is quiet; until then its
-/// input stays open. With <paramref name="Distinct"/> equal lines count once, because the number of members with an
-/// alarm may differ.
+/// An etcdctl command. A watch never exits, so the session keeps its input open and stops it when its output goes idle.
+/// <paramref name="Distinct"/> removes duplicate lines, because the number of members with an alarm can vary.
 /// </summary>
 internal sealed record EtcdctlStep(
     string[] Arguments,
@@ -18,20 +17,22 @@ internal sealed record EtcdctlStep(
 )
 {
     /// <summary>
-    /// The reason for an intended difference in the output (docs/etcd.md). The exit codes must still be equal.
+    /// Gets the reason for an intended difference in the output (docs/etcd.md). The exit codes must still be equal.
     /// </summary>
     public string? Meant { get; init; }
 
-    /// <summary>The reason for an intended difference from 3.4 only.</summary>
+    /// <summary>Gets the reason for an intended difference from 3.4 only.</summary>
     public string? Meant34 { get; init; }
 
-    /// <summary>Whether the command or one of its flags is missing in 3.4.</summary>
+    /// <summary>Gets a value indicating whether the command or one of its flags is missing in 3.4.</summary>
     public bool Since35 { get; init; }
 
-    /// <summary>The tool that runs the command: etcdctl, or etcdutl, which works without a server.</summary>
+    /// <summary>Gets the tool that runs the command: etcdctl, or etcdutl, which works without a server.</summary>
     public string Tool { get; init; } = "etcdctl";
 
-    /// <summary>Whether the command may run beside others like it, because it only watches.</summary>
+    /// <summary>
+    /// Gets a value indicating whether the command only watches, and can therefore run concurrently with other watches.
+    /// </summary>
     public bool IsOnlooker => IsWatch && Arguments.Contains("watch");
 
     public override string ToString() => $"{Tool} {string.Join(' ', Arguments)}";
@@ -108,7 +109,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     }
 
     /// <summary>
-    /// Replaces variables by values of this cluster. <c>$EARLIER</c> is the revision five before the current one.
+    /// Replaces variables with values of this cluster. <c>$EARLIER</c> is the revision five before the current one.
     /// </summary>
     private async Task<string> FillInAsync(string argument) =>
         argument switch
@@ -132,7 +133,9 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
         return $"{status.Header.MemberId:x}";
     }
 
-    /// <summary>Id of the added member that has not started yet; if there is none, of the last one found.</summary>
+    /// <summary>
+    /// Returns the ID of the added member that has not started yet, or the previous result if there is none.
+    /// </summary>
     private async Task<string> AddedMemberAsync()
     {
         var members = await cluster.Clients[endpoint].Cluster.MemberListAsync(new MemberListRequest());
@@ -215,7 +218,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
 
     private static bool IsBorder(string line) => line[0] is '+' or '┌' or '├' or '└';
 
-    /// <summary>A log line of etcd's own code inside the tools.</summary>
+    /// <summary>Matches an informational log line from etcd's tools.</summary>
     [GeneratedRegex("^(?:\\{\"level\":\"info\"|[0-9T:-]+Z\\tinfo\\t)")]
     private static partial Regex InfoLine();
 
@@ -225,18 +228,18 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     [GeneratedRegex(@"^\{""level"":.*""error"":""(.*)""\}")]
     private static partial Regex LoggedError();
 
-    /// <summary>The border between elements of a list in one line, as JSON or as a message.</summary>
+    /// <summary>Matches a separator between list elements in JSON or protobuf output.</summary>
     [GeneratedRegex(@"\[\{|\},\{|\}\]|\} \d:\{|\}$")]
     private static partial Regex ListBorder();
 
-    /// <summary>A backup's hash, revision, number of entries (not only keys) and size.</summary>
+    /// <summary>Matches a backup's hash, revision, number of entries (not only keys) and size.</summary>
     [GeneratedRegex(@"^[0-9a-f]+, (\d+), \d+, [\d.]+ [kM]?B$")]
     private static partial Regex BackupLine();
 
     [GeneratedRegex(@"(""(?:key|value|range_end)"":"")([A-Za-z0-9+/=]+)")]
     private static partial Regex EncodedText();
 
-    /// <summary>A reply's header: cluster, member, revision if there is one, and ballot round.</summary>
+    /// <summary>Matches a reply's header: cluster, member, revision if there is one, and ballot round.</summary>
     [GeneratedRegex(@"(1:<id> 2:<id>(?: 3:\d+)?) 4:\d+")]
     private static partial Regex MessageHeader();
 
@@ -245,7 +248,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     )]
     private static partial Regex OwnNumbers();
 
-    /// <summary>Fields that describe the answering member, in the formats json and fields.</summary>
+    /// <summary>Matches the fields that describe the answering member, in the formats json and fields.</summary>
     [GeneratedRegex(
         @"(""(?:version|took)"":""|""(?:dbSize|leader|raftIndex|raftTerm|raftAppliedIndex|dbSizeInUse|hash|totalKey|totalSize)"":|""(?:Version|Took)"" : ""?|"
             + @"""(?:ID|TTL|DBSize|Leader|RaftIndex|RaftAppliedIndex|DBSizeInUse|Hash|Keys|Size)"" : )[\w.]+"
@@ -260,18 +263,18 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     [GeneratedRegex(@"^(\S*<client \w+>), \d+$")]
     private static partial Regex HashLine();
 
-    /// <summary>The list of members, whose order depends on their ids.</summary>
+    /// <summary>Matches the list of members, whose order depends on their IDs.</summary>
     [GeneratedRegex("(ETCD_INITIAL_CLUSTER=\")([^\"]*)")]
     private static partial Regex InitialCluster();
 
-    /// <summary>The padding before an id; the tools print a space for a leading zero.</summary>
+    /// <summary>Matches the padding before an ID; the tools print a space for a leading zero.</summary>
     [GeneratedRegex("(^Member|cluster) +(?=[0-9a-f]+)")]
     private static partial Regex PaddedId();
 
     [GeneratedRegex(@"remaining\(\d+s\)")]
     private static partial Regex Remaining();
 
-    /// <summary>The keys of a lease, which etcd lists in random order.</summary>
+    /// <summary>Matches the keys of a lease, which etcd lists in random order.</summary>
     [GeneratedRegex(@"(attached keys\(\[|""keys"":\[)([^\]]*)")]
     private static partial Regex AttachedKeys();
 

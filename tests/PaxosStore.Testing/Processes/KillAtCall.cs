@@ -1,6 +1,6 @@
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>Starts nodes that die, as by kill -9, at their Nth call that writes or flushes a file.</summary>
+/// <summary>Starts nodes that are killed with SIGKILL at their Nth file write or flush.</summary>
 internal sealed class KillAtCall : IDisposable
 {
     private readonly string _library;
@@ -21,7 +21,7 @@ internal sealed class KillAtCall : IDisposable
         return new KillAtCall(library);
     }
 
-    /// <summary>The command through which a node starts that dies at call number <paramref name="call"/>.</summary>
+    /// <summary>Returns the wrapper command that kills a node at call number <paramref name="call"/>.</summary>
     public IReadOnlyList<string> Wrapper(int call) => ["env", $"LD_PRELOAD={_library}", $"PAXOSSTORE_KILL_AT={call}"];
 
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_library)!, recursive: true);

@@ -7,7 +7,7 @@ using System.Text.Json;
 
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>A real kube-apiserver on a cluster, with one user who may do everything.</summary>
+/// <summary>Runs a real kube-apiserver against a cluster, with one administrator account.</summary>
 internal sealed class KubeApiServer : IDisposable
 {
     private const string Token = "secret";
@@ -28,7 +28,9 @@ internal sealed class KubeApiServer : IDisposable
         _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Token);
     }
 
-    /// <summary>Path of the kube-apiserver, from PAXOSSTORE_KUBE_APISERVER; null if that is not set.</summary>
+    /// <summary>
+    /// Gets the path of the kube-apiserver, from PAXOSSTORE_KUBE_APISERVER, or null if that is not set.
+    /// </summary>
     public static string? Program { get; } = Environment.GetEnvironmentVariable("PAXOSSTORE_KUBE_APISERVER");
 
     public string LogFile { get; }
@@ -158,7 +160,7 @@ internal sealed class KubeApiServer : IDisposable
 /// <summary>An answer of kube-apiserver.</summary>
 internal sealed record KubeReply(HttpStatusCode Status, string Body)
 {
-    /// <summary>The version of the object in the answer.</summary>
+    /// <summary>Gets the version of the object in the answer.</summary>
     public long Version => VersionOf(JsonDocument.Parse(Body).RootElement);
 
     public static long VersionOf(JsonElement element) =>

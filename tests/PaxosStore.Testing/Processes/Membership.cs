@@ -11,9 +11,9 @@ internal sealed class Membership(TestCluster cluster)
     private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Adds a member, starts it, and waits until it has its vote and serves. Unless it is added as a learner, it gets
-    /// its vote from PaxosStore by itself. etcd would count its vote even before it has started, so there it is always
-    /// a learner first.
+    /// Adds and starts a member, and waits until it votes and serves requests. PaxosStore promotes a new member
+    /// automatically unless it is added as a learner. On etcd the member always joins as a learner, because etcd counts
+    /// a voter toward the quorum before it has started.
     /// </summary>
     public async Task<NodeProcess> AddAsync(bool learner = false)
     {
@@ -34,9 +34,7 @@ internal sealed class Membership(TestCluster cluster)
         return node;
     }
 
-    /// <summary>
-    /// Removes a member, waits until its process has ended by itself, if it ran, and returns the exit code.
-    /// </summary>
+    /// <summary>Removes a member, waits for its process to exit if it was started, and returns the exit code.</summary>
     public async Task<int> RemoveAsync(NodeProcess node)
     {
         var id = (await MemberAsync(node)).ID;
@@ -60,7 +58,7 @@ internal sealed class Membership(TestCluster cluster)
         return node.WasStarted ? await node.WaitExitAsync(Limit) : 0;
     }
 
-    /// <summary>The node's entry in the list of members.</summary>
+    /// <summary>Returns the node's entry in the list of members.</summary>
     public async Task<Member> MemberAsync(NodeProcess node) =>
         (await ListAsync(node)).Single(m => m.PeerURLs.Contains(node.PeerUrl));
 
@@ -133,8 +131,8 @@ internal sealed class Membership(TestCluster cluster)
         UntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
 
     /// <summary>
-    /// Repeats an attempt at one member after the other until it succeeds. Members refuse a change that must wait, for
-    /// another change or for a learner to catch up.
+    /// Retries on each member in turn until the attempt succeeds. Members reject a change while another change is
+    /// pending or a learner is catching up.
     /// </summary>
     private async Task UntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
     {

@@ -72,7 +72,7 @@ internal sealed class NodeClient : IDisposable
 
     public Auth.AuthClient Auth { get; }
 
-    /// <summary>The deadline of a call that begins now and may take <paramref name="limit"/>.</summary>
+    /// <summary>Returns the deadline of a call that begins now and may take <paramref name="limit"/>.</summary>
     public static DateTime Within(TimeSpan limit) => TimeProvider.System.GetUtcNow().UtcDateTime + limit;
 
     /// <summary>Makes a linearizable read and returns the store's revision.</summary>
@@ -85,7 +85,9 @@ internal sealed class NodeClient : IDisposable
         return reply.Header.Revision;
     }
 
-    /// <summary>The whole log, from a watch on all keys from the first revision up to the current one.</summary>
+    /// <summary>
+    /// Returns the whole log, from a watch on all keys from the first revision up to the current one.
+    /// </summary>
     public async Task<LogDump> DumpAsync(TimeSpan limit)
     {
         var last = await ReadRevisionAsync(limit);

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// One node as a real process. Tests can kill, pause, resume and restart it on the same data and ports.
+/// Runs a node as a real process. Tests can kill, pause, resume and restart it with the same data and ports.
 /// </summary>
 internal sealed class NodeProcess : IDisposable
 {
@@ -40,13 +40,13 @@ internal sealed class NodeProcess : IDisposable
     public string LogFile { get; }
 
     /// <summary>
-    /// A command through which the node starts, such as env. It must become the node's process by exec.
+    /// Gets or sets a wrapper command, such as env, that starts the node. It must exec the node's process.
     /// </summary>
     public IReadOnlyList<string> Wrapper { get; set; } = [];
 
     public string ClientUrl => $"{_clientScheme}://127.0.0.1:{Ports.Client}";
 
-    /// <summary>The URL by which its peers reach it.</summary>
+    /// <summary>Gets the URL that peers use to reach the node.</summary>
     public string PeerUrl => $"{_peerScheme}://127.0.0.1:{Ports.Advertised}";
 
     public bool IsRunning => _process is { HasExited: false };
@@ -55,10 +55,10 @@ internal sealed class NodeProcess : IDisposable
 
     public int Pid => _process?.Id ?? throw new InvalidOperationException($"{Name} was never started");
 
-    /// <summary>The exit code of the last process.</summary>
+    /// <summary>Gets the exit code of the last process.</summary>
     public int ExitCode => _process?.ExitCode ?? throw new InvalidOperationException($"{Name} was never started");
 
-    /// <summary>The log since the last start.</summary>
+    /// <summary>Gets the log since the last start.</summary>
     public string LogSinceStart
     {
         get
@@ -74,13 +74,13 @@ internal sealed class NodeProcess : IDisposable
         }
     }
 
-    /// <summary>The last lines of the log, for failure messages.</summary>
+    /// <summary>Gets the last lines of the log, for failure messages.</summary>
     public string LogTail => $"--- {LogFile}\n" + string.Join('\n', LogSinceStart.Split('\n').TakeLast(30));
 
-    /// <summary>Size of the data directory, in bytes.</summary>
+    /// <summary>Gets the size of the data directory, in bytes.</summary>
     public long DataBytes => DataFiles.Size(DataDirectory);
 
-    /// <summary>Resident memory in megabytes.</summary>
+    /// <summary>Gets the resident memory in megabytes.</summary>
     public double ResidentMegabytes =>
         long.Parse(
             File.ReadLines($"/proc/{Pid}/status")
@@ -164,7 +164,7 @@ internal sealed class NodeProcess : IDisposable
         return await WaitExitAsync(limit);
     }
 
-    /// <summary>Waits until the process ends by itself.</summary>
+    /// <summary>Waits for the process to exit and returns its exit code.</summary>
     public async Task<int> WaitExitAsync(TimeSpan limit)
     {
         using var cancellation = new CancellationTokenSource(limit);

@@ -29,7 +29,7 @@ internal static class Programs
             ? found
             : throw new InvalidOperationException($"{what} is missing and PAXOSSTORE_REQUIRE_ALL=1");
 
-    /// <summary>Runs a program to its end. The default encoding of its output is UTF-8.</summary>
+    /// <summary>Runs a program to completion. The default output encoding is UTF-8.</summary>
     public static async Task<ProgramResult> RunAsync(
         string program,
         IEnumerable<string> arguments,
@@ -48,9 +48,9 @@ internal static class Programs
     }
 
     /// <summary>
-    /// Runs a program that does not end by itself. Waits until it has printed something and is quiet again, or has
-    /// printed nothing for <paramref name="maxWait"/>. Then closes its input, and terminates it if it still runs. (A
-    /// program that a shell started in the background ignores an interrupt.)
+    /// Runs a program that does not exit on its own. Waits until its output goes idle, or for
+    /// <paramref name="maxWait"/> if it prints nothing. Then closes its input and, if necessary, sends SIGTERM.
+    /// (Programs that a shell starts in the background ignore SIGINT.)
     /// </summary>
     public static async Task<ProgramResult> RunUntilQuietAsync(
         string program,

@@ -16,12 +16,12 @@ internal sealed class Prometheus : IDisposable
         _url = url;
     }
 
-    /// <summary>Starts one.</summary>
-    /// <param name="directory">Directory for its data and log.</param>
+    /// <summary>Starts Prometheus.</summary>
+    /// <param name="directory">The directory for its data and log.</param>
     /// <param name="jobs">The entries of <c>scrape_configs</c>.</param>
     public static async Task<Prometheus> StartAsync(string directory, params object[] jobs)
     {
-        // Its configuration is YAML, and JSON is YAML.
+        // The configuration is YAML, and JSON is YAML.
         var configuration = Path.Combine(directory, "prometheus.yml");
         await File.WriteAllTextAsync(
             configuration,

@@ -3,10 +3,10 @@ namespace PaxosStore.Testing.Processes;
 /// <summary>Directories of the working tree.</summary>
 internal static class Repository
 {
-    /// <summary>The directory that holds <c>global.json</c>.</summary>
+    /// <summary>Gets the directory that holds <c>global.json</c>.</summary>
     public static string Root { get; } = FindRoot();
 
-    /// <summary>The directory for figures of test runs, such as recovery times.</summary>
+    /// <summary>Gets the directory for test measurements, such as recovery times.</summary>
     public static string Results { get; } =
         Directory.CreateDirectory(Path.Combine(Root, "artifacts", "cluster-tests")).FullName;
 

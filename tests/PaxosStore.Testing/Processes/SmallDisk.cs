@@ -34,12 +34,12 @@ internal static class SmallDisk
         Skip.IfNot(Programs.Found(false, "the right to make a mount namespace"), "no mount namespaces here");
     }
 
-    /// <summary>The command through which a node starts.</summary>
+    /// <summary>Returns the wrapper command that mounts the disk and starts the node.</summary>
     public static IReadOnlyList<string> Wrapper(NodeProcess node) =>
         [.. _unshare, "sh", "-c", Mount, node.DataDirectory];
 
     /// <summary>
-    /// Fills the disk, the last megabytes a little later than the rest, so that the node can notice in time.
+    /// Fills the disk. Pauses before the last megabytes, so that the node can detect the low free space.
     /// </summary>
     public static async Task FillAsync(NodeProcess node)
     {

@@ -9,8 +9,8 @@ internal static class Strace
     public const string Flushes = "fsync,fdatasync";
 
     /// <summary>
-    /// Changes the node's calls on files of its data directory as <paramref name="injection"/> says, in strace's
-    /// syntax, until the returned process ends.
+    /// Applies <paramref name="injection"/>, in strace's syntax, to the node's system calls on its data files until the
+    /// returned process exits.
     /// </summary>
     public static Process Inject(NodeProcess node, string injection, string output)
     {

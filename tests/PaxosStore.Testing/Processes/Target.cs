@@ -1,28 +1,28 @@
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// The server that the tests run: this repository's or, to check the harness itself, a real etcd
-/// (<c>PAXOSSTORE_TEST_TARGET=etcd</c>), which speaks the same protocol.
+/// The server that the tests run. Set <c>PAXOSSTORE_TEST_TARGET=etcd</c> to validate the harness against etcd instead
+/// of PaxosStore.
 /// </summary>
 internal sealed record Target(string Name, string Executable, IReadOnlyList<string> FirstArguments)
 {
-    /// <summary>The server of this repository.</summary>
+    /// <summary>Gets the server of this repository.</summary>
     public static Target PaxosStore { get; } = new("paxosstore", "dotnet", [ServerAssembly()]);
 
-    /// <summary>A real etcd of the 3.4 line.</summary>
+    /// <summary>Gets the etcd 3.4 server.</summary>
     public static Target Etcd { get; } = new("etcd", "etcd", []);
 
-    /// <summary>A real etcd of the 3.5 line, as scripts/install-test-tools.sh installs it.</summary>
+    /// <summary>Gets the etcd 3.5 server that scripts/install-test-tools.sh installs.</summary>
     public static Target Etcd35 { get; } = new("etcd-3.5", "/opt/etcd-3.5/bin/etcd", []);
 
-    /// <summary>The server under test.</summary>
+    /// <summary>Gets the server under test.</summary>
     public static Target UnderTest { get; } =
         Environment.GetEnvironmentVariable("PAXOSSTORE_TEST_TARGET") == "etcd" ? Etcd : PaxosStore;
 
-    /// <summary>Whether this is an etcd.</summary>
+    /// <summary>Gets a value indicating whether the target is etcd.</summary>
     public bool IsEtcd => this != PaxosStore;
 
-    /// <summary>Path of a program that belongs to this etcd, such as etcdctl.</summary>
+    /// <summary>Returns the path of a program that belongs to this etcd, such as etcdctl.</summary>
     public string Tool(string name) => Path.Combine(Path.GetDirectoryName(Executable)!, name);
 
     /// <summary>Skips the test if the program is missing, or fails it with PAXOSSTORE_REQUIRE_ALL=1.</summary>
@@ -42,12 +42,13 @@ internal sealed record Target(string Name, string Executable, IReadOnlyList<stri
     }
 
     /// <summary>
-    /// Path of paxosctl, from the same configuration as the tests unless PAXOSSTORE_CTL_DLL names another one.
+    /// Returns the path of paxosctl, from the same configuration as the tests unless PAXOSSTORE_CTL_DLL overrides it.
     /// </summary>
     public static string ControlAssembly() => Assembly("PAXOSSTORE_CTL_DLL", "PaxosStore.Cli", "paxosctl.dll");
 
     /// <summary>
-    /// Path of the server, from the same configuration as the tests unless PAXOSSTORE_SERVER_DLL names another one.
+    /// Returns the path of the server, from the same configuration as the tests unless PAXOSSTORE_SERVER_DLL overrides
+    /// it.
     /// </summary>
     private static string ServerAssembly() =>
         Assembly("PAXOSSTORE_SERVER_DLL", "PaxosStore.Server", "PaxosStore.Server.dll");

@@ -27,10 +27,10 @@ internal sealed class TestCertificates : IDisposable
         _client = X509CertificateLoader.LoadPkcs12(client.Export(X509ContentType.Pkcs12), null);
     }
 
-    /// <summary>The directory of the files.</summary>
+    /// <summary>Gets the directory of the files.</summary>
     public string Directory { get; }
 
-    /// <summary>Flags with which a node serves only clients with a certificate.</summary>
+    /// <summary>Gets the flags with which a node serves only clients with a certificate.</summary>
     public string[] ClientFlags =>
         [
             "--cert-file",
@@ -42,7 +42,7 @@ internal sealed class TestCertificates : IDisposable
             At("ca.crt"),
         ];
 
-    /// <summary>Flags with which a node accepts only peers with a certificate.</summary>
+    /// <summary>Gets the flags with which a node accepts only peers with a certificate.</summary>
     public string[] PeerFlags =>
         [
             "--peer-cert-file",
@@ -54,20 +54,20 @@ internal sealed class TestCertificates : IDisposable
             At("ca.crt"),
         ];
 
-    /// <summary>TLS options of an honest client.</summary>
+    /// <summary>Gets TLS options of a trusted client.</summary>
     public SslClientAuthenticationOptions Client =>
         new() { CertificateChainPolicy = Trusting(_authority), ClientCertificates = [_client] };
 
-    /// <summary>TLS flags for etcdctl and paxosctl.</summary>
+    /// <summary>Gets TLS flags for etcdctl and paxosctl.</summary>
     public string[] ClientArguments =>
         ["--cacert", At("ca.crt"), "--cert", At("client.crt"), "--key", At("client.key")];
 
     public string At(string name) => Path.Combine(Directory, name);
 
-    /// <summary>Issues a further certificate that the nodes trust.</summary>
+    /// <summary>Issues an additional certificate that the nodes trust.</summary>
     public TestIdentity Issue(string name) => _authority.Issue(name);
 
-    /// <summary>Replaces a certificate and its key; returns the new serial number.</summary>
+    /// <summary>Replaces a certificate and its key. Returns the new serial number.</summary>
     public string Renew(string name)
     {
         var identity = _authority.Issue(name);
@@ -75,7 +75,7 @@ internal sealed class TestCertificates : IDisposable
         return identity.Serial;
     }
 
-    /// <summary>Replaces a certificate by one of an untrusted authority.</summary>
+    /// <summary>Replaces a certificate with one of an untrusted authority.</summary>
     public void Spoil(string name) => _other.Issue(name).Write(Directory, name);
 
     public void Dispose()

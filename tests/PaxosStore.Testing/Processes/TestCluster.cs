@@ -35,25 +35,25 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public Target Target => _plan.Target;
 
-    /// <summary>The scheme of peer URLs: http or https.</summary>
+    /// <summary>Gets the scheme of peer URLs: http or https.</summary>
     public string PeerScheme => _plan.PeerScheme;
 
-    /// <summary>The directory for the data and logs of all nodes.</summary>
+    /// <summary>Gets the directory for the data and logs of all nodes.</summary>
     public string Directory { get; }
 
-    /// <summary>All nodes ever created, including removed members.</summary>
+    /// <summary>Gets all nodes ever created, including removed members.</summary>
     public ImmutableArray<NodeProcess> Created => _created;
 
     /// <summary>Keeps data and logs when the cluster is disposed.</summary>
     public void Keep() => _keep = true;
 
     /// <summary>
-    /// The current members, running or not. The array is replaced as a whole, so other threads may read it while
+    /// Gets the current members, running or not. The array is replaced as a whole, so other threads may read it while
     /// members change.
     /// </summary>
     public ImmutableArray<NodeProcess> Nodes => Volatile.Read(ref _roster).Nodes;
 
-    /// <summary>A connection to each of <see cref="Nodes"/>, in the same order.</summary>
+    /// <summary>Gets a connection to each of <see cref="Nodes"/>, in the same order.</summary>
     public ImmutableArray<NodeClient> Clients => Volatile.Read(ref _roster).Clients;
 
     /// <summary>
@@ -86,10 +86,10 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>The name of the next node that <see cref="NewNode"/> creates.</summary>
+    /// <summary>Gets the name of the next node that <see cref="NewNode"/> creates.</summary>
     public string NextName => $"n{_created.Length + 1}";
 
-    /// <summary>Ports for a new node.</summary>
+    /// <summary>Returns the ports for a new node.</summary>
     public NodePorts NewPorts() => _plan.Ports();
 
     /// <summary>Opens another connection to a node, with the plan's credentials.</summary>
@@ -167,7 +167,7 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Index of the node whose status names itself as the leader. If two nodes do, the higher ballot wins.
+    /// Returns the index of the node whose status names itself as the leader. If two nodes do, the higher ballot wins.
     /// </summary>
     public async Task<int> LeaderAsync(TimeSpan limit, int except = -1)
     {
@@ -209,10 +209,10 @@ internal sealed class TestCluster : IAsyncDisposable
         return dumps[0];
     }
 
-    /// <summary>The last log lines of every node, including removed ones.</summary>
+    /// <summary>Returns the last log lines of every node, including removed ones.</summary>
     public string LogTails() => string.Join('\n', _created.Select(n => n.LogTail));
 
-    /// <summary>Runs a scenario. If it fails, keeps the logs and data and names their directory.</summary>
+    /// <summary>Runs a scenario. If it fails, keeps the logs and data and reports their directory.</summary>
     public async Task RunAsync(Func<Task> scenario)
     {
         try

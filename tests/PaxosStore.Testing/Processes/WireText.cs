@@ -2,14 +2,15 @@ using Google.Protobuf;
 
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>Shows encoded messages as text without their schema: field numbers and values.</summary>
+/// <summary>Formats protobuf messages as field numbers and values, without a schema.</summary>
 internal static class WireText
 {
-    /// <summary>Numbers from here on are ids; the tests use only smaller ones.</summary>
+    /// <summary>The smallest number that is treated as an ID. All other numbers in the tests are smaller.</summary>
     private const ulong SmallestId = 1UL << 40;
 
     /// <summary>
-    /// The text, or null if the bytes are no message. Nested messages appear as text too, and ids as <c>&lt;id&gt;</c>.
+    /// Formats a message, or returns null if the bytes are not a valid message. Nested messages are expanded, and IDs
+    /// appear as <c>&lt;ID&gt;</c>.
     /// </summary>
     public static string? Of(byte[] message)
     {

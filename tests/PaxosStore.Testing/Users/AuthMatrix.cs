@@ -12,7 +12,7 @@ using AlarmAction = Etcdserverpb.AlarmRequest.Types.AlarmAction;
 namespace PaxosStore.Testing.Users;
 
 /// <summary>
-/// One row of the authorisation matrix: a request in one shape, and its outcome for each credential, one letter each.
+/// One row of the authorization matrix: a request in one shape, and its outcome for each credential, one letter each.
 /// The credentials are: none, an unknown token, root while users and roles change, a user without permissions, one that
 /// may read, one that may write, one that may do both, root. The letters are: <c>+</c> allowed, <c>e</c> user name is
 /// empty, <c>i</c> invalid token, <c>o</c> old revision, <c>d</c> permission denied.
@@ -38,7 +38,7 @@ internal sealed record AuthRow(string Method, string Shape, string Expected, Fun
         }
         catch (RpcException e)
         {
-            // Any other error is one that only a permitted caller gets.
+            // Any other error means that the request passed authorization.
             Assert.NotEqual(StatusCode.Unimplemented, e.StatusCode);
             Assert.NotEqual(StatusCode.Internal, e.StatusCode);
             return Verdicts.GetValueOrDefault(e.Status.Detail, '+');
@@ -52,7 +52,7 @@ internal sealed record AuthRow(string Method, string Shape, string Expected, Fun
     public override string ToString() => $"{Method} {Shape}";
 }
 
-/// <summary>The rows of every method.</summary>
+/// <summary>Lists the expected authorization results for every gRPC method.</summary>
 internal static class AuthMatrix
 {
     // Outcomes in the order of the credentials, by the permission that a request needs.
@@ -65,7 +65,7 @@ internal static class AuthMatrix
         ReadsAndWrites = "eioddd++",
         OnlyTheReader = "ei+d+dd+";
 
-    /// <summary>Full names of all methods of all services that are compiled into the API.</summary>
+    /// <summary>Gets the full names of all methods of all services that are compiled into the API.</summary>
     internal static IEnumerable<string> Methods =>
         from type in typeof(RpcReflection).Assembly.GetTypes()
         where type.Name.EndsWith("Reflection", StringComparison.Ordinal)
@@ -469,7 +469,7 @@ internal static class AuthMatrix
         );
         yield return new AuthRow(service + "Observe", "plain", Reads, async (c, m) =>
         {
-            // The election has no leader, so a permitted observer gets no reply: a call that does not end at once
+            // The election has no leader, so a permitted observer gets no reply: a call that does not end immediately
             // counts as allowed.
             using var call = c.Election.Observe(new LeaderRequest { Name = Bytes("k/e") }, m);
             var next = call.ResponseStream.MoveNext(default);

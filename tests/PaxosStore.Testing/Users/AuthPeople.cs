@@ -6,17 +6,17 @@ using WirePermission = Authpb.Permission;
 namespace PaxosStore.Testing.Users;
 
 /// <summary>
-/// Root, and users that may do nothing, read, write or both below <c>k/</c>. Each user's password is its name. Lease 7
-/// has a key below <c>k/</c>, lease 8 a key elsewhere.
+/// Creates root and four users with no, read, write and read-write access to <c>k/</c>. Each password equals the user
+/// name. Lease 7 has a key under <c>k/</c>, and lease 8 has a key outside it.
 /// </summary>
 internal static class AuthPeople
 {
     internal const string Root = "root";
 
-    /// <summary>All users but root.</summary>
+    /// <summary>Gets all users but root.</summary>
     internal static IReadOnlyList<string> Users { get; } = ["nothing", "reader", "writer", "both"];
 
-    /// <summary>Adds the users to an empty store, and switches the checking of callers on.</summary>
+    /// <summary>Adds the users to an empty store and enables authentication.</summary>
     internal static async Task SettleAsync(EtcdClient client)
     {
         foreach (var user in (string[])[Root, .. Users])

@@ -4,7 +4,8 @@ using System.Diagnostics;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// Debian's ZooKeeper as a single server on a free port in a temporary folder; ended and removed with the object.
+/// Runs Debian's ZooKeeper as a single server on a free port in a temporary folder. Disposal kills the process and
+/// deletes the folder.
 /// </summary>
 public sealed class RealZooKeeper : IAsyncDisposable
 {
@@ -26,12 +27,12 @@ public sealed class RealZooKeeper : IAsyncDisposable
         process.BeginErrorReadLine();
     }
 
-    /// <summary>The port for clients, on loopback.</summary>
+    /// <summary>Gets the port for clients, on loopback.</summary>
     public int Port { get; }
 
     /// <summary>
-    /// Why tests that need one can't run here; null when they can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c> that is a
-    /// failure instead.
+    /// Returns the reason why ZooKeeper cannot run here, or null if it can. With <c>PAXOSSTORE_REQUIRE_ALL=1</c>,
+    /// throws instead of returning a reason.
     /// </summary>
     public static string? Missing()
     {
@@ -47,10 +48,10 @@ public sealed class RealZooKeeper : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts one with TTL nodes and all four-letter words, and waits until it serves. It does not sync its log, so it
-    /// is no benchmark.
+    /// Starts ZooKeeper with TTL nodes and all four-letter commands enabled, and waits until it serves requests. The
+    /// server does not sync its log, so it is unsuitable for benchmarks.
     /// </summary>
-    /// <param name="tickMs">The tick; session timeouts are 2 to 20 ticks.</param>
+    /// <param name="tickMs">The tick time in milliseconds. Session timeouts range from 2 to 20 ticks.</param>
     /// <param name="properties">Java system properties, such as <c>zookeeper.enforceQuota=true</c>.</param>
     public static async Task<RealZooKeeper> StartAsync(int tickMs = 2000, params string[] properties)
     {

@@ -6,8 +6,8 @@ using System.Text;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// One connection to a ZooKeeper port. The client does nothing by itself: it does not ping, reconnect or read ahead.
-/// One task may send while another receives. A reply out of turn, with a falling zxid or with spare bytes throws
+/// A low-level ZooKeeper client that never pings, reconnects or reads ahead. One task may send while another receives.
+/// A reply that is out of order, has a decreasing zxid or has trailing bytes causes an
 /// <see cref="InvalidDataException"/>.
 /// </summary>
 public sealed class ZkClient(Stream stream) : IDisposable
@@ -17,12 +17,12 @@ public sealed class ZkClient(Stream stream) : IDisposable
     private readonly List<ZkEvent> _events = [];
     private int _xid;
 
-    /// <summary>How long a read waits before it throws <see cref="TimeoutException"/>.</summary>
+    /// <summary>Gets or sets how long a read waits before it throws <see cref="TimeoutException"/>.</summary>
     public TimeSpan MaxWait { get; set; } = TimeSpan.FromSeconds(30);
 
     public ZkSession Session { get; private set; } = new(0, new byte[16], 0);
 
-    /// <summary>The highest zxid of a reply.</summary>
+    /// <summary>Gets the highest zxid of a reply.</summary>
     public long LastZxid { get; private set; }
 
     /// <summary>Opens a socket on loopback, without a handshake.</summary>
@@ -42,8 +42,8 @@ public sealed class ZkClient(Stream stream) : IDisposable
     }
 
     /// <summary>
-    /// Opens or resumes a session. A refused resume has the session id 0; a close without a reply is an
-    /// <see cref="IOException"/>.
+    /// Opens or resumes a session. The session ID is 0 if the server refuses to resume. Throws
+    /// <see cref="IOException"/> if the server closes the connection without a reply.
     /// </summary>
     public static async Task<ZkClient> ConnectAsync(
         int port,
@@ -65,7 +65,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
         }
     }
 
-    /// <summary>Sends a four-letter word and returns all that comes before the server closes.</summary>
+    /// <summary>Sends a four-letter command and returns the complete response.</summary>
     public static async Task<string> WordAsync(int port, string word)
     {
         using var client = await DialAsync(port);
@@ -119,7 +119,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
 
     public Task SendBytesAsync(byte[] bytes) => stream.WriteAsync(bytes).AsTask();
 
-    /// <summary>The next reply or event; null if the server has closed the connection.</summary>
+    /// <summary>Returns the next reply or event, or null if the server has closed the connection.</summary>
     public async Task<ZkMessage?> ReceiveAsync()
     {
         if (await ReceiveFrameAsync() is not { } frame)
@@ -133,14 +133,16 @@ public sealed class ZkClient(Stream stream) : IDisposable
         var error = (ZkError)reader.Int();
         ZkMessage message = xid == -1 ? ReadEvent(reader) : Match(xid, zxid, error).WithBody(reader);
 
-        // ZooKeeper 3.8.0 may put an end marker behind the error of a multi.
+        // ZooKeeper 3.8.0 may append an end marker to the error reply for a multi.
         var mayHaveMore = message is ZkReply { Op: ZkOp.Multi or ZkOp.MultiRead, Error: ZkError.Marshalling };
         return reader.Left == 0 || mayHaveMore
             ? message
             : throw new InvalidDataException($"{reader.Left} bytes follow {message}.");
     }
 
-    /// <summary>The next frame without its length; null if the server has closed or reset the connection.</summary>
+    /// <summary>
+    /// Returns the next frame without its length, or null if the server has closed or reset the connection.
+    /// </summary>
     public async Task<byte[]?> ReceiveFrameAsync()
     {
         try
@@ -154,7 +156,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
     }
 
     /// <summary>
-    /// The next reply; null if the server has closed the connection. Events before it are kept for
+    /// Returns the next reply, or null if the server has closed the connection. Events before it are kept for
     /// <see cref="TakeEvents"/>.
     /// </summary>
     public async Task<ZkReply?> ReplyAsync()
@@ -171,14 +173,16 @@ public sealed class ZkClient(Stream stream) : IDisposable
         }
     }
 
-    /// <summary>Sends a request and returns its reply. A closed connection is an <see cref="IOException"/>.</summary>
+    /// <summary>
+    /// Sends a request and returns its reply. Throws <see cref="IOException"/> if the connection is closed.
+    /// </summary>
     public async Task<ZkReply> AskAsync(ZkRequest request)
     {
         await SendAsync(request);
         return await ReplyAsync() ?? throw new EndOfStreamException($"The server closed without a reply to {request}.");
     }
 
-    /// <summary>Asks one request after the other, throws if one fails, and returns the last reply.</summary>
+    /// <summary>Sends requests sequentially and returns the last reply. Throws if a request fails.</summary>
     public async Task<ZkReply> DoAsync(params ZkRequest[] requests)
     {
         ZkReply? reply = null;
@@ -195,7 +199,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
         return reply!;
     }
 
-    /// <summary>Returns and forgets the events that came before replies.</summary>
+    /// <summary>Returns and clears the events that arrived before replies.</summary>
     public ZkEvent[] TakeEvents()
     {
         ZkEvent[] events = [.. _events];
@@ -203,14 +207,14 @@ public sealed class ZkClient(Stream stream) : IDisposable
         return events;
     }
 
-    /// <summary>The events of all changes so far: the server sends them before its reply to a sync.</summary>
+    /// <summary>Returns the events of all changes so far: the server sends them before its reply to a sync.</summary>
     public async Task<ZkEvent[]> EventsAsync()
     {
         await DoAsync(ZkRequest.Sync());
         return TakeEvents();
     }
 
-    /// <summary>Drops the connection. The session lives on.</summary>
+    /// <summary>Closes the connection without closing the session.</summary>
     public void Dispose() => stream.Dispose();
 
     private static ZkEvent ReadEvent(ZkReader reader)

@@ -49,7 +49,7 @@ public sealed record ZkStat(
 /// <summary>The reply to a connect. Id 0 means that the server refused to resume the session.</summary>
 public sealed record ZkSession(long Id, byte[] Password, int TimeoutMs);
 
-/// <summary>What a server sends after the handshake: a <see cref="ZkReply"/> or a <see cref="ZkEvent"/>.</summary>
+/// <summary>A server message after the handshake: a <see cref="ZkReply"/> or a <see cref="ZkEvent"/>.</summary>
 public abstract record ZkMessage;
 
 public sealed record ZkEvent(ZkEventType Type, string Path) : ZkMessage;
@@ -63,7 +63,7 @@ public sealed record ZkReply(ZkOp Op, long Zxid, ZkError Error) : ZkMessage
 
     public ZkStat? Stat { get; init; }
 
-    /// <summary>Children, ephemeral paths, or the <c>scheme:id</c> of whoAmI, as the server ordered them.</summary>
+    /// <summary>Children, ephemeral paths, or the <c>scheme:ID</c> of whoAmI, as the server ordered them.</summary>
     public string[]? Names { get; init; }
 
     public ZkAcl[]? Acl { get; init; }

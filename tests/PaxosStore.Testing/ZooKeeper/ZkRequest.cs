@@ -51,7 +51,7 @@ public enum ZkMode
     TtlSequential,
 }
 
-/// <summary>The watches that checkWatches and removeWatches mean.</summary>
+/// <summary>The watch type in a checkWatches or removeWatches request.</summary>
 public enum ZkWatchType
 {
     Child = 1,
@@ -74,7 +74,8 @@ public sealed record ZkAcl(int Permissions, string? Scheme, string? Id)
     public static ZkAcl World(int permissions = All) => new(permissions, "world", "anyone");
 
     /// <summary>
-    /// The entry for those who authenticate with <paramref name="credentials"/>, which are <c>user:password</c>.
+    /// Creates an entry for clients that authenticate with <paramref name="credentials"/>, in the form
+    /// <c>user:password</c>.
     /// </summary>
     [SuppressMessage("Security", "CA5350", Justification = "ZooKeeper's digest scheme is SHA-1.")]
     public static ZkAcl Digest(string credentials, int permissions = All) =>
@@ -98,7 +99,9 @@ public sealed class ZkRequest(ZkOp op, params object?[] fields)
 
     public byte[] Body { get; } = ZkWire.Encode(fields);
 
-    /// <summary>A create with the opcode that Java's client takes for the mode. The default ACL is open.</summary>
+    /// <summary>
+    /// Builds a create request with the opcode that the Java client uses for the mode. The default ACL is open.
+    /// </summary>
     public static ZkRequest Create(
         string path,
         string? data = "",

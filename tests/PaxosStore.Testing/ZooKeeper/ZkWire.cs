@@ -4,8 +4,7 @@ using System.Text;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// ZooKeeper's encoding. It shares no code with the product, so that a mistake there cannot cancel itself out in a
-/// test.
+/// Implements ZooKeeper's wire encoding independently of the server, so that a shared bug cannot go unnoticed.
 /// </summary>
 public static class ZkWire
 {
@@ -24,7 +23,7 @@ public static class ZkWire
         return [.. bytes];
     }
 
-    /// <summary>Encodes fields behind their length.</summary>
+    /// <summary>Encodes fields with a length prefix.</summary>
     public static byte[] Frame(params object?[] fields) => Field(Encode(fields));
 
     private static byte[] Field(object? field) =>

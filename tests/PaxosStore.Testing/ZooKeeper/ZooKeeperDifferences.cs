@@ -1,40 +1,29 @@
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// Where PaxosStore answers otherwise than ZooKeeper 3.8.0, on purpose. Every other difference fails the differential
-/// test.
+/// Lists the intended differences from ZooKeeper 3.8.0. Any other difference fails the differential test.
 /// </summary>
 /// <remarks>
-/// The generator never provokes the following differences; contract tests hold the store's side of each.
+/// The generator never triggers the following differences. Contract tests cover PaxosStore's behavior for each.
 /// <list type="bullet">
-/// <item>An auth is answered in its turn. ZooKeeper lets it overtake writes, and kazoo dies of that.</item>
-/// <item>
-/// Watches of different kinds share a path and are removed by kind, as in 3.9. In 3.8.0 the newer replaces the older.
-/// </item>
-/// <item>
-/// An unknown opcode or a request above the size limit gets an error. ZooKeeper closes, and clients then repeat the
-/// request for ever.
-/// </item>
-/// <item>
-/// A resume with a wrong password leaves the session's connection alone. ZooKeeper closes it, so anybody can disturb
-/// any client.
-/// </item>
-/// <item>A quota counts the writes that are under way. ZooKeeper lets pipelined writes pass the limit.</item>
-/// <item>
-/// A setACL holds for the very next request. ZooKeeper may check the writes that are pipelined behind it against the
-/// old ACL.
-/// </item>
-/// <item>A check outside a multi is answered. ZooKeeper never answers one that holds.</item>
-/// <item>A reconfig is unimplemented (−6). Old clients do not survive ZooKeeper's code for it (−123).</item>
-/// <item>
-/// A client that has seen a higher zxid than the cluster learns that its session has expired. ZooKeeper closes, and the
-/// client retries for ever.
-/// </item>
+/// <item>An auth request is answered in order. ZooKeeper may answer it before earlier writes, which crashes
+/// kazoo.</item>
+/// <item>Watches of different kinds can share a path and are removed by kind, as in 3.9. In 3.8.0 the newer watch
+/// replaces the older one.</item>
+/// <item>An unknown opcode or an oversized request gets an error. ZooKeeper closes the connection, and clients then
+/// retry indefinitely.</item>
+/// <item>Resuming with a wrong password does not affect the session's connection. ZooKeeper closes it, so anyone can
+/// disconnect any client.</item>
+/// <item>A quota counts in-flight writes. ZooKeeper lets pipelined writes exceed the limit.</item>
+/// <item>A setACL applies to the next request. ZooKeeper may check later pipelined writes against the old ACL.</item>
+/// <item>A check outside a multi gets a reply. ZooKeeper never replies if the check succeeds.</item>
+/// <item>A reconfig returns Unimplemented (−6). ZooKeeper's error code (−123) crashes old clients.</item>
+/// <item>A client that has seen a higher zxid than the cluster is told that its session has expired. ZooKeeper closes
+/// the connection, and the client retries indefinitely.</item>
 /// <item>An event has the zxid of its change, as in 3.9.</item>
-/// <item>An ACL above 8 KiB is invalid, because each write of its node copies it.</item>
-/// <item>
-/// A multi has a bound on its work and a multiRead on its reply, because one request must not stall the members.
-/// </item>
+/// <item>An ACL larger than 8 KiB is invalid, because each write to the znode copies it.</item>
+/// <item>The work of a multi and the reply size of a multiRead are limited, so that one request cannot stall the
+/// members.</item>
 /// </list>
 /// </remarks>
 internal static class ZooKeeperDifferences
@@ -78,12 +67,14 @@ internal static class ZooKeeperDifferences
         ),
     ];
 
-    /// <summary>Whether a request is left out.</summary>
+    /// <summary>Returns whether the generator must skip a request.</summary>
     internal static bool Avoids(ZkRequest request, bool hasQuota) =>
         Operations(request).Append(request).Any(part => Avoided.Any(difference => difference.Matches(part)))
         || (hasQuota && GrowsBehindWrite(request));
 
-    /// <summary>The store's reply as 3.8.0 would send it: a create2 in a multi has a Stat only since 3.8.2.</summary>
+    /// <summary>
+    /// Returns the store's reply as 3.8.0 would send it: a create2 in a multi has a Stat only since 3.8.2.
+    /// </summary>
     internal static ZkReply WithoutNewStats(ZkRequest request, ZkReply reply) =>
         reply is not { Op: ZkOp.Multi, Results: { } results }
             ? reply
@@ -106,8 +97,8 @@ internal static class ZooKeeperDifferences
             };
 
     /// <summary>
-    /// ZooKeeper's checkWatches also finds the watches of other connections. The removeWatches behind it tells the
-    /// truth.
+    /// Replaces each successful checkWatches result with the result of the following removeWatches, because ZooKeeper's
+    /// checkWatches also finds the watches of other connections.
     /// </summary>
     internal static void CorrectCheckWatches(List<ZkMessage> theirs)
     {
@@ -124,7 +115,8 @@ internal static class ZooKeeperDifferences
     }
 
     /// <summary>
-    /// A quota counts the earlier operations of a multi. ZooKeeper checks each against the usage before the multi.
+    /// Returns whether a multi may add data after an earlier write. PaxosStore counts the earlier operations toward the
+    /// quota, while ZooKeeper checks each operation against the usage before the multi.
     /// </summary>
     private static bool GrowsBehindWrite(ZkRequest request) =>
         Operations(request)

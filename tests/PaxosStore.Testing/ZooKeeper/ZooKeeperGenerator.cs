@@ -3,8 +3,8 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// Random requests of one run, below a root of its own. Few names and short trees make them collide; any field may be
-/// invalid.
+/// Generates the random requests of one run under a dedicated root. Few names and shallow trees make conflicts likely.
+/// Any field may be invalid.
 /// </summary>
 public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota)
 {
@@ -15,7 +15,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
 
     private bool Faulty => Chance(_faultPercent);
 
-    /// <summary>What the administrator does before the run.</summary>
+    /// <summary>Returns the setup requests that the administrator sends before the run.</summary>
     public IEnumerable<ZkRequest> Begin()
     {
         yield return new ZkRequest(ZkOp.WhoAmI);
@@ -38,19 +38,17 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         yield return Create($"/zookeeper/quota{root}/zookeeper_stats", "count=0,bytes=0");
     }
 
-    /// <summary>
-    /// Remembers the paths that a reply reports as created, so that later requests meet sequential nodes too.
-    /// </summary>
+    /// <summary>Records the created paths in a reply, so that later requests also target sequential znodes.</summary>
     public void Learn(ZkReply reply) =>
         _created.AddRange(
             (reply.Results ?? [reply]).Where(r => r.Op != ZkOp.Sync).Select(r => r.Path).OfType<string>()
         );
 
-    /// <summary>Requests that a client sends in one write.</summary>
+    /// <summary>Returns the requests that a client sends in one write.</summary>
     public IReadOnlyList<ZkRequest> Burst(int client)
     {
-        // ZooKeeper lets an auth overtake the requests before it, and checks quotas and ACLs without the writes that
-        // are under way.
+        // ZooKeeper may answer an auth request before earlier requests, and ignores in-flight writes when it checks
+        // quotas and ACLs.
         List<ZkRequest> burst = Chance(8) ? [Chance(90) ? Auth(Credentials()) : Auth("10.0.0.1", "ip")] : [];
         for (var length = burst.Count + (hasQuota ? 1 : Pick(1, 1, 2, 4, 12)); burst.Count < length; )
         {
@@ -76,7 +74,8 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
     }
 
     /// <summary>
-    /// A setWatches or setWatches2 for the last zxid that the client has seen, which differs between the servers.
+    /// Returns a setWatches or setWatches2 for the last zxid that the client has seen, which differs between the
+    /// servers.
     /// </summary>
     public Func<long, ZkRequest> Rewatch(int client)
     {
@@ -183,8 +182,8 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         );
 
     /// <summary>
-    /// The one kind of watch that a client puts on a path (see <see cref="ZooKeeperDifferences"/>); Any stands for the
-    /// one-shot kinds.
+    /// Returns the one kind of watch that a client puts on a path (see <see cref="ZooKeeperDifferences"/>); Any stands
+    /// for the one-shot kinds.
     /// </summary>
     private ZkWatchType WatchKind(int client, string path)
     {

@@ -11,7 +11,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// ZooKeeper's protocol on a real port in front of an in-memory store. Two hosts of one store stand for two members.
+/// Hosts the ZooKeeper API on a real port, backed by an in-memory store. Two hosts that share a store simulate two
+/// members.
 /// </summary>
 public sealed class ZooKeeperHost : IAsyncDisposable
 {
@@ -36,16 +37,16 @@ public sealed class ZooKeeperHost : IAsyncDisposable
         _app.MapZooKeeperCommands();
     }
 
-    /// <summary>The port of ZooKeeper's protocol.</summary>
+    /// <summary>Gets the port of ZooKeeper's protocol.</summary>
     public int Port { get; } = FreePorts.One();
 
-    /// <summary>Where <c>/commands</c> and etcd's API are served.</summary>
+    /// <summary>Gets the base address of <c>/commands</c> and the etcd API.</summary>
     public Uri Http { get; } = new($"http://127.0.0.1:{FreePorts.One()}");
 
-    /// <summary>The warnings and errors of the host.</summary>
+    /// <summary>Gets the warnings and errors of the host.</summary>
     public LogCounter Log { get; } = new();
 
-    /// <summary>Starts a host. The store stays the caller's.</summary>
+    /// <summary>Starts a host. The caller retains ownership of the store.</summary>
     public static async Task<ZooKeeperHost> StartAsync(
         InMemoryKvStore store,
         Action<ZooKeeperOptions>? configure = null

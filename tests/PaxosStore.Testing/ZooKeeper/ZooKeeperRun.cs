@@ -3,12 +3,12 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// One random story of three clients, told to a real ZooKeeper and to the store. Clients take turns, so both servers
-/// see one order of requests. At the end an administrator compares the whole tree and removes it.
+/// Runs the same random three-client scenario against ZooKeeper and PaxosStore. The clients take turns, so both servers
+/// see the same request order. Finally, an administrator compares and deletes the whole tree.
 /// </summary>
 public sealed class ZooKeeperRun : IDisposable
 {
-    /// <summary>The credentials that both servers must accept as the super user's.</summary>
+    /// <summary>The superuser credentials that both servers must accept.</summary>
     public const string Super = "super:secret";
 
     private const int Clients = 3;
@@ -31,13 +31,15 @@ public sealed class ZooKeeperRun : IDisposable
         _generator = new ZooKeeperGenerator(_random, _root, hasQuota: seed % 4 == 0);
     }
 
-    /// <summary>The number of random requests, without those that prepare, collect events and clean up.</summary>
+    /// <summary>Gets the number of random requests, without those that prepare, collect events and clean up.</summary>
     public int Requests { get; private set; }
 
-    /// <summary>What ZooKeeper sent in answer to the random requests.</summary>
+    /// <summary>Gets the messages that ZooKeeper sent in response to the random requests.</summary>
     public List<ZkMessage> Seen { get; } = [];
 
-    /// <summary>Tells the story. Returns it up to the first difference, or null if there is none.</summary>
+    /// <summary>
+    /// Runs the scenario. Returns the transcript up to the first difference, or null if there is no difference.
+    /// </summary>
     public async Task<string?> CompareAsync()
     {
         for (var client = 0; client <= Administrator; client++)

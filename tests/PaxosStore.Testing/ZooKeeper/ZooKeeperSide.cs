@@ -1,8 +1,7 @@
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// The clients of one server in one run. The side writes what they see as lines in which zxids and session ids are
-/// comparable.
+/// Manages the clients of one server in a run, and records a transcript with normalized zxids and session IDs.
 /// </summary>
 internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
 {
@@ -12,13 +11,13 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
 
     internal List<string> Lines { get; } = [];
 
-    /// <summary>What the last <see cref="SendAsync"/> received.</summary>
+    /// <summary>Gets the messages that the last call to <see cref="SendAsync"/> received.</summary>
     internal List<ZkMessage> Received { get; } = [];
 
     internal ZkClient this[int client] => _clients[client];
 
     /// <summary>
-    /// Gives the client a new connection. After a resume, the server must have closed an old one that is still open.
+    /// Opens a new connection for the client. When a session is resumed, the server must close its previous connection.
     /// </summary>
     internal async Task ConnectAsync(int client, int timeoutMs, bool resume, bool oldIsOpen)
     {
@@ -45,7 +44,7 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
         }
     }
 
-    /// <summary>Tries a resume that must fail, on a connection of its own.</summary>
+    /// <summary>Attempts to resume a session on a separate connection. The attempt must fail.</summary>
     internal async Task TryResumeAsync(ZkSession session)
     {
         using var refused = await ZkClient.ConnectAsync(port, resume: session);
@@ -60,7 +59,8 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
         Lines.Add((await connection.ReplyAsync())?.ToString() ?? "closed");
 
     /// <summary>
-    /// Pipelines requests. With <paramref name="sessionEnded"/>, the events before the last reply are a set.
+    /// Pipelines requests. If <paramref name="sessionEnded"/> is true, the order of the events before the last reply is
+    /// ignored.
     /// </summary>
     internal async Task SendAsync(int client, IReadOnlyList<ZkRequest> requests, bool sessionEnded = false)
     {
@@ -155,8 +155,8 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
         + (Math.Max(stat.Mzxid, stat.Pzxid) > replyZxid ? " newer than its reply" : "");
 
     /// <summary>
-    /// The rank among the zxids seen so far, with a star if it is new. Equal lines therefore mean the same equalities
-    /// and the same order.
+    /// Returns the rank of a zxid among those seen so far, with an asterisk if it is new. Equal transcripts therefore
+    /// imply the same relative order of zxids.
     /// </summary>
     private string Zxid(long zxid)
     {

@@ -1,6 +1,6 @@
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>Runs each load against PaxosStore and a peer in turn, and prints the ratios.</summary>
+/// <summary>Runs each workload alternately against PaxosStore and a reference system, and prints the ratios.</summary>
 internal sealed class BenchCommand(Options options)
 {
     private readonly Dictionary<(LoadShape Load, string System), List<Sample>> _samples = [];

@@ -6,10 +6,12 @@ using Grpc.Net.Client;
 
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>What one load came to.</summary>
+/// <summary>The measurements of one workload.</summary>
 internal sealed record Sample(double PerSecond, double P50, double P99, long Errors, double Megabytes);
 
-/// <summary>Drives one load against the cluster on the usual ports: warm-up, then the measured time.</summary>
+/// <summary>
+/// Runs one workload against the cluster on the default ports: a warm-up followed by the measurement.
+/// </summary>
 internal sealed class Load : IDisposable
 {
     private const int Keys = 10_000;
@@ -185,7 +187,7 @@ internal sealed class Load : IDisposable
         }
         catch (Exception e) when (stop.IsCancellationRequested && e is RpcException or OperationCanceledException)
         {
-            // Cancelling is how a watcher ends.
+            // The benchmark canceled the watch.
         }
     }
 

@@ -1,6 +1,8 @@
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>What to measure: an operation, how many clients in a closed loop, over how many connections.</summary>
+/// <summary>
+/// Describes a workload: the operation, the number of closed-loop clients and the number of connections.
+/// </summary>
 internal sealed record LoadShape(string Operation, int Clients, int Connections)
 {
     public const string All =
@@ -20,7 +22,7 @@ internal sealed record LoadShape(string Operation, int Clients, int Connections)
     public override string ToString() => $"{Operation}:{Clients}:{Connections}";
 }
 
-/// <summary>The command line.</summary>
+/// <summary>The command-line options of the benchmark.</summary>
 internal sealed record Options(
     bool ZooKeeper,
     int Rounds,

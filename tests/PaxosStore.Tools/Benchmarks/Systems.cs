@@ -7,14 +7,14 @@ using Grpc.Net.Client;
 
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>A three-node cluster on the usual ports that can be started fresh and taken away.</summary>
+/// <summary>A temporary three-node cluster on the default ports.</summary>
 internal abstract class ClusterSystem(string name)
 {
     public static readonly IReadOnlyList<int> ClientPorts = [2379, 22379, 32379];
 
     public string Name => name;
 
-    /// <summary>Throws if something else holds the ports.</summary>
+    /// <summary>Throws if a client port is in use.</summary>
     public static void RequirePorts()
     {
         var taken = ClientPorts.Where(IsTaken).ToArray();
@@ -33,12 +33,12 @@ internal abstract class ClusterSystem(string name)
         await WaitServingAsync();
     }
 
-    /// <summary>Stops it and removes its data.</summary>
+    /// <summary>Stops the cluster and deletes its data.</summary>
     public abstract Task DownAsync();
 
     protected abstract Task StartAsync();
 
-    /// <summary>Resident memory of all nodes.</summary>
+    /// <summary>Returns the resident memory of all nodes.</summary>
     public double ResidentMegabytes() => Pids().Sum(pid => Resident(pid));
 
     protected abstract IEnumerable<int> Pids();
@@ -114,7 +114,7 @@ internal sealed class EtcdSystem() : RealSystem("etcd")
     }
 }
 
-/// <summary>Debian's ZooKeeper, with the heap that its own start script gives it.</summary>
+/// <summary>Runs Debian's ZooKeeper with the default heap size of its start script.</summary>
 internal sealed class ZooKeeperSystem() : RealSystem("zookeeper")
 {
     protected override string[] Prepare(int i, string directory)
@@ -149,7 +149,7 @@ internal sealed class ZooKeeperSystem() : RealSystem("zookeeper")
     protected override Task WaitServingAsync() => ZooKeeperLoad.WaitServingAsync();
 }
 
-/// <summary>Three processes of the server to compare with.</summary>
+/// <summary>Runs three processes of the reference server.</summary>
 internal abstract class RealSystem(string name) : ClusterSystem(name)
 {
     private readonly List<Process> _nodes = [];
@@ -190,7 +190,7 @@ internal abstract class RealSystem(string name) : ClusterSystem(name)
     protected override IEnumerable<int> Pids() => _nodes.Select(n => n.Id);
 }
 
-/// <summary>Whatever the two commands start and stop.</summary>
+/// <summary>A PaxosStore cluster that shell commands start and stop.</summary>
 internal sealed class CommandSystem(string up, string down) : ClusterSystem("paxosstore")
 {
     protected override Task StartAsync() => RunAsync(up);

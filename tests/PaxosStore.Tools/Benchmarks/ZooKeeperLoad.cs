@@ -7,9 +7,7 @@ using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>
-/// One client of ZooKeeper's protocol in a closed loop, on a znode of its own. Any error ends the benchmark.
-/// </summary>
+/// <summary>A closed-loop ZooKeeper client that uses its own znode. Any error aborts the benchmark.</summary>
 internal sealed class ZooKeeperLoad(string path) : IDisposable
 {
     public static readonly IReadOnlyList<int> Ports = [2181, 22181, 32181];
@@ -25,8 +23,8 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
     private int _xid;
 
     /// <summary>
-    /// A lone client measures each of the three servers for a third of the time, because the leader answers faster than
-    /// a follower.
+    /// Runs a workload. A single client measures each server for a third of the time, because the leader responds
+    /// faster than a follower.
     /// </summary>
     public static async Task<Sample> RunAsync(LoadShape shape, TimeSpan measured, ClusterSystem system)
     {

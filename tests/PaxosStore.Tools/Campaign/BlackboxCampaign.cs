@@ -3,12 +3,12 @@ using PaxosStore.Testing.Blackbox;
 
 namespace PaxosStore.Tools.Campaign;
 
-/// <summary>Does black-box runs, seed after seed, until the time is over or their number is reached.</summary>
+/// <summary>Performs black-box runs with consecutive seeds until the time limit or run count is reached.</summary>
 internal sealed class BlackboxCampaign(Options options)
 {
     private readonly BlackboxTally _tally = new();
 
-    /// <summary>Runs the campaign; returns true if at least one run passed and none failed.</summary>
+    /// <summary>Runs the campaign. Returns true if at least one run passed and none failed.</summary>
     public async Task<bool> RunAsync()
     {
         foreach (var missing in BlackboxRun.Missing)
@@ -44,7 +44,7 @@ internal sealed class BlackboxCampaign(Options options)
         return _tally.Failed == 0 && _tally.Passed > 0;
     }
 
-    /// <summary>The options of each run.</summary>
+    /// <summary>Returns the options of each run.</summary>
     public static RunOptions Settings(Options options) =>
         new()
         {
@@ -61,7 +61,7 @@ internal sealed class BlackboxCampaign(Options options)
             yield break;
         }
 
-        // Without a seed the time selects one, so that campaigns hardly ever repeat each other.
+        // Derive the default seed from the time, so that campaigns rarely overlap.
         var first = options.Seed >= 0 ? options.Seed : (int)(DateTimeOffset.UtcNow.ToUnixTimeSeconds() % 1_000_000_000);
         var runs =
             options.Runs >= 0 ? options.Runs

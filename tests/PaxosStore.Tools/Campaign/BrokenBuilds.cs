@@ -5,16 +5,15 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Tools.Campaign;
 
 /// <summary>
-/// Shows that black-box runs notice mistakes. It patches a copy of the sources, builds it, and runs it until a judge
-/// catches the mistake; the product itself has no switches for that. It skips seeds without a fault that can show the
-/// mistake.
+/// Verifies that black-box runs detect deliberate bugs. Patches and builds a copy of the sources, then runs it until a
+/// checker reports a violation. Skips seeds whose faults cannot expose the bug.
 /// </summary>
 internal sealed class BrokenBuilds(Options options)
 {
     private const int UsualRuns = 20;
     private string _sound = "";
 
-    /// <summary>Runs all mistakes; returns true if a judge caught each.</summary>
+    /// <summary>Tests each deliberate bug. Returns true if all were detected.</summary>
     public async Task<bool> RunAsync()
     {
         var mistakes = Mistake.All.Where(mistake => options.Name is null || mistake.Name == options.Name).ToArray();

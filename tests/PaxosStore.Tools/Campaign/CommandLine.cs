@@ -2,7 +2,7 @@ using PaxosStore.Testing.Blackbox;
 
 namespace PaxosStore.Tools.Campaign;
 
-/// <summary>The commands of the program. People call scripts/campaign.sh.</summary>
+/// <summary>Implements the commands that scripts/campaign.sh invokes.</summary>
 internal static class CommandLine
 {
     private const string Help = """

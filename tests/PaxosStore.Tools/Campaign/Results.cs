@@ -15,7 +15,7 @@ internal sealed record RunStamp(string Date, string Commit);
 internal abstract record Result(RunStamp Stamp)
 {
     /// <summary>
-    /// Merges this result with one that continues it on the same day and commit; null if that is not possible.
+    /// Merges this result with one that continues it on the same day and commit, or null if that is not possible.
     /// </summary>
     public virtual Result? With(Result next) => null;
 }
@@ -82,7 +82,7 @@ internal sealed record SimulatorResult(
 }
 
 /// <summary>
-/// The result of a server built with a mistake: the judges that caught it, or null, and the number of runs.
+/// The result of a server built with a mistake: the checkers that caught it, or null, and the number of runs.
 /// </summary>
 internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, string? CaughtBy, int Runs)
     : Result(Stamp);
@@ -93,19 +93,21 @@ internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, st
 /// </summary>
 internal static class Results
 {
-    // Far above the seeds that tests and people use.
+    // This is far above the seeds used in tests and manual runs.
     private const long FirstSeed = 1_000_000_000;
 
     private static readonly JsonSerializerOptions Json = new() { PropertyNamingPolicy = JsonNamingPolicy.CamelCase };
 
-    /// <summary>The folder for the files of campaigns.</summary>
+    /// <summary>Gets the folder for the files of campaigns.</summary>
     public static string Folder { get; } =
         Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "campaign")).FullName;
 
     private static string FilePath =>
         Path.Combine(Repository.Root, "tests", "PaxosStore.Tools", "Campaign", "campaigns.jsonl");
 
-    /// <summary>Today's date and the commit of the working tree, with a plus if the sources differ from it.</summary>
+    /// <summary>
+    /// Returns today's date and the commit of the working tree, with a plus if the sources differ from it.
+    /// </summary>
     public static RunStamp Stamp() =>
         new(
             DateTimeOffset.UtcNow.ToString("yyyy-MM-dd"),
@@ -114,8 +116,8 @@ internal static class Results
         );
 
     /// <summary>
-    /// Adds a result at once, so that an interrupted campaign loses only its last run. Several campaigns may run at the
-    /// same time.
+    /// Adds a result immediately, so that an interrupted campaign loses only its last run. Several campaigns may run at
+    /// the same time.
     /// </summary>
     public static void Add(Result result)
     {
@@ -149,7 +151,7 @@ internal static class Results
             ? [.. File.ReadLines(FilePath).Select(l => JsonSerializer.Deserialize<Result>(l, Json)!)]
             : [];
 
-    /// <summary>The first seed that no campaign of the simulator has run.</summary>
+    /// <summary>Returns the first seed that no campaign of the simulator has run.</summary>
     public static long NextSeed(string kind) =>
         All()
             .OfType<SimulatorResult>()

@@ -4,10 +4,12 @@ using PaxosStore.Testing.Differential;
 
 namespace PaxosStore.Tools.Differential;
 
-/// <summary>Seed after seed, kind after kind, until enough was asked.</summary>
+/// <summary>
+/// Runs each kind of comparison with consecutive seeds until the requested number of operations is reached.
+/// </summary>
 internal sealed class DifferentialCampaign(Options options)
 {
-    // What one seed asks: mostly keys and transactions, some of all else.
+    // The number of operations of each kind per seed.
     private static readonly (string Kind, int Operations)[] Parts =
     [
         ("grpc", 3000),
@@ -19,7 +21,7 @@ internal sealed class DifferentialCampaign(Options options)
 
     private readonly Tally _tally = new();
 
-    /// <summary>Runs it; whether nothing differed.</summary>
+    /// <summary>Runs the campaign. Returns true if no differences were found.</summary>
     public async Task<bool> RunAsync()
     {
         var since = Stopwatch.StartNew();
@@ -107,7 +109,7 @@ internal sealed class DifferentialCampaign(Options options)
     }
 }
 
-/// <summary>What is compared with etcd.</summary>
+/// <summary>The PaxosStore endpoint that is compared with etcd.</summary>
 internal sealed record Target(string Name, string Endpoint, IAsyncDisposable Process) : IAsyncDisposable
 {
     public static async Task<Target> ApiAsync()
@@ -116,7 +118,7 @@ internal sealed record Target(string Name, string Endpoint, IAsyncDisposable Pro
         return new Target("api", api.Endpoint, api);
     }
 
-    /// <summary>The server under etcd's name, of this source tree unless PAXOSSTORE_SERVER_DLL names another.</summary>
+    /// <summary>Starts the server through scripts/etcd. PAXOSSTORE_SERVER_DLL overrides the build to use.</summary>
     public static async Task<Target> ServerAsync()
     {
         var launcher = Environment.GetEnvironmentVariable("PAXOSSTORE_LAUNCHER") ?? Path.Combine("scripts", "etcd");

@@ -2,7 +2,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Tools.Differential;
 
-/// <summary>Compares the etcd API with a real etcd, seed after seed.</summary>
+/// <summary>Compares the etcd API with a real etcd over many seeds.</summary>
 internal static class DifferentialCommand
 {
     public static async Task<int> RunAsync(string[] args)

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PaxosStore.Tools.Differential;
 
-/// <summary>The command line.</summary>
+/// <summary>The command-line options of the differential test.</summary>
 internal sealed record Options(
     int Operations,
     int Seed,

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Differential;
 
 namespace PaxosStore.Tools.Differential;
 
-/// <summary>All reports together.</summary>
+/// <summary>Aggregates the reports of a campaign.</summary>
 internal sealed class Tally
 {
     private readonly SortedDictionary<(string Service, string Way), int> _services = [];

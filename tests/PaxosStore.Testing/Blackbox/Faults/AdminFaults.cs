@@ -5,15 +5,15 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox.Faults;
 
-/// <summary>Operators' actions while clients use the store.</summary>
+/// <summary>Performs administrative operations while clients use the store.</summary>
 internal static class AdminFaults
 {
     private const string Password = "blackbox";
     private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Adds a member as a learner, promotes it, and removes another one. This may last beyond the heal, because members
-    /// change only with a majority.
+    /// Adds a learner, promotes it and removes another member. This may outlast the fault phase, because a membership
+    /// change requires a quorum.
     /// </summary>
     public static async Task ReplaceMemberAsync(World world, PlannedFault fault, CancellationToken heal)
     {
@@ -36,7 +36,10 @@ internal static class AdminFaults
         world.Mark($"{added} for {old}", $"{added} {old}", from);
     }
 
-    /// <summary>Switches users on and off, each for the amount in ms, and leaves them off.</summary>
+    /// <summary>
+    /// Toggles authentication repeatedly, ending with a request to disable it. The fault's amount is the interval in
+    /// milliseconds.
+    /// </summary>
     public static async Task ToggleAuthAsync(World world, PlannedFault fault, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
@@ -84,7 +87,7 @@ internal static class AdminFaults
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
     }
 
-    /// <summary>Switches users off, in whatever state the toggling left them.</summary>
+    /// <summary>Disables authentication, retrying until the request succeeds.</summary>
     public static async Task FreeAsync(World world)
     {
         var end = HistoryRecorder.Now + 60_000_000_000;
@@ -106,11 +109,11 @@ internal static class AdminFaults
         world.Credentials.Token = null;
     }
 
-    /// <summary>Asks the leader to hand over.</summary>
+    /// <summary>Transfers leadership to another node.</summary>
     public static Task MoveLeaderAsync(World world, PlannedFault fault, CancellationToken heal) =>
         MoveLeaderAsync(world, (string?)null, heal);
 
-    /// <summary>Asks the leader to hand over to a named node, or to any if <paramref name="to"/> is null.</summary>
+    /// <summary>Transfers leadership to the node <paramref name="to"/>, or to any node if it is null.</summary>
     public static async Task MoveLeaderAsync(World world, string? to, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
@@ -155,7 +158,7 @@ internal static class AdminFaults
         });
     }
 
-    /// <summary>Calls one node after the other until one succeeds; returns false if none does.</summary>
+    /// <summary>Calls each node in turn until one succeeds. Returns false if none does.</summary>
     private static async Task<bool> TryAsync<T>(World world, Func<NodeClient, Task<T>> call)
     {
         foreach (var (node, client) in world.Cluster.Nodes.Zip(world.Cluster.Clients))

@@ -4,13 +4,13 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox.Faults;
 
-/// <summary>Faults of disks: strace makes system calls fail, and small disks fill up.</summary>
+/// <summary>Injects disk faults by failing system calls with strace and by filling small disks.</summary>
 internal static class DiskFaults
 {
     private static readonly TimeSpan ExitLimit = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// Makes flushes fail with EIO, or writes with ENOSPC. The node must end, and starts again after the fault.
+    /// Fails flushes with EIO or writes with ENOSPC. The node must exit, and is restarted after the fault.
     /// </summary>
     public static async Task FailAsync(World world, PlannedFault fault, CancellationToken heal)
     {
@@ -23,7 +23,7 @@ internal static class DiskFaults
             fault.Kind == "disk-error" ? "EIO at flushes" : "ENOSPC at writes",
             async node =>
             {
-                // The node needs a moment to end, perhaps beyond the heal.
+                // Wait for the node to exit, even after the fault phase ends.
                 for (
                     var end = HistoryRecorder.Now + (long)ExitLimit.TotalNanoseconds;
                     node.IsRunning && HistoryRecorder.Now < end;
@@ -38,13 +38,13 @@ internal static class DiskFaults
         );
     }
 
-    /// <summary>Kills a node during the Nth flush of one of its threads; N is the amount.</summary>
+    /// <summary>Kills a node during the Nth flush of one of its threads, where N is the fault's amount.</summary>
     public static Task KillAtSyncAsync(World world, PlannedFault fault, CancellationToken heal) =>
         SpoilAsync(world, fault, $"{Strace.Flushes}:signal=SIGKILL:when={fault.Amount}", "killed in a flush", node =>
             World.LastAsync(fault, heal)
         );
 
-    /// <summary>Makes each flush slower by the amount in ms.</summary>
+    /// <summary>Delays each flush by the fault's amount, in milliseconds.</summary>
     public static Task SlowAsync(World world, PlannedFault fault, CancellationToken heal) =>
         SpoilAsync(world, fault, $"{Strace.Flushes}:delay_enter={fault.Amount * 1000}", "flushes delayed", _ =>
             World.LastAsync(fault, heal)
@@ -122,7 +122,9 @@ internal static class DiskFaults
         world.Mark(what, node.Name, from);
     }
 
-    /// <summary>Number of calls that strace changed. strace does not record a call that killed the node.</summary>
+    /// <summary>
+    /// Returns the number of calls that strace changed. strace does not record a call that killed the node.
+    /// </summary>
     private static int Hits(string output, bool died) =>
         died ? 1
         : File.Exists(output)

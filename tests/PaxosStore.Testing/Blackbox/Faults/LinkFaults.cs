@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox.Faults;
 
-/// <summary>Faults of the connections between nodes.</summary>
+/// <summary>Injects faults into the connections between nodes.</summary>
 internal static class LinkFaults
 {
     /// <summary>Cuts a node off from all others, and refuses new connections.</summary>
@@ -14,7 +14,10 @@ internal static class LinkFaults
     public static Task PartitionAsync(World world, PlannedFault fault, CancellationToken heal) =>
         CutAsync(world, fault, world.Find(fault.Target), heal);
 
-    /// <summary>Stalls one direction: what the node receives (amount 0) or sends (1). Connections stay open.</summary>
+    /// <summary>
+    /// Stalls the node's incoming traffic if the fault's amount is 0, or its outgoing traffic if it is 1. Connections
+    /// stay open.
+    /// </summary>
     public static async Task OneWayAsync(World world, PlannedFault fault, CancellationToken heal)
     {
         var node = world.Find(fault.Target)[0];
@@ -33,7 +36,7 @@ internal static class LinkFaults
         world.Mark(fault.Amount == 0 ? "deaf" : "mute", node.Name, from);
     }
 
-    /// <summary>Delays everything that the nodes send and receive, by the amount in ms.</summary>
+    /// <summary>Delays the nodes' traffic by the fault's amount, in milliseconds.</summary>
     public static Task DelayAsync(World world, PlannedFault fault, CancellationToken heal) =>
         ImposeAsync(
             world,
@@ -43,11 +46,11 @@ internal static class LinkFaults
             heal
         );
 
-    /// <summary>Limits the bandwidth of the nodes' connections to the amount in bytes a second.</summary>
+    /// <summary>Limits the nodes' bandwidth to the fault's amount, in bytes per second.</summary>
     public static Task ThrottleAsync(World world, PlannedFault fault, CancellationToken heal) =>
         ImposeAsync(world, fault, new LinkRule { BytesPerSecond = fault.Amount }, $"{fault.Amount / 1000} kB/s", heal);
 
-    /// <summary>Resets the nodes' connections again and again; the amount is the pause in ms.</summary>
+    /// <summary>Resets the nodes' connections repeatedly. The fault's amount is the interval in milliseconds.</summary>
     public static async Task ResetAsync(World world, PlannedFault fault, CancellationToken heal)
     {
         var nodes = world.Find(fault.Target);

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox.Faults;
 
-/// <summary>Faults of whole processes.</summary>
+/// <summary>Injects process faults: kills, pauses, restarts and clock shifts.</summary>
 internal static class NodeFaults
 {
     private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(20);
@@ -45,7 +45,7 @@ internal static class NodeFaults
         world.Mark("SIGSTOP", string.Join(' ', nodes), from);
     }
 
-    /// <summary>Stops and restarts one node after the other, and waits each time until the node serves.</summary>
+    /// <summary>Stops and restarts each node in turn, and waits each time until the node serves.</summary>
     public static async Task RollAsync(World world, PlannedFault fault, CancellationToken heal)
     {
         foreach (var name in world.Find(fault.Target).Select(n => n.Name))
@@ -77,8 +77,8 @@ internal static class NodeFaults
     }
 
     /// <summary>
-    /// Shifts the wall clock of the plan's clock node by the amount in seconds, and back. If the target is the leader,
-    /// makes this node lead first.
+    /// Temporarily shifts the wall clock of the plan's clock node by the fault's amount, in seconds. If the fault
+    /// targets the leader, leadership is first transferred to that node.
     /// </summary>
     public static async Task ShiftClockAsync(World world, PlannedFault fault, CancellationToken heal)
     {
@@ -101,8 +101,8 @@ internal static class NodeFaults
     }
 
     /// <summary>
-    /// The command through which a node starts with a wall clock that can be shifted. Its monotonic clock, and so its
-    /// timers, stay as they are.
+    /// Returns the wrapper command that lets a test shift the node's wall clock. The monotonic clock and timers are not
+    /// affected.
     /// </summary>
     public static IReadOnlyList<string> ClockWrapper(NodeProcess node)
     {
