@@ -1,9 +1,9 @@
-// The build, by intent:  dotnet tool restore && dotnet cake --target=<task>
+// Usage: dotnet tool restore && dotnet cake --target=<task>
 //
 //   Build     compile everything, warnings are errors        Bench    compare with etcd on this machine
 //   Test      run every test project, two at a time          Cluster  start three nodes on this machine
-//   Simulate  search seeds in the simulator (--seeds=N)       Publish  server and paxosctl, ready to copy
-//   Ci        all that must hold before a change goes in; ends with "N passed, N failed, N skipped"
+//   Simulate  run the simulator (--seeds=N)                  Publish  publish the server and paxosctl
+//   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
 
 using System.Collections.Concurrent;
 using System.Threading.Tasks;
@@ -33,7 +33,7 @@ Task("Build")
         MSBuildSettings = new DotNetMSBuildSettings { TreatAllWarningsAs = MSBuildTreatAllWarningsAs.Error }.SetMaxCpuCount(2),
     }));
 
-// Two projects at a time, for most of them wait more than they work; clusters of real processes then have the machine for themselves.
+// Most test projects use little CPU, so two run in parallel. The multi-process cluster tests run alone afterward.
 Task("RunTests")
     .IsDependentOn("Build")
     .Does(() =>
@@ -72,7 +72,7 @@ Task("Bench").IsDependentOn("Build").Does(() => Script("./scripts/bench.sh"));
 
 Task("Cluster").IsDependentOn("Build").Does(() => Script("./scripts/cluster.sh", "up 3"));
 
-// With a runtime named, the server is compiled ahead of time: it is ready in half the time.
+// A runtime-specific publish compiles the server with ReadyToRun, which speeds up startup.
 Task("Publish")
     .Does(() =>
     {
@@ -81,7 +81,7 @@ Task("Publish")
         CopyFileToDirectory("./scripts/etcd", published);
     });
 
-// Hundreds of processes start in the tests: those that operators run are tested, and fast.
+// Tests use the published server, because it is the build that ships and it starts faster.
 Task("TestPublished")
     .IsDependentOn("Build")
     .Does(() =>
@@ -132,7 +132,7 @@ Counts RunTests(FilePath project)
     return exit == 0 || counts.Failed > 0 ? counts : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}"] };
 }
 
-// A failed test by its name and the beginning of what it said.
+// Formats a failed test as its name and its truncated error message.
 string Describe(XElement result)
 {
     var message = result.Descendants().FirstOrDefault(e => e.Name.LocalName == "Message")?.Value ?? "";
@@ -147,7 +147,7 @@ void Publish(FilePath project) => DotNetPublish(project.FullPath, new DotNetPubl
     OutputDirectory = published,
 });
 
-// A runtime that a distribution built names the distribution, for which there are no packages.
+// A distribution's .NET build reports a distribution-specific runtime identifier, which has no NuGet packages.
 string PortableRuntime()
 {
     var system = IsRunningOnLinux() ? "linux" : IsRunningOnMacOs() ? "osx" : "win";
@@ -181,7 +181,7 @@ class Tally
         Failures = [.. sum.Failures, .. more.Failures],
     };
 
-    /// <summary>What failed, each with what it said, and the tally as the last line: whoever sees only the end of the log sees why.</summary>
+    /// <summary>Returns the failures and then the totals, so that the end of the log explains the result.</summary>
     public string Report() => string.Join("\n", [.. sum.Failures.Select(f => "failed: " + f), ToString()]);
 
     public void RequireGreen()

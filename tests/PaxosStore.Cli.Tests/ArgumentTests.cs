@@ -1,6 +1,6 @@
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>An error about an argument says what is expected; the help explains the rest.</summary>
+/// <summary>Tests argument errors and help output.</summary>
 public sealed class ArgumentTests
 {
     public static TheoryData<string> Commands =>

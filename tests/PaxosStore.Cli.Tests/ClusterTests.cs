@@ -6,7 +6,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>Commands on a running cluster.</summary>
+/// <summary>Tests the commands that need a running cluster.</summary>
 public sealed class ClusterTests : IAsyncLifetime
 {
     private ApiHost _api = null!;

@@ -1,6 +1,6 @@
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>Nobody can run the last resort by accident.</summary>
+/// <summary><c>paxosctl recover</c> can lose data, so it requires confirmation.</summary>
 public sealed class RecoverTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();

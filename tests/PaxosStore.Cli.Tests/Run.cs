@@ -2,17 +2,19 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>One finished run of <c>paxosctl</c>.</summary>
+/// <summary>The result of one <c>paxosctl</c> invocation.</summary>
 internal sealed record Run(int Code, string Output, string Error)
 {
-    /// <summary>Runs it without a person at the terminal.</summary>
+    /// <summary>Runs <c>paxosctl</c> non-interactively.</summary>
     internal static Task<Run> Async(params string[] arguments) => WithAsync([], null, arguments);
 
-    /// <summary>Runs it against an API.</summary>
+    /// <summary>Runs <c>paxosctl</c> against an API host.</summary>
     internal static Task<Run> Async(ApiHost api, params string[] arguments) =>
         WithAsync([], null, [.. arguments, $"--endpoints=127.0.0.1:{api.Port}"]);
 
-    /// <summary>Runs it with an environment and, unless null, with a person's input.</summary>
+    /// <summary>
+    /// Runs <c>paxosctl</c> with environment variables. The terminal is interactive if input is given.
+    /// </summary>
     internal static async Task<Run> WithAsync(
         Dictionary<string, string> environment,
         string? typed,
@@ -26,7 +28,7 @@ internal sealed record Run(int Code, string Output, string Error)
         return new Run(code, output.ToString().ReplaceLineEndings("\n"), error.ToString().ReplaceLineEndings("\n"));
     }
 
-    /// <summary>The lines of the output, each with single blanks.</summary>
+    /// <summary>Gets the output lines, with repeated spaces collapsed.</summary>
     internal string[] Lines =>
         [
             .. Output
@@ -49,7 +51,7 @@ internal sealed record Run(int Code, string Output, string Error)
     }
 }
 
-/// <summary>A temporary folder, deleted with the object.</summary>
+/// <summary>A temporary folder that is deleted on disposal.</summary>
 internal sealed class TemporaryFolder : IDisposable
 {
     internal string Path { get; } = Directory.CreateTempSubdirectory("paxosctl-").FullName;

@@ -8,7 +8,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>A backup appears only when it is complete, checked and on the disk.</summary>
+/// <summary>
+/// Tests the snapshot commands. A backup file appears only after it is complete, verified and durable.
+/// </summary>
 public sealed class SnapshotTests : IAsyncLifetime, IDisposable
 {
     private readonly TemporaryFolder _folder = new();
@@ -204,7 +206,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         );
     }
 
-    /// <summary>A node that started on half a backup would be empty.</summary>
+    /// <summary>A node that started from a partial restore would be empty.</summary>
     [Fact]
     public async Task A_restore_that_breaks_off_leaves_an_empty_directory()
     {
@@ -223,8 +225,8 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     /// <summary>
-    /// A database without a hash comes from an etcd's data directory. Its last writes may be only in etcd's log, which
-    /// may be in another directory.
+    /// A database without a hash comes from an etcd data directory. The latest writes may exist only in etcd's
+    /// write-ahead log, which can be in another directory.
     /// </summary>
     [Fact]
     public async Task A_database_without_its_log_is_not_taken_unasked()

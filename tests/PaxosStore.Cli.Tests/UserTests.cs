@@ -5,7 +5,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>A cluster that checks users.</summary>
+/// <summary>Tests commands against a cluster with authentication enabled.</summary>
 public sealed class UserTests : IAsyncLifetime
 {
     private ApiHost _api = null!;

@@ -9,15 +9,15 @@ using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Kv.DigestProbe;
 
-/// <summary>A log that depends on its seed alone and holds commands of every kind.</summary>
+/// <summary>Generates a deterministic log of key, lease, member, alarm and auth commands from a seed.</summary>
 public static class LogScript
 {
-    /// <summary>Batches between two digests.</summary>
+    /// <summary>The number of batches between two digests.</summary>
     public const int DigestEvery = 50;
 
     private const ulong Clients = 4;
 
-    /// <summary>The batches of the log, from slot 1.</summary>
+    /// <summary>Generates the log's batches, starting at slot 1.</summary>
     public static IEnumerable<LogBatch> Generate(ulong seed, int batches)
     {
         var random = new SplitMix(seed);
@@ -40,7 +40,7 @@ public static class LogScript
                 commands.Add(CommandCodec.Encode(client + 1, number, number - 20, Command(ref random, writes++)));
             }
 
-            // Now and then nothing happens for so long that client sessions end.
+            // Occasionally advance the time far enough to expire the client sessions.
             time += random.Below(200) == 0 ? TimeSpan.FromHours(2) : TimeSpan.FromMilliseconds(random.Below(700));
             yield return new LogBatch(
                 slot,
@@ -67,7 +67,7 @@ public static class LogScript
             ),
             6 => new PublishMemberCommand((ulong)random.Below(3), "n", ["http://c:3"], (ulong)random.Below(3)),
 
-            // Seldom raised and soon disarmed, so that the log does enough.
+            // Alarms block writes, so raise them rarely and disarm them often.
             7 => new AlarmCommand(random.Below(10) == 0, (ulong)random.Below(3), (AlarmKind)random.Below(3)),
             8 or 9 => new AlarmCommand(false, 0, (AlarmKind)(1 + random.Below(2))),
             10 => Auth(ref random) with
@@ -77,7 +77,9 @@ public static class LogScript
             _ => new WriteCommand(Op(ref random, 3)),
         };
 
-    /// <summary>Callers stay unchecked: nothing else would happen any more.</summary>
+    /// <summary>
+    /// Generates a user or role command. Authentication stays disabled, because it would reject most commands.
+    /// </summary>
     private static AuthCommand Auth(ref SplitMix random)
     {
         var user = "müller" + random.Below(3).ToString(CultureInfo.InvariantCulture);

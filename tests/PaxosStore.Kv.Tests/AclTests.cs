@@ -6,7 +6,7 @@ using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Tokens and policies of Consul's API as users and roles.</summary>
+/// <summary>Tests how Consul ACL tokens and policies map to users and roles.</summary>
 public class AclTests
 {
     private static readonly AclToken Token = new("a", "digest", "", ["p0", "p1"], false, 0, 0);

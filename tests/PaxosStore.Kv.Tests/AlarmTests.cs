@@ -47,7 +47,7 @@ public class AlarmTests
         Assert.Equal(1, machine.View.Revision);
     }
 
-    /// <summary>Answers as etcd 3.4 does, except that etcd lets a put inside a nested transaction pass.</summary>
+    /// <summary>The behavior matches etcd 3.4, except that etcd allows a put inside a nested transaction.</summary>
     [Fact]
     public void Without_space_only_what_adds_data_is_refused()
     {
@@ -122,7 +122,7 @@ public class AlarmTests
 
         Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "n", [])));
 
-        // As in etcd, keep-alives still work, and due leases wait.
+        // As in etcd, keep-alives still work and lease expiry is suspended.
         machine.Tick(8);
         Assert.Equal(10, Assert.Single(((LeaseKeepAliveResult)machine.Run(new LeaseKeepAliveCommand([6]))).TtlSeconds));
         machine.Tick(4);

@@ -15,7 +15,7 @@ public class AuthTests
 
     private static Caller As(string user) => new(user, long.MaxValue);
 
-    /// <summary>A machine that checks callers. A command without a caller is the node's own.</summary>
+    /// <summary>Creates a state machine with the given permissions and authentication enabled.</summary>
     private static Machine Checked(params (string User, Access Access, KeyRange Range)[] grants)
     {
         var machine = new Machine();
@@ -113,9 +113,7 @@ public class AuthTests
         Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, Put("a", As("ann"))));
     }
 
-    /// <summary>
-    /// Compares the permissions of two roles with a check of every single key, in a key space small enough for that.
-    /// </summary>
+    /// <summary>Compares the merged permissions of two roles with a brute-force check of each key.</summary>
     [Fact]
     public void Permissions_unite_to_what_their_keys_say()
     {
@@ -164,8 +162,8 @@ public class AuthTests
         range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0;
 
     /// <summary>
-    /// Checks one key for each gap between neighbouring ends of ranges, because all keys in a gap are alike. A gap
-    /// begins at each end and at its successor.
+    /// Checks one key per interval between adjacent range boundaries, because all keys in an interval have the same
+    /// permissions. An interval starts at each boundary and at its successor.
     /// </summary>
     private static bool Covered(ImmutableArray<Permission> permissions, Access access, KeyRange asked)
     {
@@ -197,7 +195,7 @@ public class AuthTests
         Assert.Equal(KvErrorCode.UserEmpty, Refusal(machine, new LeaseGrantCommand(8, 60)));
         Assert.Equal(KvErrorCode.None, Refusal(machine, new LeaseRevokeCommand(5) { Caller = As("ann") }));
 
-        // Log time needs no permission.
+        // Lease expiry needs no permission.
         machine.Tick(61);
         Assert.Empty(machine.View.LeaseIds());
     }
@@ -358,7 +356,7 @@ public class AuthTests
                 }
         );
 
-    /// <summary>After random changes, codec, digest, checksum and snapshot contain the whole state.</summary>
+    /// <summary>The codec, digest, checksum and snapshot cover the whole auth state after random changes.</summary>
     [Fact]
     public void Users_roles_and_tokens_travel_in_the_log_and_in_snapshots() =>
         AnyAuth

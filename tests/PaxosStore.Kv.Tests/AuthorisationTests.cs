@@ -68,8 +68,7 @@ public class AuthorisationTests
     }
 
     /// <summary>
-    /// A single forbidden operation makes the whole transaction forbidden, wherever it stands and even if it is not
-    /// executed. An allowed one in its place does not.
+    /// One forbidden operation in any position rejects the whole transaction, even if its branch does not run.
     /// </summary>
     [Fact]
     public void Every_part_of_a_transaction_is_judged()

@@ -11,8 +11,8 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// A backup in etcd's format contains everything that clients can still read or watch. A damaged backup never becomes a
-/// state.
+/// A backup in etcd's format contains everything that clients can still read or watch. A corrupt backup is never
+/// restored.
 /// </summary>
 public class BackupTests
 {
@@ -55,8 +55,8 @@ public class BackupTests
 
                     Assert.Equal(backup, Write(restored));
 
-                    // The store frees compacted versions gradually, which must not change any answer. A lease of zero
-                    // seconds ends at once with its keys.
+                    // The store frees compacted versions gradually, which must not change any result. Skip states with
+                    // a zero-second lease, because the next batch would delete its keys.
                     if (old.LeaseIds().Any(id => old.Lease(id)!.GrantedTtlSeconds == 0))
                     {
                         return;
@@ -119,8 +119,7 @@ public class BackupTests
     }
 
     /// <summary>
-    /// Values larger than a page, more keys than one branch page can hold, and the length of the backup, which is known
-    /// in advance.
+    /// Covers values larger than a page, more keys than one branch page holds, and the precomputed backup length.
     /// </summary>
     [Fact]
     public void Large_values_and_many_keys_fill_pages_of_their_own()
@@ -166,9 +165,7 @@ public class BackupTests
         Assert.Equal("2", Bytes.Text(view.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of("a")))).Kvs[0].Value));
     }
 
-    /// <summary>
-    /// An etcd restored from the backup would report errors because of members that it does not have.
-    /// </summary>
+    /// <summary>Otherwise an etcd restored from the backup would report alarms for unknown members.</summary>
     [Fact]
     public void Alarms_of_the_old_members_stay_behind()
     {
@@ -179,7 +176,7 @@ public class BackupTests
         Assert.Empty(new BoltFile(From(bytes), bytes.Length).Entries("alarm"));
     }
 
-    /// <summary>etcdutl snapshot restore --bump-revision leaves an entry without content at the new revision.</summary>
+    /// <summary><c>etcdutl snapshot restore --bump-revision</c> writes an empty entry at the new revision.</summary>
     [Fact]
     public void An_etcd_that_was_restored_with_a_jump_is_taken()
     {
@@ -215,8 +212,8 @@ public class BackupTests
     }
 
     /// <summary>
-    /// The hash detects every change. Without it, as in an etcd's data directory, a change may look like other data,
-    /// but must not crash the reader.
+    /// The hash detects all corruption. A database from an etcd data directory has no hash, so corruption may go
+    /// undetected, but it must not crash the reader.
     /// </summary>
     [Fact]
     public void Flipped_cut_and_foreign_files_are_refused()
@@ -257,7 +254,7 @@ public class BackupTests
             }
             catch (FormatException)
             {
-                // An expected refusal.
+                // Rejecting the file is a valid outcome.
             }
         }
     }

@@ -9,7 +9,7 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Nodes, services, checks, sessions and locks of Consul's API.</summary>
+/// <summary>Tests Consul nodes, services, checks, sessions and locks.</summary>
 public class CatalogTests
 {
     private readonly Machine _machine = new();
@@ -205,7 +205,7 @@ public class CatalogTests
         );
     }
 
-    // Mistakes that the simulator has found.
+    // Regression tests for bugs that the simulator found.
 
     [Fact]
     public void A_critical_check_of_a_node_removes_nothing_and_leaves_a_state_that_can_be_restored()
@@ -376,7 +376,7 @@ public class CatalogTests
         Assert.IsType<DoneResult>(_machine.Run(new CatalogDeregisterCommand("n1", "σ", "")));
     }
 
-    // Parts.
+    // Helpers.
 
     private void Register(
         string node,

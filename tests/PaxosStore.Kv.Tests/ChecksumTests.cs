@@ -40,9 +40,7 @@ public class ChecksumTests
                 threads: 2
             );
 
-    /// <summary>
-    /// Machines that differ in one thing have different checksums. No two of all these machines agree.
-    /// </summary>
+    /// <summary>Applies each change to the same initial state. All resulting checksums must differ.</summary>
     [Fact]
     public void Every_difference_of_a_live_key_or_a_lease_shows()
     {
@@ -183,9 +181,9 @@ public class ChecksumTests
     }
 
     /// <summary>
-    /// Checksums are stored in snapshots, and nodes of two releases compare all three of them. So a change here is a
-    /// change of the format. The state is larger than the blocks over which the digest and the hash of the history are
-    /// computed, and its values have all lengths up to a few words.
+    /// Snapshots store the checksum, and nodes of different releases compare the checksum, history hash and digest.
+    /// Changing any of them changes the format. The test state spans several hash blocks and has values of 0 to 69
+    /// bytes.
     /// </summary>
     [Fact]
     public void What_is_summed_and_hashed_never_changes()

@@ -144,7 +144,7 @@ public class ClientSessionTests
         Assert.Empty(machine.View.Sessions);
     }
 
-    /// <summary>Even if many client sessions end at once, no batch takes long.</summary>
+    /// <summary>The limit keeps each batch fast when many client sessions expire together.</summary>
     [Fact]
     public void A_batch_ends_a_bounded_number_of_sessions()
     {

@@ -116,8 +116,7 @@ public class CompactionTests
     [Fact]
     public void The_digest_does_not_depend_on_how_far_trimming_has_got()
     {
-        // One machine trims while it goes on. The other replays the same log and answers right after the compaction and
-        // much later.
+        // Compare the state right after the compaction with the state after trimming has finished.
         var machine = new Machine();
         for (var i = 0; i < 3000; i++)
         {
@@ -139,7 +138,7 @@ public class CompactionTests
     }
 
     /// <summary>
-    /// A hash of the keys in a view. It leaves the counters out, because they differ from slot to slot.
+    /// Encodes the keys of a view as the digest does. Omits the counters, which change with every slot.
     /// </summary>
     private static string StateOf(KvView view)
     {
@@ -221,8 +220,8 @@ public class CompactionTests
     }
 
     /// <summary>
-    /// A watcher scans while trimming goes on below and around its start. It gets every revision from its start on, or
-    /// Compacted.
+    /// A watcher reads while the history around its start revision is trimmed. It must receive every revision or fail
+    /// with Compacted.
     /// </summary>
     [Fact]
     public async Task Watchers_overtaken_by_trimming_get_every_event_or_are_told()

@@ -53,10 +53,7 @@ public class DeterminismTests
         }
     }
 
-    /// <summary>
-    /// The digest covers each part of the state: a batch that changes only one part changes the digest differently than
-    /// an empty batch.
-    /// </summary>
+    /// <summary>Each command changes one part of the state. All resulting digests must differ.</summary>
     [Fact]
     public void Every_part_of_the_state_is_in_the_digest()
     {
@@ -88,7 +85,7 @@ public class DeterminismTests
             machine.Tick(1);
             machine.Run(command);
 
-            // Run further commands until the session forgets the result, which could cause the difference alone.
+            // Evict the cached result from the client session, because it would change the digest by itself.
             for (var i = 0; i < 12; i++)
             {
                 machine.Run(new LeaseKeepAliveCommand([]));

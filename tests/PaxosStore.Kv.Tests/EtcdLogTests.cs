@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Finds writes that are only in an etcd's log, and nothing else.</summary>
+/// <summary>Tests the detection of writes that are in etcd's write-ahead log but not yet in its database.</summary>
 public class EtcdLogTests
 {
     private const int Entry = 2;
@@ -81,7 +81,7 @@ public class EtcdLogTests
             }
             catch (FormatException)
             {
-                // An expected refusal.
+                // Rejecting the log is a valid outcome.
             }
         }
 
@@ -91,7 +91,7 @@ public class EtcdLogTests
         );
     }
 
-    /// <summary>A record after one that restarts the checksums, as at the beginning of each log file.</summary>
+    /// <summary>Encodes a record, preceded by a checksum reset as at the start of each log file.</summary>
     private static byte[] Record(int kind, long index, byte[]? request = null)
     {
         var content = Message(writer =>

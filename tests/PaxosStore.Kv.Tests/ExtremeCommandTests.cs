@@ -8,7 +8,9 @@ using static PaxosStore.Kv.Tests.ReadBackPropertyTests;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A command with extreme values is refused, or leaves a state that reads back.</summary>
+/// <summary>
+/// A command with extreme values is either rejected or leaves a state that survives a snapshot and a backup.
+/// </summary>
 public class ExtremeCommandTests
 {
     private static readonly ImmutableSortedDictionary<string, string> NoTexts = ImmutableSortedDictionary.Create<

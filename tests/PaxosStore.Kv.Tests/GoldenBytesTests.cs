@@ -10,8 +10,8 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// Logs, snapshots and messages between nodes contain these bytes, which must stay readable for ever. So a change here
-/// is a change of the format.
+/// Logs, snapshots and peer messages contain these bytes, so all future versions must read them. Changing an expected
+/// value changes the format.
 /// </summary>
 public class GoldenBytesTests
 {
@@ -70,7 +70,9 @@ public class GoldenBytesTests
         ["b"]
     );
 
-    /// <summary>The bytes after the format's version: client 7, request 1, nothing acknowledged.</summary>
+    /// <summary>
+    /// The expected bytes after the envelope (format version, client 7, request 1, nothing acknowledged).
+    /// </summary>
     private static readonly (string Hex, KvCommand Command)[] Commands =
     [
         ("0101016102017A080E01010100000000", new WriteCommand(Range)),
@@ -172,7 +174,7 @@ public class GoldenBytesTests
         ("2003616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
     ];
 
-    /// <summary>The bytes after the format's version.</summary>
+    /// <summary>The expected bytes after the format version.</summary>
     private static readonly (string Hex, KvResult Result)[] Results =
     [
         ("0110020101016B01760406080A0112", new WriteResult(new RangeResult([Kv], true, 9)) { Revision = 8, Term = 2 }),

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A machine that lags gets a newer state while watchers are open.</summary>
+/// <summary>Tests installing a newer state on a lagging state machine while watchers are open.</summary>
 public class InstallTests
 {
     private sealed class Reader(IKvWatcher watcher, long start)
@@ -55,9 +55,8 @@ public class InstallTests
     }
 
     /// <summary>
-    /// Watchers with various starts read some events, a newer state is installed, and they read on. Each gets the
-    /// events that a watcher of the full history would get from its start on, in order and none twice. Or it gets
-    /// Compacted, but only if its next revision is compacted.
+    /// Watchers with different start revisions read before and after a newer state is installed. Each must receive all
+    /// its events exactly once and in order, or fail with Compacted if its next revision was compacted.
     /// </summary>
     [Fact]
     public void Watchers_go_on_in_the_new_history_or_are_told() =>
@@ -125,7 +124,7 @@ public class InstallTests
 
     private static Reader Open(Machine machine, int index)
     {
-        // Watchers of single keys and of all keys, with starts from the beginning to far in the future.
+        // Mix single-key and full-range watchers, with past and future start revisions.
         var start = index * 2L;
         var range = index % 3 == 0 ? KeyRange.SingleKey(Bytes.Of("a")) : Bytes.Everything;
         var watcher = machine.State.Watches.Open(new WatchSpec(range, start));
@@ -186,8 +185,7 @@ public class InstallTests
             return;
         }
 
-        // The watcher's next revision is compacted. The old state had shown that nothing up to DeliveredThrough
-        // concerned it.
+        // The watcher's next revision is compacted. It has received all its events up to DeliveredThrough.
         Assert.Equal(KvErrorCode.Compacted, reader.Refusal.Code);
         Assert.True(watcher.DeliveredThrough < view.CompactRevision);
         if (compactedAtInstall is { } compacted && reader.Start <= old + 1)
@@ -200,7 +198,7 @@ public class InstallTests
     }
 
     /// <summary>
-    /// The events without their previous versions, which compaction may have removed on one side only.
+    /// Formats events without their previous versions, which only one state machine may have compacted.
     /// </summary>
     private static IEnumerable<string> Show(IEnumerable<KvEvent> events) =>
         events.Select(e =>
@@ -222,7 +220,7 @@ public class InstallTests
             }
         }
 
-        // Revision 52 is the first that the old state does not know.
+        // The old state ends at revision 51.
         ahead.Put("quiet", "v");
         ahead.Put("busy", "v");
         ahead.Run(new CompactCommand(52));
@@ -316,8 +314,8 @@ public class InstallTests
     }
 
     /// <summary>
-    /// Readers scan and page while states are installed. They get every event of their keys once and in order, or a
-    /// refusal.
+    /// Watchers read while states are installed. They receive each event exactly once and in order, or fail with
+    /// Compacted.
     /// </summary>
     [Fact]
     public async Task Watchers_miss_nothing_while_states_are_installed()

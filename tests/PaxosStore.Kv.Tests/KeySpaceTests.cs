@@ -8,8 +8,7 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// The differences between key spaces. The random histories, whose keys lie in all spaces, show that everything else is
-/// shared.
+/// Tests the isolation of key spaces. The randomized tests cover the behavior that the key spaces share.
 /// </summary>
 public class KeySpaceTests
 {

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A value keeps at most half more memory alive than its counted length.</summary>
+/// <summary>A value retains at most 1.5 times its length in memory.</summary>
 public sealed class KeyVersionTests
 {
     [Theory]

@@ -139,7 +139,7 @@ public class PinTests
     }
 
     /// <summary>
-    /// Without a pin, a compaction overtakes the writer. The writer then fails and makes no wrong snapshot.
+    /// Without a pin, compaction can remove versions that the snapshot needs. The writer must then fail.
     /// </summary>
     [Fact]
     public void A_view_that_is_not_pinned_is_never_written_with_holes()
@@ -166,8 +166,7 @@ public class PinTests
     }
 
     /// <summary>
-    /// The same log runs on a machine whose pins come and go and on one without pins. All results and digests are
-    /// equal.
+    /// Applies the same log with random pins and without pins. All results and digests must be equal.
     /// </summary>
     [Fact]
     public void Pins_change_no_result() =>

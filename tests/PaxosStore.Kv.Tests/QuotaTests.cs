@@ -126,7 +126,7 @@ public sealed class QuotaTests
         _machine.Run(new PublishSettingsCommand(3, new MemberSettings(2, 1, 500, new Retention(Revisions: 7))));
         Assert.Equal(new ClusterSettings(1, 500, 3, Automatic with { Revisions = 7 }), Settings(1, 2, 3));
 
-        // Member 4 has published nothing. It holds the level down, but never lowers it.
+        // Member 4 has not published its settings. It prevents the level from rising, but never lowers it.
         Assert.Equal(1, Settings(1, 2, 4).FeatureLevel);
         Assert.Equal(new ClusterSettings(2, 900, 2, Automatic), Settings(1, 2));
         Assert.Equal(2, Settings(1, 2, 4).FeatureLevel);

@@ -10,7 +10,7 @@ using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Every state that commands can reach reads back from a snapshot and from a backup.</summary>
+/// <summary>Every reachable state survives a round trip through a snapshot and through a backup.</summary>
 public class ReadBackPropertyTests
 {
     private const int StatesPerHistory = 20;
@@ -18,7 +18,7 @@ public class ReadBackPropertyTests
 
     private static readonly Type[] CommandTypes = CommandGenerator.Subtypes(typeof(KvCommand));
 
-    // A history favours one group, so that its commands build on each other.
+    // Each history favors one group of commands, so that they affect each other.
     private static readonly Type[][] Groups =
     [
         [typeof(WriteCommand), typeof(WriteCommand), typeof(LeaseGrantCommand), typeof(CompactCommand)],

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Unusual states that commands or imports reach survive a snapshot and a backup.</summary>
+/// <summary>Edge-case states from commands and imports survive a round trip through a snapshot and a backup.</summary>
 public class ReadBackTests
 {
     [Fact]

@@ -10,8 +10,7 @@ using static PaxosStore.Kv.Tests.SnapshotDraft;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// The reader refuses snapshots that no state can have written, and gives the right reason, even if their SHA-256 is
-/// correct.
+/// The reader rejects an inconsistent snapshot with a specific error, even if its SHA-256 is correct.
 /// </summary>
 public class SnapshotRefusalTests
 {
@@ -231,7 +230,7 @@ public class SnapshotRefusalTests
         var bytes = draft.ToBytes();
         Assert.Equal(bytes, Bytes.Snapshot(Bytes.Restore(bytes).View));
 
-        // The replacement records of the cases are valid by themselves.
+        // With default arguments, the helpers that the test cases use write valid records.
         draft.Replace(SnapshotTag.Lease, w => Lease(w, 5));
         draft.Records[draft.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "1", lease: 5);
         draft.Replace(SnapshotTag.Auth, w => Auth(w));
@@ -240,7 +239,7 @@ public class SnapshotRefusalTests
         Assert.Equal((5L, 1), (state.Revision, state.Root!.Live));
     }
 
-    /// <summary>The limits that are still valid, each one less than a value refused above.</summary>
+    /// <summary>Tests the last valid value before each limit.</summary>
     [Fact]
     public void At_the_bounds_it_is_taken()
     {

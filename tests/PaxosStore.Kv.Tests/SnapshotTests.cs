@@ -11,8 +11,8 @@ namespace PaxosStore.Kv.Tests;
 public class SnapshotTests
 {
     /// <summary>
-    /// Random histories with a snapshot at some point. The restored machine has the same state and writes the same
-    /// snapshot. All later results, reads, events and digests are equal on both machines.
+    /// Takes a snapshot in the middle of a random history. The restored state machine must produce the same snapshots,
+    /// results, reads, events and digests as the original.
     /// </summary>
     [Fact]
     public void A_restored_state_behaves_as_the_one_it_was_made_of() =>
@@ -37,7 +37,7 @@ public class SnapshotTests
                         Assert.Equal(machine.View.Checksum, restored.View.Checksum);
                     }
 
-                    // The snapshot contains the remembered results, with which the machine answers repeats.
+                    // The snapshot includes the cached results for retried requests.
                     Assert.Equal(Run(machine, (0, []), repeat: true), Run(restored, (0, []), repeat: true));
                     CompareStates(machine, restored);
                     Assert.Equal(Bytes.Snapshot(machine.View), Bytes.Snapshot(restored.View));
@@ -197,7 +197,7 @@ public class SnapshotTests
         Assert.Throws<FormatException>(() => KvSnapshotHeader.Parse(bytes));
     }
 
-    /// <summary>Backups contain these bytes, so a change here is a change of the format.</summary>
+    /// <summary>Snapshots contain these bytes. Changing the expected value changes the format.</summary>
     [Fact]
     public void Golden_bytes()
     {
@@ -271,7 +271,7 @@ public class SnapshotTests
     }
 
     /// <summary>
-    /// Damage under a correct SHA-256 leads to a format error or to a usable state, and nothing else.
+    /// A corrupt snapshot with a correct SHA-256 either throws <c>FormatException</c> or yields a usable state.
     /// </summary>
     [Fact]
     public void Records_that_no_state_wrote_are_a_format_error_and_nothing_else()
@@ -355,7 +355,7 @@ public class SnapshotTests
         Assert.Equal(("3", "2"), (Bytes.Text(happened.Kv.Value), Bytes.Text(happened.Previous!.Value)));
         Assert.Equal(3, happened.Kv.Version);
 
-        // Trimming below does not change the result.
+        // The second restored node reaches the same state.
         other.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
         Assert.Equal(3, one.View.Range(new RangeOp(Bytes.Everything) { CountOnly = true }).Count + 1);

@@ -5,16 +5,16 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// Clients that ask for progress get a revision before a compaction removes it, so that they can resume after a lost
-/// connection. Only the very first compaction comes without such a notice.
+/// Watchers that request progress notifications always have an uncompacted revision to resume from. Only the first
+/// compaction can precede its notification.
 /// </summary>
 public sealed class WatchProgressTests
 {
     private readonly Machine _machine = new();
 
     /// <summary>
-    /// Every five minutes, Kubernetes compacts to the revision of five minutes ago. The periodic rule does the same in
-    /// smaller steps.
+    /// Every five minutes, Kubernetes compacts to the revision of five minutes ago. Periodic auto-compaction does the
+    /// same in smaller steps.
     /// </summary>
     [Theory]
     [InlineData(300, 1)]
@@ -148,7 +148,7 @@ public sealed class WatchProgressTests
     private IKvWatcher Open(string key, long start = 0) =>
         _machine.State.Watches.Open(new WatchSpec(KeyRange.SingleKey(Bytes.Of(key)), start) { Progress = true });
 
-    // As a client: it can resume after the last event, or after the last progress notification.
+    // Tracks the revision that a client would resume after: that of the last event or progress notification.
     private static bool Hear(IKvWatcher watcher, ref long heard)
     {
         var batch = watcher.TryRead(int.MaxValue);

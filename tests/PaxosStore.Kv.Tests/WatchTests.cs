@@ -123,9 +123,8 @@ public class WatchTests
     }
 
     /// <summary>
-    /// A reader may see a new view before the state machine wakes it. The late wake-up then names a revision that the
-    /// reader already has. The reader must not treat events published after that wake-up, but before its next read, as
-    /// seen.
+    /// A watcher can read a new view before the state machine signals it. The late signal then refers to a revision
+    /// that was already delivered, and must not make the watcher skip later events.
     /// </summary>
     [Fact]
     public void A_late_wake_up_hides_nothing_behind_it()
@@ -173,8 +172,7 @@ public class WatchTests
     }
 
     /// <summary>
-    /// Compares the index of random intervals with a test of each interval: a key wakes exactly its watchers, also
-    /// after some have closed.
+    /// Compares the interval index with a linear scan. A write must signal exactly the open watchers of its key.
     /// </summary>
     [Fact]
     public void Exactly_the_watchers_of_a_key_are_woken() =>

@@ -7,7 +7,7 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// What the simulator's model of ZooKeeper's tree does not see: restores, etcd's leases, quotas, history and sizes.
+/// Tests znode behavior that the simulator does not model: restores, etcd leases, quotas, history and size limits.
 /// </summary>
 public class ZnodeTests
 {
@@ -29,7 +29,9 @@ public class ZnodeTests
 
     private ZnodeTree Tree => new(_machine.View);
 
-    /// <summary>A snapshot keeps deadlines. A backup gives each lease its full time again, in whole seconds.</summary>
+    /// <summary>
+    /// A snapshot preserves deadlines. A backup resets each lease to its full TTL, rounded up to seconds.
+    /// </summary>
     [Theory]
     [InlineData(false, 2.5, 7.5, 58)]
     [InlineData(true, 5, 10, 60)]
@@ -73,7 +75,7 @@ public class ZnodeTests
         Assert.Empty(_machine.View.Leases);
     }
 
-    /// <summary>Snapshots and backups hold these bytes, so a change here is a change of the format.</summary>
+    /// <summary>Snapshots and backups contain these bytes. Changing an expected value changes the format.</summary>
     [Fact]
     public void Stored_records_keep_their_bytes()
     {
@@ -173,7 +175,7 @@ public class ZnodeTests
         Assert.Equal((null, 0), (Tree.Find("/q"), Tree.Children(Quota).Count));
     }
 
-    // Sizes. A command that exhausts the memory does so on every member, and again at every start.
+    // Size limits. A command that exhausts memory would crash every member, again on every restart.
 
     [Fact]
     public void The_end_of_a_session_writes_the_usage_of_a_quota_once()

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>One process at a time holds a directory.</summary>
+/// <summary>Only one process at a time can use a data directory.</summary>
 public sealed class DataDirectoryTests : IDisposable
 {
     private readonly string _path = Directory.CreateTempSubdirectory("paxosstore-data-").FullName;

@@ -4,8 +4,7 @@ using PaxosStore.Node.Hosting;
 namespace PaxosStore.Node.Tests;
 
 /// <summary>
-/// Actors that wait for the disk run in order on their own thread. Nothing is lost when the thread ends and another one
-/// starts.
+/// Blocking disk work runs in order on a dedicated thread. No work is lost when an idle thread is replaced.
 /// </summary>
 public sealed class DiskThreadTests
 {

@@ -6,7 +6,7 @@ using PaxosStore.Node.Hosting;
 namespace PaxosStore.Node.Tests;
 
 /// <summary>
-/// Actors on their sender's thread handle one message at a time, in order, and nest no deeper than the bound.
+/// Actors that run on the sender's thread handle messages one at a time, in order, with bounded nesting.
 /// </summary>
 public sealed class InlineExecutorTests()
     : TestKit(

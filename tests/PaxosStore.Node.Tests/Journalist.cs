@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>Keeps the log messages of a node.</summary>
+/// <summary>A logger that records messages in memory.</summary>
 internal sealed class Journalist : ILogger
 {
     public ConcurrentQueue<string> Lines { get; } = new();

@@ -2,7 +2,7 @@ using Akka.Configuration;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>The node checks its settings before it starts, and the error names the wrong one.</summary>
+/// <summary>The node validates its settings at startup, and each error identifies the invalid setting.</summary>
 public sealed class NodeSettingsTests
 {
     private const string Three = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";

@@ -5,7 +5,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>Settings and context of a cluster of one, for tests of single actors.</summary>
+/// <summary>Creates the settings and context of a single-node cluster for actor tests.</summary>
 internal static class TestNode
 {
     public static NodeSettings Settings(string more = "") =>
@@ -24,7 +24,7 @@ internal static class TestNode
 
     public static NodeContext Context(string more = "") => new(Settings(more), TimeProvider.System);
 
-    /// <summary>A message from the node to one of its own roles.</summary>
+    /// <summary>Creates a message from the node to one of its own roles.</summary>
     public static PeerMessage From(NodeContext node, Message message) => new(node.ClusterId, node.Self, message);
 
     public static Value Value(params byte[][] commands) =>

@@ -3,7 +3,7 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>The settings of etcd's two options for automatic compaction.</summary>
+/// <summary>Tests the parsing of etcd's two auto-compaction options.</summary>
 public sealed class AutoCompactionTests
 {
     public static TheoryData<string, string, Retention> Settings =>

@@ -10,9 +10,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>
-/// The store for one client does what the user of the client's credentials may do, whatever the protocol.
-/// </summary>
+/// <summary><c>CallerStore</c> enforces the permissions of the authenticated user for every protocol.</summary>
 public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
 {
     private readonly InMemoryKvStore _store = new();
@@ -74,7 +72,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
             new(Login: new Login("nobody", "secret")),
             new(Login: new Login("unspoken", "")),
             new(Login: new Login("", "")),
-            // The first credential counts, so a certificate does not make up for a wrong token.
+            // The token takes precedence, so a valid certificate does not override an invalid token.
             new("nonsense", CertifiedUser: "ann"),
         ];
         foreach (var shown in wrong)

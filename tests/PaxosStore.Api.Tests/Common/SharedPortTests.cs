@@ -12,9 +12,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>
-/// One port serves two protocols. Each connection reaches the right one, however its first bytes arrive.
-/// </summary>
+/// <summary>One port serves HTTP/1.1 and HTTP/2. The router detects the protocol even in fragmented input.</summary>
 public sealed class SharedPortTests
 {
     private const string Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -116,7 +114,7 @@ public sealed class SharedPortTests
         using var silent = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
         await silent.SendAsync(Encoding.Latin1.GetBytes(begin));
 
-        // When the second connection arrives, the sorter has accepted the first.
+        // Connections are accepted in order: once the second one is routed, the router has accepted the first.
         using var spoken = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
         await spoken.SendAsync("GET"u8.ToArray());
         await using var connection = await router.Http1.AcceptAsync()

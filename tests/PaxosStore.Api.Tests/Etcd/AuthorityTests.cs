@@ -7,7 +7,8 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>
-/// No host name is a reason to refuse a call. The test writes frames itself, because HTTP clients correct such names.
+/// The server accepts any <c>:authority</c> or <c>Host</c> header. The tests write raw frames, because HTTP clients
+/// normalize invalid host names.
 /// </summary>
 public sealed class AuthorityTests : IAsyncLifetime
 {

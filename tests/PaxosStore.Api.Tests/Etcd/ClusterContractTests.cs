@@ -6,7 +6,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>etcd's requests to add, change and remove members.</summary>
+/// <summary>Tests etcd's requests to add, update and remove members.</summary>
 public sealed class ClusterContractTests : IAsyncLifetime
 {
     private const string Peer = "http://127.0.0.1:2390";

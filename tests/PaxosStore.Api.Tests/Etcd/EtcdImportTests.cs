@@ -13,7 +13,7 @@ using PermissionType = Authpb.Permission.Types.Type;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Imports the databases of a real etcd. <c>PAXOSSTORE_ETCD_IMPORTS</c> sets their number.</summary>
+/// <summary>Imports random databases from a real etcd. <c>PAXOSSTORE_ETCD_IMPORTS</c> sets how many.</summary>
 public class EtcdImportTests(ITestOutputHelper output)
 {
     private const string Etcd35 = "/opt/etcd-3.5/bin/etcd";

@@ -5,7 +5,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>An operator's work with etcd's own command line.</summary>
+/// <summary>Tests administrative etcdctl commands against this API.</summary>
 public sealed class EtcdctlTests
 {
     [SkippableFact]

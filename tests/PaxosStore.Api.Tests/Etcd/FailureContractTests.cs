@@ -9,7 +9,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Errors that clients get when the store can't serve them.</summary>
+/// <summary>Tests the errors that clients receive when the store cannot serve a request.</summary>
 public sealed class FailureContractTests : IAsyncLifetime
 {
     private static readonly Metadata RequireLeader = new() { { "hasleader", "true" } };
@@ -59,7 +59,7 @@ public sealed class FailureContractTests : IAsyncLifetime
             api.Store.Fault = new KvException(code);
             var error = await Assert.ThrowsAsync<RpcException>(() => api.Client.PutAsync("k"));
 
-            // The only error that etcd, too, sends with the code Unknown.
+            // etcd also uses the status Unknown for this error only.
             Assert.Equal(code == KvErrorCode.UnhealthyCluster, error.StatusCode == StatusCode.Unknown);
             Assert.StartsWith("etcdserver: ", error.Status.Detail, StringComparison.Ordinal);
         }

@@ -11,7 +11,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Malformed input gets a clear error or a clean close, and does not disturb other clients.</summary>
+/// <summary>Malformed input causes an error or closes the connection, and does not affect other clients.</summary>
 public sealed class GarbageTests : IAsyncLifetime
 {
     private ApiHost api = null!;

@@ -6,7 +6,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Error texts and codes that clients of etcd recognise, and the contents of headers.</summary>
+/// <summary>Tests response headers, and the error messages and codes that etcd clients depend on.</summary>
 public sealed class KvContractTests : IAsyncLifetime
 {
     private const string EmptyKey = "etcdserver: key is not provided";

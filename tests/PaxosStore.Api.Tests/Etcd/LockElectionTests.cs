@@ -9,9 +9,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>
-/// Locks and elections whose calls wait. Most scenarios also run on a real etcd and must end the same way.
-/// </summary>
+/// <summary>Tests blocking lock and election calls. Most scenarios also run against a real etcd.</summary>
 public sealed class LockElectionTests : IAsyncLifetime
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
@@ -88,7 +86,9 @@ public sealed class LockElectionTests : IAsyncLifetime
         Assert.Equal("lock/2", (await first.WaitAsync(MaxWait)).Key.ToStringUtf8());
     }
 
-    /// <summary>etcd #11408: etcd 3.4 tells a waiter whose lease has ended that it holds the lock.</summary>
+    /// <summary>
+    /// Regression test for etcd #11408: etcd 3.4 grants the lock to a waiter whose lease has expired.
+    /// </summary>
     [Fact]
     public async Task A_waiter_whose_lease_has_ended_is_told_so()
     {
@@ -146,8 +146,8 @@ public sealed class LockElectionTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A call without a lease gets one granted. When the call fails, that lease must go at once and not after its
-    /// minute.
+    /// The server grants a 60-second lease to a call that has none. If the call fails, the server must revoke that
+    /// lease immediately.
     /// </summary>
     [Fact]
     public async Task A_refused_call_leaves_no_lease_behind()

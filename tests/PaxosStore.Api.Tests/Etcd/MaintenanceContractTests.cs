@@ -9,7 +9,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Requests of operators and their tools to one member.</summary>
+/// <summary>Tests etcd's Maintenance service.</summary>
 public sealed class MaintenanceContractTests : IAsyncLifetime
 {
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";

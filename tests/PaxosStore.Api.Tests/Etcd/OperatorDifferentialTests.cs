@@ -7,10 +7,10 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>A real etcd and this API answer the same requests of an operator in the same way.</summary>
+/// <summary>This API answers membership and maintenance requests exactly as etcd does.</summary>
 public sealed class OperatorDifferentialTests
 {
-    // Two requests are missing because they crash etcd 3.4: the update of a member to a bad URL, and an unknown alarm
+    // Two requests are omitted because they crash etcd 3.4: a member update with an invalid URL, and an unknown alarm
     // action.
     private static readonly (string Name, Func<EtcdClient, Task<object>> Ask)[] Members =
     [
@@ -41,7 +41,7 @@ public sealed class OperatorDifferentialTests
             await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await FirstAsync(c)).ID })
         ),
         ("remove nobody", async c => await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 })),
-        // After all requests that depend on the vote: etcd 3.4 forgets that a member has none when its URL changes.
+        // Keep this after the learner cases: etcd 3.4 clears the learner flag when a member's URL changes.
         ("update", c => UpdateAsync(c, "http://127.0.0.1:46")),
         ("remove", async c =>
             (await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await LearnerAsync(c)).ID }))

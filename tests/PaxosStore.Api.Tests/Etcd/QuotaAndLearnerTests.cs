@@ -7,7 +7,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
-/// <summary>Requests that a member refuses because it is full or has no vote.</summary>
+/// <summary>Tests the requests that a member rejects when it exceeds its quota or is non-voting.</summary>
 public sealed class QuotaAndLearnerTests
 {
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";
@@ -22,7 +22,7 @@ public sealed class QuotaAndLearnerTests
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
 
-        // Neither a disarmed alarm nor a delete makes room: the history still holds the value.
+        // Disarming the alarm and deleting the key free no space, because the history still holds the value.
         await api.Client.Maintenance.AlarmAsync(
             new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace }
         );

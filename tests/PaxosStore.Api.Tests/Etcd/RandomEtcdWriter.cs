@@ -79,8 +79,8 @@ internal sealed class RandomEtcdWriter(EtcdClient etcd, Random random)
             var op = OneIn(4) ? new RequestOp { RequestDeleteRange = Delete() } : new() { RequestPut = Put() };
             branch.Add(op);
 
-            // etcd 3.5 accepts a put into a deleted range with an open end, but a compaction at that revision
-            // loses the key, and the next read ends the process.
+            // etcd 3.5 accepts a put after an open-ended range delete. A compaction at that revision then loses the
+            // key, and the next read crashes etcd.
             if (op.RequestDeleteRange?.RangeEnd is [0])
             {
                 break;

@@ -8,8 +8,8 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>
-/// A read from a stream that its client has reset fails, sometimes before the call is cancelled. The server must not
-/// log that as its own error.
+/// Reading a stream that the client has reset can fail before the call is canceled. The server must not log this as a
+/// server error.
 /// </summary>
 public sealed class ResetStreamTests
 {

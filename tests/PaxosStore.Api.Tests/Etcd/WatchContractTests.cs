@@ -281,7 +281,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Without progress, the client of a quiet prefix would have to load everything again after a lost connection.
+    /// Without progress notifications, a client that watches an idle prefix must reload it after reconnecting.
     /// </summary>
     [Theory]
     [InlineData(0)]

@@ -8,7 +8,7 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
 /// <summary>
-/// Four-letter words and <c>/commands</c>, in the forms that tools parse. SID stands for the id of the one session.
+/// Tests the output format of the four-letter words and <c>/commands</c>. SID is a placeholder for the session ID.
 /// </summary>
 public sealed class ZooKeeperAdminTests : ZooKeeperTest
 {

@@ -4,7 +4,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Frames, their order, and clients that misbehave.</summary>
+/// <summary>Tests framing, response order and misbehaving clients.</summary>
 public sealed class ZooKeeperConnectionTests : ZooKeeperTest
 {
     [Theory]
@@ -151,8 +151,8 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     /// <summary>
-    /// A client asks only for changes above the zxid of its last reply, so an event on the wrong side of a reply is
-    /// lost or doubled.
+    /// A reconnecting client requests only changes after the zxid of its last reply. An event that is out of order with
+    /// a reply would be lost or duplicated.
     /// </summary>
     [Fact]
     public async Task Events_and_replies_are_one_stream_in_zxid_order_while_others_write()

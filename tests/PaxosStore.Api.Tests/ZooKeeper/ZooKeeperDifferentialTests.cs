@@ -5,9 +5,9 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
 /// <summary>
-/// The store answers as a real ZooKeeper does, but for <c>ZooKeeperDifferences</c>.
-/// <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> makes the long run; <c>PAXOSSTORE_ZOOKEEPER_SEED</c> is the seed of the
-/// first story.
+/// Compares responses with those of a real ZooKeeper, except for the cases in <c>ZooKeeperDifferences</c>. Set
+/// <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> for a long run, and <c>PAXOSSTORE_ZOOKEEPER_SEED</c> to choose the first
+/// seed.
 /// </summary>
 public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKeeperTest
 {
@@ -74,7 +74,7 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
         );
         await watcher.DoAsync(Exists("/p/a", watch: true), AddWatch("/p", recursive: false));
 
-        // The resume shortens the timeout only now, so that a slow machine cannot end the session too early.
+        // Shorten the timeout only after the setup, so that the session cannot expire early on a slow machine.
         using var silent = await ZkClient.ConnectAsync(port, timeoutMs: 1, owner.Session);
         ZkMessage?[] events = [await watcher.ReceiveAsync(), .. await watcher.EventsAsync()];
         var parent = (await watcher.DoAsync(Exists("/p"))).Stat!;

@@ -6,7 +6,8 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
 /// <summary>
-/// Faults that other servers of ZooKeeper's protocol had. Each name ends with the project and the number of its issue.
+/// Regression tests for bugs in other ZooKeeper-compatible servers. Each test name ends with the project and the issue
+/// number.
 /// </summary>
 public sealed class ZooKeeperFaultTests : ZooKeeperTest
 {
@@ -61,7 +62,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
         var reader = await ConnectAsync(timeoutMs: 6_000);
         await reader.DoAsync(Create("/reader", mode: ZkMode.Ephemeral));
 
-        // A younger session with a longer timeout is the clock.
+        // When this newer session with a longer timeout expires, the reader's timeout has also passed.
         var silent = await ConnectAsync(timeoutMs: 7_500);
         await silent.DoAsync(Create("/silent", mode: ZkMode.Ephemeral));
         await UntilAsync(async () => (await reader.AskAsync(Exists("/silent"))).Error == NoNode);
@@ -160,7 +161,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
         Store.BeforeCommand = _ => throw new KvException(KvErrorCode.LeaderChanged, KvOutcome.Unknown);
         using var client = await ZkClient.DialAsync(Host.Port);
 
-        // This is less than the session timeout, and less than the time that the server grants for a handshake.
+        // This wait is shorter than both the session timeout and the server's handshake timeout.
         client.MaxWait = TimeSpan.FromSeconds(8);
         await Assert.ThrowsAsync<EndOfStreamException>(() => client.HandshakeAsync());
         Store.BeforeCommand = null;

@@ -4,7 +4,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Replays <c>golden.txt</c>, a dialogue with a real ZooKeeper, byte for byte.</summary>
+/// <summary>
+/// Replays <c>golden.txt</c>, which holds traffic recorded from a real ZooKeeper, and compares the bytes.
+/// </summary>
 public sealed class ZooKeeperGoldenTests : ZooKeeperTest
 {
     [Fact]

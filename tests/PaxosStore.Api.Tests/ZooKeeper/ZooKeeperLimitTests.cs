@@ -6,7 +6,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Small requests that would cost the members much, and a large one that must not be lost.</summary>
+/// <summary>Tests the limits on small but expensive requests, and the size exemption for setWatches.</summary>
 public sealed class ZooKeeperLimitTests : ZooKeeperTest
 {
     [Fact]

@@ -9,7 +9,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Sessions, and what becomes of them when the store fails.</summary>
+/// <summary>Tests sessions, including their behavior when the store fails.</summary>
 public sealed class ZooKeeperSessionTests : ZooKeeperTest
 {
     [Fact]
@@ -96,7 +96,9 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
         Assert.All(names.Where((name, i) => name % 100 != 99 && errors[i] == Ok), name => Assert.Contains(name, made));
     }
 
-    /// <summary>A reply to a ping tells the client that its locks are safe for two thirds of the timeout.</summary>
+    /// <summary>
+    /// After a ping reply, a client assumes that it holds its locks for two thirds of the session timeout.
+    /// </summary>
     [Fact]
     public async Task A_member_that_cannot_renew_a_session_stops_answering_long_before_it_expires()
     {

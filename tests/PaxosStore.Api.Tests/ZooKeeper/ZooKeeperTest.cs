@@ -4,7 +4,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
-/// <summary>Gives each test a store and a host of its own, and fails the test if a host logs an error.</summary>
+/// <summary>Creates a store and a host for each test, and fails the test if a host logs an error.</summary>
 public abstract class ZooKeeperTest : IAsyncLifetime
 {
     private readonly List<ZooKeeperHost> _hosts = [];
@@ -71,7 +71,7 @@ public abstract class ZooKeeperTest : IAsyncLifetime
         }
     }
 
-    /// <summary>Starts a further host in front of the same store.</summary>
+    /// <summary>Starts another host for the same store.</summary>
     protected async Task<ZooKeeperHost> AddHostAsync(Action<ZooKeeperOptions>? configure = null)
     {
         _hosts.Add(await ZooKeeperHost.StartAsync(Store, configure));
@@ -89,7 +89,7 @@ public abstract class ZooKeeperTest : IAsyncLifetime
         return _clients[^1];
     }
 
-    /// <summary>A number from <c>mntr</c>.</summary>
+    /// <summary>Returns one value from the output of <c>mntr</c>.</summary>
     protected async Task<long> MonitorAsync(string key) =>
         long.Parse(
             (await ZkClient.WordAsync(Host.Port, "mntr"))

@@ -5,7 +5,7 @@ using static PaxosStore.Testing.ZkRequest;
 namespace PaxosStore.Api.Tests.ZooKeeper;
 
 /// <summary>
-/// What the differential test cannot compare: nodes that end with time, and the intended differences from ZooKeeper
+/// Tests cases that the differential test cannot compare: expiring znodes and intended differences from ZooKeeper
 /// 3.8.0.
 /// </summary>
 public sealed class ZooKeeperTreeTests : ZooKeeperTest
@@ -117,7 +117,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
             AddWatch("/k", recursive: false)
         );
 
-        // The unread reply keeps the connection from sending the event by itself.
+        // The large unread reply blocks the connection, so the event is still pending when the auth request runs.
         var sent = await MonitorAsync("zk_packets_sent");
         await watcher.SendAsync(MultiRead([.. Enumerable.Repeat(GetData("/large"), 16)]), Auth("ann:1"));
         await UntilAsync(async () => await MonitorAsync("zk_packets_sent") > sent);
@@ -197,7 +197,9 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         Assert.Equal([NoNode, NoNode], await PipelineAsync(await ConnectAsync(), Exists(Stats), Exists("/q/a")));
     }
 
-    /// <summary>Each setData copies the ACL into a new record, and one multi holds 40,000 of them.</summary>
+    /// <summary>
+    /// Each setData copies the ACL into a new record, and one multi can contain 40,000 setData operations.
+    /// </summary>
     [Fact]
     public async Task An_acl_has_room_for_a_hundred_users_but_not_for_a_megabyte()
     {
@@ -228,7 +230,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     private async Task<ZkClient> ConnectForHoursAsync() =>
         await ConnectAsync(await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1)));
 
-    /// <summary>Lets log time pass. The node must exist before, and its watcher must learn that it is gone.</summary>
+    /// <summary>Advances log time and asserts that the znode, which must exist, is deleted.</summary>
     private async Task PassAsync(ZkClient client, int minutes, string goes)
     {
         await client.DoAsync(Exists(goes, watch: true));

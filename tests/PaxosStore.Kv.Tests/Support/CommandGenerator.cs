@@ -131,8 +131,8 @@ internal sealed class CommandGenerator
         return constructor.Invoke([.. constructor.GetParameters().Select(p => Next(p.ParameterType, p.Name))]);
     }
 
-    // Sets optional properties, and the values that a command must take from the state to succeed.
-    // Puts and deletes stay in the user key space, because a node refuses raw records before the log.
+    // Sets optional properties and the state-dependent values that a command needs to succeed. Puts and deletes use
+    // only the user key space, because a node never proposes raw writes to other key spaces.
     private object Refine(object value) =>
         value switch
         {

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Random requests on few keys, so that they affect each other.</summary>
+/// <summary>Generates random requests on a small set of keys, so that the requests interact.</summary>
 internal static class Gens
 {
     private static readonly string[] KeyNames = ["a", "aa", "ab", "b", "ba", "c", "\u00ff"];
@@ -105,7 +105,7 @@ internal static class Gens
         (1, Gen.Long[1, 3].Array[0, 3].Select(ids => (KvCommand)new LeaseKeepAliveCommand([.. ids])))
     );
 
-    // Without compactions, because a watcher could miss an event written just before one.
+    // Sequences exclude compactions, because a watcher could miss an event written just before one.
     public static readonly Gen<KvCommand> Command = Gen.Frequency(
         (20, Single),
         (

@@ -33,7 +33,7 @@ internal sealed class Machine
 
     public long NextSlot => _slot + 1;
 
-    /// <summary>The same client at the same point of the log, with another state machine.</summary>
+    /// <summary>Returns a copy that continues from the same slot and request number on another state machine.</summary>
     public Machine On(KvStateMachine state) => new(this, state);
 
     public KvResult Run(KvCommand command) => RunAll([command])[0].Result;
@@ -50,7 +50,9 @@ internal sealed class Machine
         return Apply(encoded);
     }
 
-    /// <summary>Repeats the last requests. The command does not matter, because it must not be applied.</summary>
+    /// <summary>
+    /// Resends the most recent request numbers. The command is irrelevant, because a retry is not applied.
+    /// </summary>
     public IReadOnlyList<AppliedCommand> Repeat(int requests)
     {
         var first = Math.Max(1, _number - requests + 1);
@@ -86,7 +88,7 @@ internal sealed class Machine
 
 internal static class Bytes
 {
-    /// <summary>The snapshot of a view in one piece.</summary>
+    /// <summary>Returns the snapshot of a view as one array.</summary>
     public static byte[] Snapshot(KvView view, int chunkBytes = 1000)
     {
         var bytes = new List<byte>();
@@ -116,10 +118,10 @@ internal static class Bytes
 
     public static ReadOnlyMemory<byte> Of(string text) => Encoding.Latin1.GetBytes(text);
 
-    /// <summary>A user's key in the state's internal form.</summary>
+    /// <summary>Converts a user key to its internal form.</summary>
     public static byte[] Inner(string text) => KeyRange.InternalKey(KeySpace.User, Of(text).Span);
 
-    /// <summary>All keys of all spaces.</summary>
+    /// <summary>Gets the full range of each key space.</summary>
     public static IEnumerable<KeyRange> AllSpaces { get; } =
         Enum.GetValues<KeySpace>().Select(space => Everything with { Space = space });
 

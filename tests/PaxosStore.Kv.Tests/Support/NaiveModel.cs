@@ -6,8 +6,8 @@ using PaxosStore.Kv.Watch;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>
-/// The state as a list of all changes. It replays the list for every question, which is slow and obviously correct.
-/// Tests compare the real state machine with it.
+/// A slow but simple reference model of the state machine. It stores all changes in a list and replays the list for
+/// every query.
 /// </summary>
 internal sealed class NaiveModel
 {
@@ -25,7 +25,7 @@ internal sealed class NaiveModel
 
     public IEnumerable<long> LeaseIds => _leases.Keys;
 
-    /// <summary>The live keys at a revision.</summary>
+    /// <summary>Returns the live keys at a revision.</summary>
     public SortedDictionary<string, KeyValue> At(long revision)
     {
         var live = new SortedDictionary<string, KeyValue>(StringComparer.Ordinal);
@@ -303,7 +303,7 @@ internal sealed class NaiveModel
     public IEnumerable<string> KeysOf(long lease) =>
         At(Revision).Where(kv => kv.Value.Lease == lease && kv.Key[0] == 0).Select(kv => kv.Key[1..]);
 
-    /// <summary>The events that a watcher from <paramref name="start"/> on must get.</summary>
+    /// <summary>Returns the expected events for a watcher that starts at <paramref name="start"/>.</summary>
     public List<KvEvent> Events(WatchSpec spec, long start) =>
         [
             .. _changes

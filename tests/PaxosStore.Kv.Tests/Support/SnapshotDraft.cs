@@ -24,7 +24,7 @@ internal sealed class SnapshotDraft
 
     public KvSnapshotHeader Header { get; set; }
 
-    /// <summary>Tag and content of each record except the end.</summary>
+    /// <summary>Gets the tag and content of each record except the end record.</summary>
     public List<byte[]> Records { get; } = [];
 
     /// <summary>Builds a record.</summary>
@@ -36,7 +36,7 @@ internal sealed class SnapshotDraft
         return writer.Written.ToArray();
     }
 
-    /// <summary>The index of the first record of a kind.</summary>
+    /// <summary>Returns the index of the first record with the tag.</summary>
     public int Find(SnapshotTag tag) => Records.FindIndex(r => r[0] == (byte)tag);
 
     /// <summary>Replaces the first record of a kind.</summary>

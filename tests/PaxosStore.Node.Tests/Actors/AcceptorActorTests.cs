@@ -12,8 +12,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Tests.Actors;
 
 /// <summary>
-/// Votes leave only after their records are durable. Several votes share one write, and none leaves after a failed
-/// write.
+/// The acceptor sends a vote only after it is durable. It batches votes into one write, and sends none after a write
+/// fails.
 /// </summary>
 public sealed class AcceptorActorTests : PatientTestKit
 {
@@ -168,7 +168,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     }
 
     /// <summary>
-    /// The process takes a moment to stop. A client that it served meanwhile would see an empty store.
+    /// The process does not stop immediately. A client served in the meantime would see an empty store.
     /// </summary>
     [Fact]
     public void A_node_that_learns_of_its_loss_takes_part_in_nothing_more()
@@ -204,7 +204,7 @@ public sealed class AcceptorActorTests : PatientTestKit
         AwaitAssert(() => Assert.False(store.Status.LacksVote));
     }
 
-    /// <summary>A majority that goes on without this node keeps sending it new values while its disk is full.</summary>
+    /// <summary>While this node's disk is full, the remaining majority continues and keeps sending it values.</summary>
     [Fact]
     public void What_waits_for_a_full_disk_has_a_bound_and_is_made_up_for_when_it_has_room()
     {
@@ -254,7 +254,7 @@ public sealed class AcceptorActorTests : PatientTestKit
         Assert.Equal(sent, _journal.Events.Sum(e => ((JournalBatch)e.Payload).Records.OfType<AcceptRecord>().Count()));
     }
 
-    /// <summary>Starts an acceptor with a new journal that has its vote.</summary>
+    /// <summary>Starts an acceptor with an empty journal and waits until it may vote.</summary>
     private IActorRef Start()
     {
         var acceptor = Create();
@@ -298,7 +298,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     private static T Message<T>(TestProbe probe)
         where T : Message => (T)((PeerMessage)probe.FishForMessage(m => m is PeerMessage { Message: T })).Message;
 
-    /// <summary>The votes that the proposer has received so far.</summary>
+    /// <summary>Returns the votes that the proposer has received so far.</summary>
     private List<Accepted> VotesSoFar()
     {
         var votes = new List<Accepted>();

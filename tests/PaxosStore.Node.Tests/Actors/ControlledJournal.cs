@@ -14,7 +14,7 @@ internal sealed class JournalControl
     private readonly List<IPersistentRepresentation> _events = [];
     private readonly List<JournalBatch> _begun = [];
 
-    /// <summary>The control of the running test. Tests of this assembly run one at a time.</summary>
+    /// <summary>Gets or sets the instance for the running test. Tests in this assembly run sequentially.</summary>
     public static JournalControl Current { get; set; } = new();
 
     /// <summary>Writes wait for this task.</summary>
@@ -29,7 +29,7 @@ internal sealed class JournalControl
     /// <summary>Makes the content of the disk unreadable.</summary>
     public Exception? Unreadable { get; set; }
 
-    /// <summary>Batches handed to the journal.</summary>
+    /// <summary>Gets the batches whose writes have started.</summary>
     public IReadOnlyList<JournalBatch> Begun
     {
         get
@@ -41,7 +41,7 @@ internal sealed class JournalControl
         }
     }
 
-    /// <summary>Events on the disk.</summary>
+    /// <summary>Gets the stored events.</summary>
     public IReadOnlyList<IPersistentRepresentation> Events
     {
         get
@@ -100,7 +100,7 @@ internal sealed class JournalControl
     }
 }
 
-/// <summary>A journal in memory that <see cref="JournalControl"/> can delay and break.</summary>
+/// <summary>An in-memory journal into which <see cref="JournalControl"/> injects delays and failures.</summary>
 internal sealed class ControlledJournal : AsyncWriteJournal
 {
     private readonly JournalControl _control = JournalControl.Current;

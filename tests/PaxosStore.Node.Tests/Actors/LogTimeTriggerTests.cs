@@ -5,7 +5,7 @@ using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Tests.Actors;
 
-/// <summary>Two key leases, of 2 and 5 seconds, both granted at log time 0.</summary>
+/// <summary>Each test starts with two leases, of 2 and 5 seconds, granted at log time 0.</summary>
 public sealed class LogTimeTriggerTests
 {
     private readonly KvStateMachine _state = new();
@@ -48,8 +48,8 @@ public sealed class LogTimeTriggerTests
     }
 
     /// <summary>
-    /// Without the wait, such a leader lengthens the log faster than a slow disk can follow (simulator seed 1000021973
-    /// of <c>--whole</c>).
+    /// Without the rate limit, a lagging leader appends batches faster than a slow disk can write them (simulator:
+    /// <c>--whole</c>, seed 1000021973).
     /// </summary>
     [Fact]
     public void A_leader_that_lags_behind_its_own_log_adds_no_more_than_one_batch_a_second()

@@ -13,7 +13,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Actors;
 
-/// <summary>The other actors carry out what their pure roles decide, and a role that fails stops the node.</summary>
+/// <summary>Tests the learner and proposer actors, and that a failure in any role stops the node.</summary>
 public sealed class RoleActorTests : PatientTestKit
 {
     private readonly DataDirectory _directory = DataDirectory.Open(
@@ -67,7 +67,7 @@ public sealed class RoleActorTests : PatientTestKit
         Assert.Equal(_node.Self.Value, _progress.Leader);
     }
 
-    /// <summary>The next regular tick of this node is minutes away.</summary>
+    /// <summary>The heartbeat interval is ten minutes, so no regular tick can flush the batch.</summary>
     [Fact]
     public void The_proposer_wakes_for_commands_that_waited_for_others_in_vain()
     {

@@ -3,7 +3,7 @@ using PaxosStore.Node.Actors;
 
 namespace PaxosStore.Node.Tests.Actors;
 
-/// <summary>The log may grow to half the size of the state, and to at least 16 MiB.</summary>
+/// <summary>A snapshot is due when the log reaches half the size of the state, or 16 MiB if that is larger.</summary>
 public sealed class SnapshotTriggerTests
 {
     private const long MiB = 1 << 20;

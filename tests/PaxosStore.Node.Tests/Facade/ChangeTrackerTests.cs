@@ -5,7 +5,7 @@ using PaxosStore.Node.Facade;
 
 namespace PaxosStore.Node.Tests.Facade;
 
-/// <summary>Requests for changes of the members, from the facade to the leader.</summary>
+/// <summary>Tests how the facade sends membership changes to the leader and tracks their outcome.</summary>
 public sealed class ChangeTrackerTests
 {
     private static readonly NodeId One = new(1);
@@ -90,7 +90,7 @@ public sealed class ChangeTrackerTests
     }
 
     /// <summary>
-    /// If every process counted from one, a late refusal for an earlier process would end a change of this one.
+    /// If request numbers restarted at 1, a late rejection from before a restart could fail a new change.
     /// </summary>
     [Fact]
     public void A_refusal_meant_for_the_process_before_says_nothing()
@@ -106,8 +106,7 @@ public sealed class ChangeTrackerTests
     }
 
     /// <summary>
-    /// When the leader answers late, it refuses the repeat of a successful change. That refusal must not end the
-    /// change.
+    /// A slow leader can reject the retry of a change that succeeded. That rejection must not fail the change.
     /// </summary>
     [Fact]
     public async Task A_repeated_request_is_not_overtaken_by_itself()
@@ -136,8 +135,8 @@ public sealed class ChangeTrackerTests
     }
 
     /// <summary>
-    /// Two members are added at the same moment, and the leader answers late. The first change may be applied here
-    /// before the second one arrives, which must then end at once and not after its time-out.
+    /// Of two concurrent changes, the first can be applied before the second reaches the tracker. The second must then
+    /// complete as superseded without waiting for its timeout.
     /// </summary>
     [Fact]
     public async Task What_came_before_it_was_asked_for_overtakes_it_too()

@@ -15,7 +15,7 @@ using static PaxosStore.Testing.Commands;
 
 namespace PaxosStore.Node.Tests.Facade;
 
-/// <summary>The facade answers every request, and no request harms the node.</summary>
+/// <summary>Tests reads and writes through the facade actor, with a test probe as the proposer.</summary>
 public sealed class KvFacadeActorTests : PatientTestKit
 {
     private readonly NodeContext _node = TestNode.Context("request-timeout = 2s");

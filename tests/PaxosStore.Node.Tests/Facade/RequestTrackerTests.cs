@@ -7,7 +7,7 @@ using PaxosStore.Node.Facade;
 
 namespace PaxosStore.Node.Tests.Facade;
 
-/// <summary>Every request ends once, with the true outcome, and is applied at most once.</summary>
+/// <summary>Every request completes exactly once with the correct outcome, and is applied at most once.</summary>
 public sealed class RequestTrackerTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
@@ -192,8 +192,7 @@ public sealed class RequestTrackerTests
     }
 
     /// <summary>
-    /// The session forgets acknowledged results. If it acknowledged a pending write, a repeat of it would be applied
-    /// again.
+    /// The client session discards acknowledged results, so the tracker must not acknowledge a pending write.
     /// </summary>
     [Fact]
     public void A_write_that_waits_is_not_acknowledged_by_those_after_it()

@@ -27,7 +27,7 @@ internal sealed class TrackerBench
 
     public KvView View => _state.View;
 
-    /// <summary>Messages to the leader since the last call.</summary>
+    /// <summary>Returns the messages sent to the leader since the last call.</summary>
     public List<Message> Sent()
     {
         Tracker.Flush(Now);

@@ -4,7 +4,8 @@ using PaxosStore.Node.Integrity;
 namespace PaxosStore.Node.Tests.Integrity;
 
 /// <summary>
-/// A state is damaged if a majority contradicts it. Without a majority, every state in doubt counts as damaged.
+/// A member's state is corrupt if a majority disagrees with its checksum. If no checksum has a majority, all
+/// conflicting states count as corrupt.
 /// </summary>
 public sealed class ChecksumLedgerTests
 {

@@ -3,7 +3,7 @@ using PaxosStore.Node.Maintenance;
 
 namespace PaxosStore.Node.Tests.Maintenance;
 
-/// <summary>Compaction keeps as much history as its rule says: never less, and hardly more.</summary>
+/// <summary>Auto-compaction keeps at least the configured retention, and only slightly more.</summary>
 public sealed class CompactionScheduleTests
 {
     private readonly CompactionSchedule _schedule = new();
@@ -30,7 +30,7 @@ public sealed class CompactionScheduleTests
         var written = new List<TimeSpan>();
         for (var i = 0; i < 1000; i++)
         {
-            // One write, then one call of the rule.
+            // Write one revision, then query the schedule.
             var now = CompactionSchedule.Interval(rule) * i;
             written.Add(now);
             var target = _schedule.Target(rule, now, written.Count);

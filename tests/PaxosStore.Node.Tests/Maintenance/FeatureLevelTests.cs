@@ -5,7 +5,7 @@ using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Maintenance;
 
-/// <summary>A cluster uses a command only from its feature level on.</summary>
+/// <summary>A cluster accepts a command only after it has reached the command's feature level.</summary>
 public sealed class FeatureLevelTests
 {
     private static readonly PublishMemberCommand RemovedMember = new(7, "removed", []);

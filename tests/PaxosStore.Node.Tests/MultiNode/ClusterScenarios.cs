@@ -3,7 +3,7 @@ using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>Three members over real sockets: elections, cut links, restarts.</summary>
+/// <summary>Tests elections, partitions and restarts with three members over real sockets.</summary>
 public sealed class ClusterScenarios
 {
     private readonly MultiNodeConfig _config = new() { CommonConfig = "request-timeout = 2s" };

@@ -8,7 +8,7 @@ using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>Backups, lost majorities, damaged disks and damaged states.</summary>
+/// <summary>Tests recovery from backups, quorum loss, disk corruption and state corruption.</summary>
 public sealed class DisasterScenarios
 {
     private const string Often = "snapshot-count = 40";
@@ -50,7 +50,7 @@ public sealed class DisasterScenarios
         );
         Assert.Equal(KvErrorCode.Compacted, watching.Code);
 
-        // The markers act once. The next start continues from the current data.
+        // The restore files apply only once. The next start uses the current data.
         await fleet.PutAsync("a", "k0", "new");
         await fleet.EventuallyAsync("the markers are gone", () =>
             Directory.GetFiles(fleet.DirectoryOf("a"), "restore.*").Length == 0
@@ -62,10 +62,7 @@ public sealed class DisasterScenarios
         Assert.Equal("new", fleet.Local("a", "k0"));
     }
 
-    /// <summary>
-    /// Both members have the same number of writes, so neither lags. Only a comparison of their states shows the
-    /// difference.
-    /// </summary>
+    /// <summary>Both backups have the same revision, so only the state checksums reveal the difference.</summary>
     [Fact]
     public async Task A_node_that_was_given_another_backup_stops()
     {
@@ -166,7 +163,7 @@ public sealed class DisasterScenarios
         await fleet.PutAsync("c", "again", "2");
     }
 
-    /// <summary>A member that joined later never met this one, yet its answer is needed too.</summary>
+    /// <summary>The repair also needs a response from members that joined after the damaged member.</summary>
     [Fact]
     public async Task A_member_with_a_damaged_journal_comes_back_where_others_joined_after_it()
     {
@@ -177,8 +174,7 @@ public sealed class DisasterScenarios
         await fleet.EventuallyAsync("all vote", () =>
             fleet.Nodes.All(n => n.Store.Status.Members.Count(m => !m.IsNonVoting) == 3)
         );
-        // The voters before a change still decide the first slots after it. Those are a and b, and neither can decide
-        // alone.
+        // The old configuration (a and b) decides the first alpha slots after the change, and needs both members.
         await fleet.FillAsync("a", "later", Configuration.DefaultAlpha);
         await fleet.StopAsync("b");
         Damage(fleet, "b", "k20");
@@ -274,7 +270,7 @@ public sealed class DisasterScenarios
         await using var fleet = await Fleet.FormAsync("", Three);
         await fleet.PutAsync("a", "victim", "original");
 
-        // The journal learns with later votes what is chosen, and a restart applies only that.
+        // A restart applies only the slots that the journal records as chosen. Later votes write that record.
         await fleet.FillAsync("a", "w", 20);
         await fleet.EventuallyAsync("c has it", () => fleet.Local("c", "w19") == "19");
         await fleet.StopAsync("c");
@@ -283,7 +279,7 @@ public sealed class DisasterScenarios
         await fleet.ReadyAsync("c");
         Assert.Equal("tampered", fleet.Local("c", "victim"));
 
-        // The members compare checksums at every 256th slot. Once the alarm is up, they refuse writes.
+        // The members compare checksums every 256 slots. After the alarm is raised, they reject writes.
         var refused = await Assert.ThrowsAsync<KvException>(() => fleet.FillAsync("a", "k", 1000));
         Assert.Equal((KvErrorCode.Corrupt, KvOutcome.DidNotHappen), (refused.Code, refused.Outcome));
         Assert.Contains("differs from the other members'", await fleet.FailureAsync("c"), StringComparison.Ordinal);
@@ -292,8 +288,7 @@ public sealed class DisasterScenarios
     }
 
     /// <summary>
-    /// A snapshot or a backup holds compacted history until it is done. The memory must be free afterwards, or the
-    /// quota would find no room.
+    /// A running snapshot or backup pins compacted history. Defragmentation must wait until that memory is freed.
     /// </summary>
     [Fact]
     public async Task Defragmentation_waits_for_what_a_backup_still_holds()
@@ -367,7 +362,7 @@ public sealed class DisasterScenarios
         }
     }
 
-    /// <summary>Starts a node on a directory as 'paxosctl snapshot restore' leaves it.</summary>
+    /// <summary>Prepares a data directory as <c>paxosctl snapshot restore</c> does, and starts a node on it.</summary>
     private static async Task RestoreAsync(Fleet fleet, string name, byte[] backup)
     {
         Directory.CreateDirectory(fleet.DirectoryOf(name));

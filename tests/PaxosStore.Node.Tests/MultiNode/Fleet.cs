@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>Nodes in one process, with real sockets and disks, that a test starts and stops.</summary>
+/// <summary>An in-process test cluster whose nodes use real sockets and disks.</summary>
 internal sealed class Fleet : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
@@ -18,7 +18,7 @@ internal sealed class Fleet : IAsyncDisposable
     private readonly ConcurrentDictionary<string, Journalist> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
-    /// <param name="common">HOCON of the section <c>paxosstore</c> for every node.</param>
+    /// <param name="common">The <c>paxosstore</c> HOCON section for every node.</param>
     public Fleet(string common = "") => _common = common;
 
     /// <summary>Cancelled when the scenario takes too long.</summary>
@@ -51,17 +51,17 @@ internal sealed class Fleet : IAsyncDisposable
     public string PeerUrl(string name) =>
         _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
 
-    /// <summary>Gives the node a certain address.</summary>
+    /// <summary>Sets the node's peer URL.</summary>
     public void Place(string name, string peerUrl) => _urls[name] = peerUrl;
 
-    /// <summary>Gives the node a new address.</summary>
+    /// <summary>Assigns a new peer URL to the node and returns it.</summary>
     public string Move(string name)
     {
         _urls.Remove(name);
         return PeerUrl(name);
     }
 
-    /// <summary>The log of the node over all its starts.</summary>
+    /// <summary>Returns the node's log messages, including those from before a restart.</summary>
     public IReadOnlyCollection<string> LogOf(string name) => _logs[name].Lines;
 
     public PaxosNode Start(
@@ -150,7 +150,7 @@ internal sealed class Fleet : IAsyncDisposable
         }
     }
 
-    /// <summary>A condition on the state of a node does not hold while that node is starting.</summary>
+    /// <summary>Evaluates a condition. Returns false if it reads from a node that is still starting.</summary>
     internal static bool Holds(Func<bool> condition)
     {
         try
@@ -175,8 +175,8 @@ internal sealed class Fleet : IAsyncDisposable
             cause
         );
 
-    /// <summary>Writes through a node and repeats the write until it succeeds.</summary>
-    /// <returns>The number of repeats.</returns>
+    /// <summary>Writes through a node and retries until the write succeeds.</summary>
+    /// <returns>The number of retries.</returns>
     public async Task<int> PutAsync(string name, string key, string value)
     {
         for (var retries = 0; ; retries++)

@@ -143,7 +143,7 @@ public sealed class MemberScenarios
         await Voters(fleet, other, 2);
         await fleet.PutAsync(other, "after", "1");
 
-        // On its old directory the node knows of its removal, or the members tell it.
+        // After a restart, the node learns of its removal from its data directory or from the other members.
         fleet.Start(leader, Three);
         Assert.Contains("was removed from the cluster", await fleet.FailureAsync(leader), StringComparison.Ordinal);
     }
@@ -212,7 +212,7 @@ public sealed class MemberScenarios
         );
         await fleet.StopAsync("c");
 
-        // The next step that the message names.
+        // Follow the instructions in the error message.
         fleet.Wipe("c");
         await fleet["a"].Admin.RemoveMemberAsync(Member(fleet, "a", "c"), fleet.End);
         await fleet.JoinAsync("c", "a");
@@ -222,8 +222,8 @@ public sealed class MemberScenarios
     }
 
     /// <summary>
-    /// No founder remembers this member. If another founder without memory answered first, the two could form a new
-    /// cluster.
+    /// No remaining founding member knows this member. Two founding members with empty data directories could otherwise
+    /// form a second cluster.
     /// </summary>
     [Fact]
     public async Task A_founder_that_lost_its_directory_hears_of_it_from_members_that_came_later()
@@ -247,7 +247,7 @@ public sealed class MemberScenarios
         await fleet.PutAsync("c", "after", "1");
     }
 
-    /// <summary>Only the added members remember the cluster, and alone they may not even be a quorum.</summary>
+    /// <summary>Only the added members still have the cluster's state, and they may not form a quorum.</summary>
     [Theory]
     [InlineData("b")]
     [InlineData("b", "c")]

@@ -6,7 +6,7 @@ using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>The running scenario as one role sees it. Each role's script gets one of these.</summary>
+/// <summary>Provides the operations for one role's script in a running scenario.</summary>
 public sealed class MultiNode(TestConductor conductor, RoleName role)
 {
     public RoleName Myself => role;
@@ -39,10 +39,7 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
 
     public Task Eventually(string what, Func<bool> holds) => conductor.EventuallyAsync(what, holds);
 
-    /// <summary>
-    /// Writes through this member and repeats the write until it succeeds. Repeats are harmless, because they set the
-    /// same key.
-    /// </summary>
+    /// <summary>Writes through this member and retries until the write succeeds. The write is idempotent.</summary>
     public async Task Put(string key, string value)
     {
         while (true)
@@ -60,7 +57,7 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
         }
     }
 
-    /// <summary>Reads through this member, linearizably, and repeats the read until it succeeds.</summary>
+    /// <summary>Performs a linearizable read through this member and retries until it succeeds.</summary>
     public async Task<string?> Get(string key)
     {
         while (true)
@@ -77,13 +74,13 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
         }
     }
 
-    /// <summary>Reads once through this member, linearizably.</summary>
+    /// <summary>Performs a linearizable read through this member, without retries.</summary>
     public async Task<string?> TryGet(string key)
     {
         var view = await Store.ReadAsync(ReadConsistency.Linearizable, conductor.End);
         return Commands.Text(view.Range(Commands.Range(key)));
     }
 
-    /// <summary>The value in this member's own state.</summary>
+    /// <summary>Returns the value from this member's local state.</summary>
     public string? Local(string key) => Commands.Text(Store.View.Range(Commands.Range(key)));
 }

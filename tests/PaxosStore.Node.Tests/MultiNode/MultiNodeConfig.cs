@@ -15,10 +15,10 @@ public sealed class MultiNodeConfig
 {
     private readonly List<RoleName> _members = [];
 
-    /// <summary>Members of the store.</summary>
+    /// <summary>Gets the cluster members.</summary>
     public IReadOnlyList<RoleName> Members => _members;
 
-    /// <summary>HOCON of the section <c>paxosstore</c> for every member.</summary>
+    /// <summary>Gets the <c>paxosstore</c> HOCON section for every member.</summary>
     public string CommonConfig { get; init; } = "";
 
     internal static Address AddressOf(ActorSystem system) => ((ExtendedActorSystem)system).Provider.DefaultAddress;

@@ -34,8 +34,8 @@ public sealed class TestConductor : IAsyncDisposable
     public CancellationToken End => _end.Token;
 
     /// <summary>
-    /// Runs the scenario once every member votes, because a founder that has not met all others can't replace one that
-    /// is cut off. The first failure of a role fails the scenario.
+    /// Waits until every member votes, then runs the script for each role. Until then, the cluster cannot tolerate a
+    /// partition. The scenario fails as soon as one role fails.
     /// </summary>
     public static async Task RunAsync(MultiNodeConfig config, Func<MultiNode, Task> script, int limitSeconds = 90)
     {
@@ -73,10 +73,10 @@ public sealed class TestConductor : IAsyncDisposable
         }
     }
 
-    /// <summary>The member's node.</summary>
+    /// <summary>Returns the node of a role.</summary>
     public PaxosNode Node(RoleName role) => _nodes[role];
 
-    /// <summary>The ActorSystem of a role.</summary>
+    /// <summary>Returns the actor system of a role.</summary>
     public ActorSystem System(RoleName role) => _nodes[role].System;
 
     /// <summary>

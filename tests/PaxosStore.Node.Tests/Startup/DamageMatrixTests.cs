@@ -3,15 +3,15 @@ using PaxosStore.Node.Tests.MultiNode;
 namespace PaxosStore.Node.Tests.Startup;
 
 /// <summary>
-/// Damages one member of a killed cluster and starts it three times. Each cell ends with all acknowledged data, or
-/// with a refusal that names the next step and changes no file. Of the slow cells, in which the member serves, only a
-/// slice runs unless <c>PAXOSSTORE_DAMAGE_MATRIX=all</c>.
+/// Damages one member of a killed cluster and starts it three times. The member must either serve all acknowledged
+/// data, or fail with recovery instructions and change no file. The cases in which it serves are slow, so only a subset
+/// runs unless <c>PAXOSSTORE_DAMAGE_MATRIX=all</c>.
 /// </summary>
 public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<StoppedClusters>
 {
     private const string Victim = "a";
 
-    // The outcome of a cell: the node serves, or its refusal holds one of the other texts.
+    // Expected outcomes: the node serves, or its startup error contains one of the other strings.
     private const string Serves = "serves";
     private const string Restore = "paxosctl snapshot restore";
     private const string Replace = "etcdctl member remove";
@@ -105,7 +105,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
         await AssertOutcomeAsync(fleet, size, outcome);
 
-        // The node reuses the spare file, and replaces an older snapshot unread.
+        // The node reuses the spare file, and replaces an older snapshot without reading it.
         if (target is "spare" or "older snapshot")
         {
             return;
@@ -148,7 +148,9 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             });
     }
 
-    /// <summary>Begins a repair without peers, then takes its files back to what a kill after a step leaves.</summary>
+    /// <summary>
+    /// Starts a repair without peers, then resets the files to simulate a crash after the given step.
+    /// </summary>
     [Theory]
     [MemberData(nameof(RepairSteps))]
     public async Task A_kill_during_the_repair(string step)

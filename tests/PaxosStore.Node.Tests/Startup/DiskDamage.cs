@@ -12,11 +12,11 @@ namespace PaxosStore.Node.Tests.Startup;
 /// <summary>Finds, damages and compares the files of a stopped node.</summary>
 internal static class DiskDamage
 {
-    /// <summary>The journal's files, oldest first.</summary>
+    /// <summary>Returns the journal segments, oldest first.</summary>
     public static string[] Segments(string directory) =>
         [.. Directory.GetFiles(Path.Combine(directory, "journal"), "*.log").Order(StringComparer.Ordinal)];
 
-    /// <summary>The snapshots, oldest first.</summary>
+    /// <summary>Returns the snapshot files, oldest first.</summary>
     public static string[] Snapshots(string directory) =>
         [
             .. Directory
@@ -24,7 +24,7 @@ internal static class DiskDamage
                 .OrderBy(file => long.Parse(Path.GetFileNameWithoutExtension(file), CultureInfo.InvariantCulture)),
         ];
 
-    /// <summary>Name, time of the last write and content of a directory and all it holds.</summary>
+    /// <summary>Returns the path, modification time and content hash of a directory and each entry in it.</summary>
     public static string[] Fingerprint(string directory) =>
         [
             .. Directory
@@ -60,14 +60,14 @@ internal static class DiskDamage
         File.WriteAllBytes(file, bytes);
     }
 
-    /// <summary>Cuts a file in the middle of its content.</summary>
+    /// <summary>Truncates a file in the middle of its content.</summary>
     public static void Cut(string file)
     {
         var bytes = File.ReadAllBytes(file);
         File.WriteAllBytes(file, bytes[..(bytes.AsSpan().TrimEnd((byte)0).Length / 2)]);
     }
 
-    /// <summary>Gives a file right checksums and content that only a later version understands.</summary>
+    /// <summary>Rewrites a file as a future version might write it: valid checksums and an unknown format.</summary>
     public static void MakeNewer(string file)
     {
         var bytes = File.ReadAllBytes(file);
@@ -82,7 +82,7 @@ internal static class DiskDamage
                 File.WriteAllBytes(file, [.. content, .. encoded, .. SnapshotFiles.Footer(encoded)]);
                 break;
             case ".log":
-                // Zero is no valid tag in today's encoding.
+                // Zero is not a valid tag in the current encoding.
                 var (length, number) = SegmentFormat.Header(bytes);
                 new SegmentFormat(number).Write(
                     bytes.AsSpan(0, SegmentFormat.SizeOf(length)),
@@ -107,7 +107,7 @@ internal static class DiskDamage
         File.WriteAllText(file, $"{body}checksum={Crc32C.Compute(Encoding.UTF8.GetBytes(body)):x8}\n");
     }
 
-    /// <summary>Starts a node three times. It must give the same refusal each time and change no file.</summary>
+    /// <summary>Starts a node three times. Each start must fail with the same error and change no file.</summary>
     public static async Task<string> AssertRefusedAsync(string directory, Func<PaxosNode> start)
     {
         var before = Fingerprint(directory);

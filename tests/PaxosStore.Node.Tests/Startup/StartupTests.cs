@@ -3,7 +3,7 @@ using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Startup;
 
-/// <summary>A start destroys nothing and invents nothing.</summary>
+/// <summary>Startup never destroys existing data or replaces it with an empty cluster.</summary>
 public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
 {
     private readonly Fleet _fleet = new("snapshot-count = 200, heartbeat-interval = 50ms, election-timeout = 300ms");
@@ -262,7 +262,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     /// <summary>
-    /// Replaces the running node's directory by what 'paxosctl snapshot restore' makes of its backup.
+    /// Backs up the running node, then replaces its data directory as <c>paxosctl snapshot restore</c> does.
     /// </summary>
     private async Task RestoreAsync(string request = """{"revisionBump":1000}""")
     {

@@ -3,7 +3,7 @@ using PaxosStore.Node.Tests.MultiNode;
 namespace PaxosStore.Node.Tests.Startup;
 
 /// <summary>
-/// The directories of a cluster of one and a cluster of three, with snapshots and truncated journals.
+/// Provides the data directories of a one-node and a three-node cluster, with snapshots and truncated journals.
 /// </summary>
 public sealed class StoppedClusters : IAsyncLifetime
 {
@@ -14,7 +14,7 @@ public sealed class StoppedClusters : IAsyncLifetime
 
     private readonly Dictionary<int, Fleet> _fleets = [];
 
-    /// <summary>The directory that foreign files come from.</summary>
+    /// <summary>Gets the data directory of another member, as a source of mismatched files.</summary>
     internal string OtherMember => _fleets[3].DirectoryOf("b");
 
     public Task InitializeAsync() => Task.WhenAll(FillAsync(1), FillAsync(3));

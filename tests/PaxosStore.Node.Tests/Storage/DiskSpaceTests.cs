@@ -2,7 +2,7 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>The disk has room while more than the reserve is free. The value may be a moment old.</summary>
+/// <summary><c>DiskSpace</c> keeps a reserve free and briefly caches the available space.</summary>
 public sealed class DiskSpaceTests
 {
     private readonly Clock _time = new();

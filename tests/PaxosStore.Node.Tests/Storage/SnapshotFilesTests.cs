@@ -7,7 +7,7 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>A snapshot exists as a whole or not at all, and damage to it is detected.</summary>
+/// <summary>Snapshot files are written atomically, and corruption is detected.</summary>
 public sealed class SnapshotFilesTests : IDisposable
 {
     private readonly string _path = Path.Combine(

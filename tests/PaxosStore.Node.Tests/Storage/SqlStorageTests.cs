@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>Nodes that keep their journal in a database, by configuration alone.</summary>
+/// <summary>Tests nodes that are configured to store their journal in a SQL database.</summary>
 public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);

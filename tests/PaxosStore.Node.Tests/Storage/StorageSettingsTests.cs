@@ -1,6 +1,6 @@
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>The options of the journal's storage must agree.</summary>
+/// <summary>Tests the validation of the journal storage options.</summary>
 public sealed class StorageSettingsTests
 {
     [Fact]

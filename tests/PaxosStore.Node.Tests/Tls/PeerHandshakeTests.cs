@@ -21,8 +21,8 @@ public sealed class PeerHandshakeTests : IDisposable
     }
 
     /// <summary>
-    /// Akka.Remote would end the whole node. So one member with an expired certificate, or one that dies during a
-    /// handshake, would stop all others.
+    /// By default, Akka.Remote shuts down after a failed handshake. One member with an expired certificate, or one that
+    /// crashes during a handshake, would then stop all the others.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -36,7 +36,7 @@ public sealed class PeerHandshakeTests : IDisposable
         await node.Ready.WaitAsync(end.Token);
         await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, end.Token);
 
-        // A node that has shut down does not call again.
+        // Repeated connection attempts show that the node is still running.
         for (var call = 0; call < 3; call++)
         {
             await AnswerAsync(peer, shows, end.Token);

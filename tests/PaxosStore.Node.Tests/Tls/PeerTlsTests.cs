@@ -4,7 +4,7 @@ using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Node.Tests.Tls;
 
-/// <summary>Which peers the transport accepts, and which it connects to.</summary>
+/// <summary>Tests the validation of peer certificates on inbound and outbound connections.</summary>
 public sealed class PeerTlsTests : IDisposable
 {
     private const string Caller = "127.0.0.1:52824";

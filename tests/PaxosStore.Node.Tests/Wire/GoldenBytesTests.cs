@@ -98,14 +98,14 @@ public sealed class GoldenBytesTests : TestKit
             + "7474703A2F2F613A311A1709443300000000000010021A0A687474703A2F2F623A32217700000000000000",
         ["JoinAnswer+Refusal"] = "09AB0000000000000022026E6F",
 
-        // With the configuration that the node vouches for.
+        // These include the number of the node's configuration.
         ["Welcome of a changed cluster"] =
             "09AB0000000000000011CD0000000000000092022309EF00000000000000120B08041144330000000000001809210400"
             + "0000000000002803",
         ["PeerIncarnationRecord of a changed cluster"] =
             "0A1D0A163A140944330000000000001199000000000000001807152404A29B",
 
-        // With the flag for learners.
+        // These include optional fields.
         ["Accept+NotifyLearners"] =
             "09AB0000000000000011CD000000000000006A5F0A0B080311221100000000000010091A4A080310461880D095FFBC31"
             + "2A3D080410401A150922110000000000001A0A687474703A2F2F613A311A1709443300000000000010021A0A68747470"

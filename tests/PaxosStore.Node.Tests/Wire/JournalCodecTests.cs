@@ -6,7 +6,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
 
-/// <summary>Damage to a journal is detected and never misread.</summary>
+/// <summary>The codec detects corrupt journal records.</summary>
 public sealed class JournalCodecTests
 {
     private static readonly byte[] Batch = JournalCodec.Encode(new JournalBatch([.. Samples.Records]));
@@ -39,8 +39,8 @@ public sealed class JournalCodecTests
     [Fact]
     public void A_torn_record_is_detected()
     {
-        // A cut between two records looks like a shorter batch. The journal's storage keeps events whole, so it can't
-        // happen there.
+        // Truncation at a record boundary looks like a shorter batch. The journal writes batches atomically, so that
+        // case cannot occur.
         var records = Samples.Records.Count();
         var whole = Enumerable
             .Range(0, records + 1)

@@ -7,9 +7,7 @@ using PaxosStore.Node.Transport;
 
 namespace PaxosStore.Node.Tests.Wire;
 
-/// <summary>
-/// A connection between peers keeps messages whole and in order, and never makes the sender wait for the receiver.
-/// </summary>
+/// <summary>A peer connection delivers messages intact and in order, and never blocks the sender.</summary>
 public sealed class PeerConnectionTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);

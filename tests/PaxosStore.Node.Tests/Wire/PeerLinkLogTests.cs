@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace PaxosStore.Node.Tests.Wire;
 
-/// <summary>The log messages about connections to peers.</summary>
+/// <summary>Tests the log messages about peer connections.</summary>
 public sealed class PeerLinkLogTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-link-log-").FullName;

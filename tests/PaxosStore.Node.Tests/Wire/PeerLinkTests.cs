@@ -12,7 +12,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
 
-/// <summary>Connections between peers that break and return at unlucky moments.</summary>
+/// <summary>Tests races during peer reconnection.</summary>
 public sealed class PeerLinkTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(15);
@@ -22,9 +22,9 @@ public sealed class PeerLinkTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     /// <summary>
-    /// The first peer is connecting to the second when the second dies. The second returns and connects first; only
-    /// then does the first's connection get through. By then Akka.Remote has given that connection up without closing
-    /// it, and the second takes it for the one to listen to.
+    /// The second peer crashes while the first is connecting to it. The second restarts and opens a new connection, and
+    /// only then does the old attempt succeed. Akka.Remote on the first peer has abandoned that connection without
+    /// closing it, but the second peer would use it as the active one.
     /// </summary>
     [Fact]
     public async Task A_restarted_peer_hears_although_a_connection_to_its_former_self_is_answered_late()
@@ -106,8 +106,7 @@ public sealed class PeerLinkTests : IDisposable
     }
 
     /// <summary>
-    /// One end of the link: an ActorSystem with a node's configuration, and an actor that keeps the newest message from
-    /// the other end, which is a time.
+    /// One end of the link: an actor system with a node's configuration that records the last timestamp it received.
     /// </summary>
     private sealed class Peer : IAsyncDisposable
     {
@@ -131,7 +130,7 @@ public sealed class PeerLinkTests : IDisposable
             );
         }
 
-        /// <summary>The time in the newest message, in ticks of the stopwatch.</summary>
+        /// <summary>Gets the <c>Stopwatch</c> timestamp in the most recent message.</summary>
         public long? Heard => Volatile.Read(ref _heard)?.Number;
 
         public void Forget() => Volatile.Write(ref _heard, null);
@@ -150,8 +149,8 @@ public sealed class PeerLinkTests : IDisposable
     }
 
     /// <summary>
-    /// A proxy in front of a peer. While it holds, it cuts existing connections and leaves new callers without an
-    /// answer.
+    /// A TCP proxy in front of a peer. <c>Hold</c> closes existing connections and delays new ones until <c>Pass</c> is
+    /// called.
     /// </summary>
     private sealed class Gate : IDisposable
     {
@@ -172,10 +171,10 @@ public sealed class PeerLinkTests : IDisposable
             _ = AcceptAsync();
         }
 
-        /// <summary>Number of callers that waited here.</summary>
+        /// <summary>Gets the number of connections that were delayed.</summary>
         public int Waiting => Volatile.Read(ref _waiting);
 
-        /// <summary>Whether the first of them got an answer.</summary>
+        /// <summary>Gets whether the first delayed connection has received a response.</summary>
         public bool Answered => Volatile.Read(ref _answered) == 1;
 
         public void Hold()
@@ -184,8 +183,8 @@ public sealed class PeerLinkTests : IDisposable
             {
                 _pass = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-                // Close in the normal order, as the system does for a killed process. Akka.Remote takes a reset for a
-                // planned end.
+                // Send FIN, as the operating system does for a killed process. Akka.Remote treats a reset as a planned
+                // shutdown.
                 foreach (var socket in _open.Where(s => s.Connected))
                 {
                     socket.Shutdown(SocketShutdown.Send);
@@ -250,7 +249,7 @@ public sealed class PeerLinkTests : IDisposable
             }
             catch (Exception e) when (e is SocketException or ObjectDisposedException)
             {
-                // The peer is down, or the gate cut the caller off. The caller notices when its connection closes.
+                // The peer is down, or the proxy closed the connection. The caller sees a closed connection.
             }
         }
 

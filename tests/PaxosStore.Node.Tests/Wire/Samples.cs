@@ -53,7 +53,7 @@ internal static class Samples
 
     public static IEnumerable<JournalRecord> Records => FirstRecords.Concat(LaterRecords.Select(r => r.Record));
 
-    // As versions up to 0.1 wrote them, without later fields.
+    // Records in the format of version 0.1, without the fields that were added later.
     private static IEnumerable<JournalRecord> FirstRecords =>
         [
             new PromiseRecord(Ballot),

@@ -166,7 +166,7 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A command refused because users or roles have just changed is sent again, as long as its caller still has the
+    /// The API retries a command that a concurrent user or role change rejected, if the caller still has the
     /// permission.
     /// </summary>
     [Fact]
@@ -210,7 +210,7 @@ public sealed class AuthContractTests : IAsyncLifetime
         await PutAsync();
         Assert.Single((await NextAsync(call)).Events);
 
-        // Changes that don't touch the permission don't touch the watcher.
+        // Unrelated permission changes do not affect the watcher.
         await Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "other" }, root);
         await PutAsync();
         Assert.Single((await NextAsync(call)).Events);

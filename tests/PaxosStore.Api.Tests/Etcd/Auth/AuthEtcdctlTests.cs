@@ -5,8 +5,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
 /// <summary>
-/// etcdctl's commands for users, roles and auth print the same text and end with the same code with a real etcd and
-/// with this API.
+/// etcdctl's user, role and auth commands give the same output and exit code against etcd and against this API.
 /// </summary>
 public sealed class AuthEtcdctlTests
 {

@@ -7,7 +7,7 @@ using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
-/// <summary>Every method, in every shape that matters, with every credential.</summary>
+/// <summary>Tests authorization for each combination of method, request variant and credential.</summary>
 public sealed class AuthMatrixTests
 {
     // Methods for which etcd's JSON gateway has no path.
@@ -38,7 +38,7 @@ public sealed class AuthMatrixTests
             GatewayRoutes.All.Values.Select(method => "/" + method).Distinct().Order()
         );
 
-    /// <summary>A new method without a rule must be closed to all but root.</summary>
+    /// <summary>A method without an access rule must require the root role.</summary>
     [Fact]
     public void Methods_that_nobody_has_thought_of_are_for_root()
     {

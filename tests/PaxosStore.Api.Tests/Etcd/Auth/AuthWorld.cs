@@ -7,7 +7,7 @@ using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
-/// <summary>An API that checks its callers, with the users of <see cref="AuthPeople"/>.</summary>
+/// <summary>An API host with authentication enabled and the users of <see cref="AuthPeople"/>.</summary>
 internal sealed class AuthWorld : IAsyncDisposable
 {
     private readonly Dictionary<string, string> tokens = [];
@@ -26,7 +26,7 @@ internal sealed class AuthWorld : IAsyncDisposable
         return world;
     }
 
-    /// <summary>Returns metadata with a token of that user, which signs in once.</summary>
+    /// <summary>Returns metadata with the user's token. The token is cached after the first call.</summary>
     internal async Task<Metadata> AsAsync(string user)
     {
         if (!tokens.TryGetValue(user, out var token))
@@ -40,7 +40,7 @@ internal sealed class AuthWorld : IAsyncDisposable
         return new Metadata { { "token", token } };
     }
 
-    /// <summary>Makes users and roles change before every command of a client.</summary>
+    /// <summary>Adds a role before each client command, so that the caller's auth revision is always stale.</summary>
     internal void ChangeBeforeEveryCommand()
     {
         var n = 0;

@@ -10,7 +10,9 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
-/// <summary>The name in a verified certificate is the user, unless the call has a token.</summary>
+/// <summary>
+/// The common name of a verified client certificate identifies the user, unless the call has a token.
+/// </summary>
 public sealed class CertificateTests
 {
     [Theory]

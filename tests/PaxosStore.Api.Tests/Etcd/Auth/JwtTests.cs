@@ -110,8 +110,8 @@ public sealed class JwtTests : IDisposable
     }
 
     /// <summary>
-    /// A real etcd has the same keys. Each server accepts the other's tokens, and both refuse the same ones. For
-    /// requests on keys both also refuse outdated ones.
+    /// With the same signing keys, etcd and this API accept each other's tokens and reject the same invalid ones. For
+    /// key-value requests, both also reject tokens with a stale auth revision.
     /// </summary>
     [SkippableTheory]
     [InlineData("RS256")]

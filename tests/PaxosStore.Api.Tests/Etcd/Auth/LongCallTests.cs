@@ -9,7 +9,7 @@ using static PaxosStore.Testing.Expect;
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
 /// <summary>
-/// A call keeps the user that opened it for as long as it lasts. It loses a permission only when that user does.
+/// A long-running call keeps its user after the token expires, and uses that user's current permissions.
 /// </summary>
 public sealed class LongCallTests : IAsyncLifetime
 {
@@ -94,8 +94,8 @@ public sealed class LongCallTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A client that connected before has no user. Without its lease it would lose its lock, or its place as a
-    /// database's primary.
+    /// A client that connected before authentication was enabled has no user. It must keep its lease, or it would lose
+    /// its lock or its role as a database primary.
     /// </summary>
     [Theory]
     [InlineData("")]

@@ -4,8 +4,7 @@ using PaxosStore.Api.Etcd.Json;
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
 /// <summary>
-/// A client resets its HTTP/2 stream in the middle of a JSON body. The code that cancels the read must not get the
-/// stream's error.
+/// A client resets its HTTP/2 stream in the middle of a JSON body. Canceling the pending read must not throw.
 /// </summary>
 public sealed class AbortedBodyTests
 {

@@ -4,7 +4,7 @@ using PaxosStore.Testing.Differential;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
-/// <summary>Requests for users, roles and tokens over JSON get the same answers as from a real etcd.</summary>
+/// <summary>The JSON gateway answers user, role and token requests exactly as etcd does.</summary>
 public sealed partial class JsonAuthTests
 {
     private const string Own = """{"key":"YQ==","value":"MQ=="}""";

@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 /// </summary>
 public sealed class JsonDifferentialTests(ITestOutputHelper output)
 {
-    // Later requests read what earlier ones wrote. Lines: how many lines of an endless stream are compared.
+    // Later requests depend on earlier ones. Lines is the number of lines to compare in a streaming response.
     private static readonly (string Path, string Body, int Lines)[] Script =
     [
         ("kv/put", """{"key":"Zm9v","value":"YmFy"}""", 0),

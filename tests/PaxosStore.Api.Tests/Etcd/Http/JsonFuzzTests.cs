@@ -7,7 +7,7 @@ using PaxosStore.Testing.Differential;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
-/// <summary>Every body gets an answer soon, and the server logs none as its own error.</summary>
+/// <summary>The JSON gateway answers every malformed body promptly and logs no server error.</summary>
 public sealed class JsonFuzzTests
 {
     private static readonly TimeSpan Longest = TimeSpan.FromSeconds(5);
@@ -93,7 +93,7 @@ public sealed class JsonFuzzTests
     }
 
     /// <summary>
-    /// Clients go away in the middle of a body or violate HTTP. Their calls end, and the server logs nothing.
+    /// Clients disconnect in the middle of a body or send invalid HTTP. The server ends their calls and logs nothing.
     /// </summary>
     [Fact]
     public async Task Bodies_that_break_off_end_their_calls_only()

@@ -12,7 +12,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
-/// <summary>Properties of the JSON gateway that a comparison with etcd does not show.</summary>
+/// <summary>Tests JSON gateway behavior that the differential tests do not cover.</summary>
 public sealed class JsonGatewayTests : IAsyncLifetime
 {
     private ApiHost api = null!;

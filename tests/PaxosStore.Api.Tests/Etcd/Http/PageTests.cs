@@ -10,7 +10,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 
-/// <summary>The pages for health, version and metrics.</summary>
+/// <summary>Tests the health, version and metrics endpoints.</summary>
 public sealed class PageTests : IAsyncLifetime
 {
     private ApiHost api = null!;
