@@ -34,7 +34,7 @@ public static class NodeDefaults
 }
 
 /// <summary>A database that stores the journal through Akka.Persistence.Sql.</summary>
-/// <param name="Provider">The linq2db provider name.</param>
+/// <param name="Provider"><c>PostgreSQL.15</c> or <c>SQLite.MS</c>.</param>
 /// <param name="Connection">The connection string; may hold a password.</param>
 public sealed record SqlStorage(string Provider, string Connection);
 

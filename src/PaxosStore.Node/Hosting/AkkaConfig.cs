@@ -37,7 +37,7 @@ internal static class AkkaConfig
         NodeMetrics? metrics = null
     )
     {
-        var config = For(settings, tls is not null, throttler);
+        var config = For(settings, throttler);
         var setup = ActorSystemSetup.Create(
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
             new NodeSetup(tls, log, metrics)
@@ -63,7 +63,7 @@ internal static class AkkaConfig
     {
         var local = ConfigurationFactory
             .ParseString("akka.actor.provider = local")
-            .WithFallback(For(settings, tls: false, throttler: false));
+            .WithFallback(For(settings, throttler: false));
         var (config, setup) = WithDatabase(
             local,
             ActorSystemSetup.Create(new NodeSetup(tls: null, NullLogger.Instance, metrics: null)),
@@ -90,14 +90,8 @@ internal static class AkkaConfig
             setup.And(new DataOptionsSetup(new DataOptions().UseConnectionString(sql.Provider, sql.Connection)))
         );
 
-    private static Config For(NodeSettings settings, bool tls, bool throttler)
+    private static Config For(NodeSettings settings, bool throttler)
     {
-        // The adapters and TLS are part of the address.
-        var protocol = $"akka.{(throttler ? "trttl." : "")}{(tls ? "ssl." : "")}tcp";
-        var seeds = string.Join(
-            ", ",
-            settings.InitialCluster.Values.Select(u => $"\"{protocol}://{AkkaNames.SystemName}@{u.Host}:{u.Port}\"")
-        );
         var hocon = $$"""
             akka {
               loglevel = ERROR
@@ -105,6 +99,9 @@ internal static class AkkaConfig
               stdout-loglevel = OFF
               log-dead-letters = off
               log-dead-letters-during-shutdown = off
+              # Leaving the Akka cluster runs the coordinated shutdown. Only the node may end its ActorSystem.
+              coordinated-shutdown.terminate-actor-system = off
+              coordinated-shutdown.run-by-actor-system-terminate = off
               coordinated-shutdown.exit-clr = off
               coordinated-shutdown.run-by-clr-shutdown-hook = off
               # The shortest period of the actors is a quarter of the heartbeat. At Akka's default, 10 ms, the timer's thread wakes more often than needed.
@@ -127,6 +124,11 @@ internal static class AkkaConfig
               }
               remote {
                 retry-gate-closed-for = 500ms
+                # A quarantine protects system messages, which members never exchange. It ends at the next pruning.
+                prune-quarantine-marker-after = 1ms
+                # A peer can neither stop, watch nor deploy actors.
+                untrusted-mode = on
+                trusted-selection-paths = ["/system/cluster/core/daemon", "/system/cluster/heartbeatReceiver"]
                 # Each node writes only on connections that it opened itself. Suppose a node is connecting to a peer when a new process of that peer connects first.
                 # Akka.Remote (1.5.74) then forgets the node's own connection without closing it. The peer takes it for the newest one and listens to it for ever,
                 # while the node writes on the other one. With this setting the node opens another connection, and the peer moves on to it.
@@ -145,7 +147,8 @@ internal static class AkkaConfig
                 }
               }
               cluster {
-                seed-nodes = [{{seeds}}]
+                # GossipMembership joins the cluster. A downed member keeps running.
+                run-coordinated-shutdown-when-down = off
                 downing-provider-class = ""
                 log-info = off
                 min-nr-of-members = 1

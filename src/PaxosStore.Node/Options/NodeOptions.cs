@@ -50,11 +50,13 @@ public static class NodeOptions
         ("sql", true)
     );
 
-    internal static readonly ConfigOption<string> SqlProvider = Text(
+    internal static readonly ConfigOption<string> SqlProvider = new(
         Node,
         "storage-provider",
         "NAME",
-        "The linq2db provider name for --storage=sql, such as PostgreSQL.15 or SQLite.MS."
+        "Database for --storage=sql: PostgreSQL.15 (PostgreSQL 15 or later) or SQLite.MS.",
+        "PostgreSQL.15 or SQLite.MS",
+        text => text is "PostgreSQL.15" or "SQLite.MS" ? text : null
     );
 
     internal static readonly ConfigOption<string> SqlConnection = Text(

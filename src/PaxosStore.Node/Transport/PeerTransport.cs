@@ -11,8 +11,7 @@ using PaxosStore.Node.Tls;
 namespace PaxosStore.Node.Transport;
 
 /// <summary>
-/// Akka.Remote over plain sockets or TLS. The frames are those of Akka's own TCP transport, so applications that use it
-/// can join the cluster.
+/// Akka.Remote over plain sockets or TLS. It accepts only callers that send the <see cref="PeerPreface"/>.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "Akka.Remote ends it with Shutdown.")]
 internal sealed class PeerTransport : Akka.Remote.Transport.Transport
@@ -68,11 +67,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             limit.CancelAfter(MaxWait);
             await socket.ConnectAsync(host, remoteAddress.Port!.Value, limit.Token).ConfigureAwait(false);
             var stream = new NetworkStream(socket, ownsSocket: true);
-            return Open(
-                socket,
-                _tls is null ? stream : await _tls.SecureOutboundAsync(stream, host, limit.Token).ConfigureAwait(false),
-                remoteAddress
-            );
+            var secured = _tls is null
+                ? stream
+                : await _tls.SecureOutboundAsync(stream, host, limit.Token).ConfigureAwait(false);
+            await PeerPreface.WriteAsync(secured, limit.Token).ConfigureAwait(false);
+            return Open(socket, secured, remoteAddress);
         }
         catch (Exception e)
         {
@@ -144,6 +143,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             var secured = _tls is null
                 ? stream
                 : await _tls.SecureInboundAsync(stream, caller.ToString(), limit.Token).ConfigureAwait(false);
+            await PeerPreface.ReadAsync(secured, limit.Token).ConfigureAwait(false);
             associations.Notify(
                 new InboundAssociation(
                     Open(
@@ -153,6 +153,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
                     )
                 )
             );
+        }
+        catch (EndOfStreamException)
+        {
+            // A port probe connects and hangs up. That deserves no warning.
+            socket.Dispose();
         }
         catch (Exception e)
         {

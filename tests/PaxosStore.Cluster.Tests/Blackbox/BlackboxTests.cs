@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
 /// <summary>
-/// Performs three short black-box runs with two faults each. Use <c>scripts/campaign.sh blackbox</c> for longer runs.
+/// Performs short black-box runs with two faults each. Use <c>scripts/campaign.sh blackbox</c> for longer runs.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -16,12 +16,14 @@ public class BlackboxTests(ITestOutputHelper output)
     [InlineData("kill", "leader", "one-way", "leader", 0)]
     [InlineData("pause", "leader", "reset", "all", 200)]
     [InlineData("isolate", "leader", "kill", "follower", 0)]
+    [InlineData("isolate", "leader", "kill", "all", 0, true)]
     public async Task A_short_run_shows_no_violation(
         string first,
         string firstTarget,
         string second,
         string secondTarget,
-        int compactEvery
+        int compactEvery,
+        bool usesSql = false
     )
     {
         Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that an etcd keeps in its own way");
@@ -29,6 +31,7 @@ public class BlackboxTests(ITestOutputHelper output)
         {
             Seed = 1,
             Nodes = 3,
+            UsesSql = usesSql,
             Flags = ["--snapshot-count", "500"],
             Before = 3,
             Faulty = 6,

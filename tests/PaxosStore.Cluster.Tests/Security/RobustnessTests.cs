@@ -84,6 +84,8 @@ public class RobustnessTests
             await RawAttack.HugeFrameAsync(port, [0xFF, 0xFF, 0xFF, 0, 0, 0, 0, 0, 1], RawAttack.Preface);
             await RawAttack.HugeFrameAsync(port, BitConverter.GetBytes(RawAttack.HugeLength), []);
             await RawAttack.HugeFrameAsync(port, [.. BitConverter.GetBytes(RawAttack.HugeLength).Reverse()], []);
+            await RawAttack.GarbageAsync(port, random, connections: 40, prefix: RawAttack.PeerPreface);
+            await RawAttack.HugeFrameAsync(port, BitConverter.GetBytes(RawAttack.HugeLength), RawAttack.PeerPreface);
             Assert.True(node.IsRunning, $"port {port}: the node died");
         }
 

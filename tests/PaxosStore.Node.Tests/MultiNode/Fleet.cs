@@ -46,6 +46,8 @@ internal sealed class Fleet : IAsyncDisposable
         return fleet;
     }
 
+    public string NameOf(PaxosNode node) => _nodes.Single(entry => entry.Value == node).Key;
+
     public string DirectoryOf(string name) => Path.Combine(_root, name);
 
     public string PeerUrl(string name) =>
@@ -75,7 +77,6 @@ internal sealed class Fleet : IAsyncDisposable
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
-                akka.coordinated-shutdown.run-by-actor-system-terminate = off
                 akka.cluster.seed-node-timeout = 1s
                 akka.persistence.journal.files.file-size = 4KiB
                 paxosstore {

@@ -169,7 +169,6 @@ public sealed class TestConductor : IAsyncDisposable
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
-                akka.coordinated-shutdown.run-by-actor-system-terminate = off
                 akka.cluster.seed-node-timeout = 1s
                 paxosstore {
                   {{_config.CommonConfig}}

@@ -56,6 +56,20 @@ public sealed class PostgresServer : IAsyncLifetime
             "trust",
             "--no-sync",
         ]);
+        await StartAsync();
+    }
+
+    /// <summary>Ends the server as a crash does, without a checkpoint, and starts it again.</summary>
+    public async Task RestartAsync()
+    {
+        await RunAsync("kill", "-QUIT", _process!.Id.ToString());
+        await _process.WaitForExitAsync();
+        _process.Dispose();
+        await StartAsync();
+    }
+
+    private async Task StartAsync()
+    {
         _process = Start([
             .. AsUser,
             Path.Combine(Programs, "postgres"),

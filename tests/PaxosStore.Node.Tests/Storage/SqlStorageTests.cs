@@ -78,6 +78,30 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         }
     }
 
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_restart_of_the_database_stops_the_node_and_its_next_start_has_every_acknowledged_write()
+    {
+        var settings = Settings(await DatabaseAsync("PostgreSQL.15"));
+        await using (var node = PaxosNode.Start(settings, NullLogger.Instance))
+        {
+            await node.Ready.WaitAsync(MaxWait);
+            await node.Store.ExecuteAsync(Commands.Put("before", "1"), CancellationToken.None);
+
+            await server.RestartAsync();
+
+            var write = node.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None).AsTask();
+            var reason = await node.Failed.WaitAsync(MaxWait);
+            Assert.Contains("the database, then start the node again", reason, StringComparison.Ordinal);
+            await Assert.ThrowsAsync<KvException>(() => write);
+        }
+
+        await using var restarted = PaxosNode.Start(settings, NullLogger.Instance);
+        await restarted.Ready.WaitAsync(MaxWait);
+        Assert.Equal("1", Commands.Text(restarted.Store.View.Range(Commands.Range("before"))));
+        await restarted.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None);
+    }
+
     [Fact]
     public void A_database_that_cannot_be_reached_stops_the_node_and_the_password_is_not_told()
     {

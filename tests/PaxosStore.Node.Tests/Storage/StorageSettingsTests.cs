@@ -21,6 +21,11 @@ public sealed class StorageSettingsTests
     [InlineData("storage = sql", "storage-connection")]
     [InlineData("storage-connection = \"Host=db\"", "set storage to sql")]
     [InlineData("storage = mysql", "expected files or sql")]
+    [InlineData(
+        "storage = sql\nstorage-connection = x\nstorage-provider = SqlServer.2019",
+        "expected PostgreSQL.15 or SQLite.MS"
+    )]
+    [InlineData("storage = sql\nstorage-connection = x\nstorage-provider = \"\"", "PostgreSQL.15 or SQLite.MS")]
     public void What_contradicts_itself_is_named_with_the_next_step(string lines, string step) =>
         Assert.Contains(
             step,

@@ -68,7 +68,6 @@ public sealed class PeerLinkTests : IDisposable
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.loglevel = OFF
-                akka.coordinated-shutdown.run-by-actor-system-terminate = off
                 paxosstore {
                   name = "{{name}}"
                   listen-peer-urls = "http://127.0.0.1:{{port}}"

@@ -66,6 +66,7 @@ public sealed class BlackboxRun
         new($"blackbox-{_plan.Seed}", _plan.Nodes, [.. _plan.Flags])
         {
             Ports = network.NewPorts,
+            UsesSql = _plan.UsesSql,
             Token = () => _credentials.Token,
             Wrapper = node =>
                 [

@@ -46,8 +46,14 @@ internal static class PlanMaker
             Faulty = Math.Round(faulty, 1),
             CompactEvery = random.Next(3) == 0 ? 200 : 0,
             Faults = faults,
+
+            // Disk faults aim at the system calls of the file journal.
+            UsesSql = random.Next(4) == 0 && !faults.Any(IsDiskFault),
         };
     }
+
+    private static bool IsDiskFault(PlannedFault fault) =>
+        fault.Kind == "kill-at-sync" || fault.Kind.Contains("disk", StringComparison.Ordinal);
 
     private static PlannedFault Fault(Random random, double faulty)
     {

@@ -37,6 +37,9 @@ public sealed record RunPlan
     /// <summary>Gets the flags of all nodes.</summary>
     public required IReadOnlyList<string> Flags { get; init; }
 
+    /// <summary>Gets whether each node keeps its journal in a SQLite database.</summary>
+    public bool UsesSql { get; init; }
+
     /// <summary>Gets the seconds of load before the faults.</summary>
     public double Before { get; init; } = 5;
 

@@ -16,6 +16,9 @@ internal sealed record ClusterPlan(string Purpose, int Size, params string[] Fla
     /// <summary>Gets a function that returns additional flags for a node, given its zero-based index.</summary>
     public Func<int, string[]> FlagsOf { get; init; } = _ => [];
 
+    /// <summary>Whether each node keeps its journal in a SQLite database in its data directory.</summary>
+    public bool UsesSql { get; init; }
+
     /// <summary>Provides the ports of the next node.</summary>
     public Func<NodePorts> Ports { get; init; } = NodePorts.Free;
 

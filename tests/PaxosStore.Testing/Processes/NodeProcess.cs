@@ -27,7 +27,7 @@ internal sealed class NodeProcess : IDisposable
         Ports = ports;
         DataDirectory = Path.Combine(directory, name + ".data");
         LogFile = Path.Combine(directory, name + ".log");
-        _flags = [.. OwnFlags(), .. extraFlags];
+        _flags = [.. OwnFlags(), .. plan.UsesSql ? SqlFlags() : [], .. extraFlags];
         AppDomain.CurrentDomain.ProcessExit += OnHarnessExit;
     }
 
@@ -200,6 +200,13 @@ internal sealed class NodeProcess : IDisposable
     }
 
     public override string ToString() => Name;
+
+    private string[] SqlFlags() =>
+        [
+            "--storage=sql",
+            "--storage-provider=SQLite.MS",
+            $"--storage-connection=Data Source={Path.Combine(DataDirectory, "journal.sqlite")}",
+        ];
 
     private string[] OwnFlags() =>
         [
