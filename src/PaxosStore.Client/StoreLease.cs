@@ -91,6 +91,15 @@ public sealed class StoreLease : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Cancels <see cref="Lost"/> and stops renewing. The lease and its keys remain until it expires.
+    /// </summary>
+    public void Abandon()
+    {
+        _isReleased = true;
+        _lost.Cancel();
+    }
+
     internal static async Task<StoreLease> CreateAsync(
         IPaxosStoreClient store,
         LeaseOptions options,

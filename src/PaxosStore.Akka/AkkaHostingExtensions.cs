@@ -1,0 +1,102 @@
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using Akka.Discovery;
+using Akka.Hosting;
+using PaxosStore.Client;
+
+namespace PaxosStore.AkkaNet;
+
+/// <summary>Adds PaxosStore to an ActorSystem that Akka.Hosting configures.</summary>
+public static class AkkaHostingExtensions
+{
+    private static readonly TimeSpan MinDuration = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxDuration = TimeSpan.FromDays(1);
+
+    /// <summary>
+    /// Starts the facade actor, registers it as <see cref="PaxosStoreFacade"/>, and makes <see cref="PaxosLease"/>
+    /// available.
+    /// </summary>
+    /// <param name="builder">The builder.</param>
+    /// <param name="endpoints">
+    /// The members' client URLs. The default is <c>akka.paxos-store.endpoints</c>, or else the host's
+    /// <see cref="IPaxosStoreClient"/> service, such as an embedded member.
+    /// </param>
+    public static AkkaConfigurationBuilder WithPaxosStore(
+        this AkkaConfigurationBuilder builder,
+        params string[] endpoints
+    )
+    {
+        Set(builder, "akka.paxos-store.endpoints", endpoints.Length > 0 ? endpoints : null);
+        return builder
+            .AddHocon(PaxosStoreExtension.DefaultConfig, HoconAddMode.Append)
+            .WithActors(
+                (system, registry) =>
+                    registry.Register<PaxosStoreFacade>(PaxosStoreExtension.Get(system).Facade, overwrite: true)
+            );
+    }
+
+    /// <summary>Adds PaxosStore with client options, such as credentials and certificates.</summary>
+    public static AkkaConfigurationBuilder WithPaxosStore(
+        this AkkaConfigurationBuilder builder,
+        PaxosStoreClientOptions options
+    )
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        return builder.AddSetup(new PaxosStoreSetup(options)).WithPaxosStore();
+    }
+
+    /// <summary>Sets the timing of all leases that use <see cref="PaxosLeaseOption"/>.</summary>
+    /// <param name="builder">The builder.</param>
+    /// <param name="timeToLive">How long others wait after a holder has crashed. The default is 30 seconds.</param>
+    /// <param name="operationTimeout">The time limit for acquiring and releasing. The default is 15 seconds.</param>
+    public static AkkaConfigurationBuilder WithPaxosLease(
+        this AkkaConfigurationBuilder builder,
+        TimeSpan? timeToLive = null,
+        TimeSpan? operationTimeout = null
+    )
+    {
+        Set(builder, $"{PaxosLease.ConfigPath}.heartbeat-timeout", Duration(timeToLive));
+        Set(builder, $"{PaxosLease.ConfigPath}.lease-operation-timeout", Duration(operationTimeout));
+        return builder.WithPaxosStore();
+    }
+
+    /// <summary>Makes <see cref="PaxosDiscovery"/> the default discovery method and registers this node.</summary>
+    public static AkkaConfigurationBuilder WithPaxosDiscovery(
+        this AkkaConfigurationBuilder builder,
+        Action<PaxosDiscoveryOptions>? configure = null
+    )
+    {
+        var options = new PaxosDiscoveryOptions();
+        configure?.Invoke(options);
+        Set(builder, "akka.discovery.method", PaxosDiscovery.Method);
+        Set(builder, $"{PaxosDiscovery.ConfigPath}.register", options.Register);
+        Set(builder, $"{PaxosDiscovery.ConfigPath}.service-name", options.ServiceName);
+        Set(builder, $"{PaxosDiscovery.ConfigPath}.public-hostname", options.HostName);
+        Set(builder, $"{PaxosDiscovery.ConfigPath}.public-port", options.Port);
+        Set(builder, $"{PaxosDiscovery.ConfigPath}.time-to-live", Duration(options.TimeToLive));
+        return builder
+            .WithPaxosStore()
+            .WithActors((system, _) => Discovery.Get(system).LoadServiceDiscovery(PaxosDiscovery.Method));
+    }
+
+    private static void Set(AkkaConfigurationBuilder builder, string path, object? value)
+    {
+        if (value is not null)
+        {
+            // JSON is valid HOCON.
+            builder.AddHocon($"{path} = {JsonSerializer.Serialize(value)}", HoconAddMode.Prepend);
+        }
+    }
+
+    private static string? Duration(TimeSpan? value, [CallerArgumentExpression(nameof(value))] string? name = null)
+    {
+        if (value is not { } duration)
+        {
+            return null;
+        }
+
+        ArgumentOutOfRangeException.ThrowIfLessThan(duration, MinDuration, name);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(duration, MaxDuration, name);
+        return $"{(long)duration.TotalMilliseconds}ms";
+    }
+}

@@ -1,0 +1,107 @@
+using System.Collections.Concurrent;
+using Akka;
+using Akka.Actor;
+using Akka.Configuration;
+using Akka.DependencyInjection;
+using Akka.Streams.Dsl;
+using PaxosStore.AkkaNet.Actors;
+using PaxosStore.Client;
+
+namespace PaxosStore.AkkaNet;
+
+/// <summary>The connection of an ActorSystem to the store.</summary>
+public sealed class PaxosStoreExtension : IExtension
+{
+    private readonly string _keyPrefix;
+
+    internal PaxosStoreExtension(ExtendedActorSystem system)
+    {
+        if (!system.Settings.Config.HasPath("akka.actor.serializers.paxos-store"))
+        {
+            system.Settings.InjectTopLevelFallback(DefaultConfig);
+        }
+
+        var config = system.Settings.Config.GetConfig("akka.paxos-store");
+        _keyPrefix = config.GetString("key-prefix");
+        Client = ResolveClient(system, config);
+        var props = Props.Create<FacadeActor>(Client, new FacadeSettings(system.Settings.Config));
+        Facade = system.SystemActorOf(props.WithDeploy(Deploy.Local), "paxos-store");
+    }
+
+    /// <summary>
+    /// The defaults. Without Akka.Hosting, add them as a fallback to the ActorSystem's configuration.
+    /// </summary>
+    public static Config DefaultConfig { get; } =
+        ConfigurationFactory.FromResource<PaxosStoreExtension>("PaxosStore.Akka.reference.conf");
+
+    /// <summary>The client that the facade, leases and discovery share.</summary>
+    public IPaxosStoreClient Client { get; }
+
+    /// <summary>The facade actor, <c>/system/paxos-store</c>.</summary>
+    public IActorRef Facade { get; }
+
+    /// <summary>The leases that this ActorSystem has acquired at least once, by name.</summary>
+    internal ConcurrentDictionary<string, PaxosLease> Leases { get; } = new();
+
+    /// <summary>Gets the extension, and starts it on first use.</summary>
+    /// <exception cref="ConfigurationException">Neither endpoints nor a client are configured.</exception>
+    public static PaxosStoreExtension Get(ActorSystem system) =>
+        system.WithExtension<PaxosStoreExtension, PaxosStoreExtensionProvider>();
+
+    /// <summary>
+    /// Creates a source that emits each change once and in order, with backpressure. It resumes after an outage, and
+    /// fails with <see cref="StoreError.Compacted"/> if compaction overtakes it.
+    /// </summary>
+    /// <param name="range">The keys.</param>
+    /// <param name="fromRevision">The first revision to emit; 0 for the changes after the watch has started.</param>
+    public Source<WatchEvent, NotUsed> Watch(KeyRange range, long fromRevision = 0) =>
+        Source.From(() => Client.WatchAsync(range, fromRevision));
+
+    internal string LeaseKey(string name) => $"{_keyPrefix}leases/{name}";
+
+    internal string ServicePrefix(string name) => $"{_keyPrefix}services/{Uri.EscapeDataString(name)}/";
+
+    private static IPaxosStoreClient ResolveClient(ActorSystem system, Config config)
+    {
+        var setup = system.Settings.Setup.Get<PaxosStoreSetup>().Value;
+        if (setup?.Client is { } given)
+        {
+            return given;
+        }
+
+        if (setup is not null || config.GetStringList("endpoints").Count > 0)
+        {
+            var client = new PaxosStoreClient(setup?.Options ?? ReadOptions(config));
+            system.RegisterOnTermination(client.Dispose);
+            return client;
+        }
+
+        var services = system.Settings.Setup.Get<DependencyResolverSetup>().Value?.DependencyResolver;
+        return services?.GetService<IPaxosStoreClient>()
+            ?? throw new ConfigurationException(
+                "PaxosStore has no endpoints. Pass them to WithPaxosStore, set akka.paxos-store.endpoints to a list "
+                    + "of URLs, or register an IPaxosStoreClient as a service."
+            );
+    }
+
+    private static PaxosStoreClientOptions ReadOptions(Config config) =>
+        new()
+        {
+            Endpoints = config.GetStringList("endpoints"),
+            User = config.GetOptional("user"),
+            Password = config.GetOptional("password"),
+            CaFile = config.GetOptional("ca-file"),
+            CertificateFile = config.GetOptional("certificate-file"),
+            KeyFile = config.GetOptional("key-file"),
+            RequestTimeout = config.GetTimeSpan("request-timeout"),
+        };
+}
+
+/// <summary>
+/// Creates the <see cref="PaxosStoreExtension"/>. List it in <c>akka.extensions</c> to start it early.
+/// </summary>
+public sealed class PaxosStoreExtensionProvider : ExtensionIdProvider<PaxosStoreExtension>
+{
+    /// <inheritdoc/>
+    public override PaxosStoreExtension CreateExtension(ExtendedActorSystem system) => new(system);
+}

@@ -1,0 +1,200 @@
+using System.Text;
+using Akka.Cluster.Hosting;
+using Akka.Configuration;
+using Akka.Hosting;
+using Akka.Remote.Hosting;
+using Akka.Serialization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using PaxosStore.AkkaNet.Messages;
+using PaxosStore.AkkaNet.Tests.Support;
+using AkkaCluster = Akka.Cluster.Cluster;
+
+namespace PaxosStore.AkkaNet.Tests;
+
+/// <summary>An application adds PaxosStore and changes nothing else.</summary>
+public sealed class ApplicationTests : StoreTestKit
+{
+    [Theory]
+    [Trait("Suite", "Long")]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task One_line_adds_the_store_to_a_cluster_with_its_own_serializers_and_default_downing(bool isStrict)
+    {
+        using var first = await StartHostAsync(akka => Shop(akka, isStrict).WithPaxosStore(Server.Endpoint));
+        using var second = await StartHostAsync(akka => Shop(akka, isStrict).WithPaxosStore(Server.Endpoint));
+        var near = first.Services.GetRequiredService<ActorSystem>();
+        var far = second.Services.GetRequiredService<ActorSystem>();
+        var address = AkkaCluster.Get(far).SelfAddress;
+        await AkkaCluster.Get(far).JoinAsync(address).WaitAsync(MaxWait);
+        await AkkaCluster.Get(near).JoinAsync(address).WaitAsync(MaxWait);
+
+        var orders = CreateTestProbe(far);
+        object own = isStrict ? new Invoice("7") : new Order("7");
+        near.ActorSelection(orders.Ref.Path.ToStringWithAddress(address)).Tell(own);
+        await orders.ExpectMsgAsync(own, MaxWait);
+
+        var path = second.Services.GetRequiredService<IRequiredActor<PaxosStoreFacade>>().ActorRef.Path;
+        var facade = await near.ActorSelection(path.ToStringWithAddress(address)).ResolveOne(MaxWait);
+        await AssertRequestsTravelAsync(facade);
+        await AssertChangesTravelAsync(near, facade);
+        await Task.WhenAll(first.StopAsync(), second.StopAsync());
+    }
+
+    [Fact]
+    public async Task The_line_adds_only_settings_of_its_own()
+    {
+        using var without = await StartHostAsync(_ => { });
+        using var with = await StartHostAsync(akka => akka.WithPaxosStore(Server.Endpoint));
+
+        var difference = SettingsOf(with).ToHashSet();
+        difference.SymmetricExceptWith(SettingsOf(without));
+
+        Assert.NotEmpty(difference);
+        Assert.All(difference, setting => Assert.Contains("paxos-store", setting));
+    }
+
+    [Fact]
+    public async Task Without_endpoints_the_client_comes_from_dependency_injection()
+    {
+        using var host = await StartHostAsync(akka => akka.WithPaxosStore(), Link);
+        Assert.Same(Link, PaxosStoreExtension.Get(host.Services.GetRequiredService<ActorSystem>()).Client);
+    }
+
+    [Fact]
+    public void Without_any_client_the_error_names_the_next_step()
+    {
+        var error = Assert.Throws<ConfigurationException>(() => PaxosStoreExtension.Get(Sys));
+        Assert.Contains("akka.paxos-store.endpoints", error.Message);
+    }
+
+    [Fact]
+    public async Task The_facade_has_the_rights_of_its_user()
+    {
+        await Store.Auth.AddUserAsync("root", "secret");
+        await Store.Auth.GrantRoleAsync("root", "root");
+        await Store.Auth.AddUserAsync("guest", "secret");
+        await Store.Auth.EnableAsync();
+        var options = new PaxosStoreClientOptions
+        {
+            Endpoints = [Server.Endpoint],
+            User = "root",
+            Password = "secret",
+        };
+        using var root = await StartHostAsync(akka => akka.WithPaxosStore(options));
+        using var guest = ActorSystem.Create(
+            "shop",
+            $$"""
+            akka.paxos-store {
+              endpoints = ["{{Server.Endpoint}}"]
+              user = guest
+              password = secret
+            }
+            """
+        );
+        var put = new Put("key", "value");
+
+        await root.Services.GetRequiredService<ActorRegistry>().Get<PaxosStoreFacade>().AskAsync(put);
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() =>
+            PaxosStoreExtension.Get(guest).Facade.AskAsync(put)
+        );
+
+        Assert.Equal(StoreError.PermissionDenied, error.Error);
+    }
+
+    [Fact]
+    public void The_wire_format_is_stable_and_tolerates_new_fields()
+    {
+        var serialization = StartSystem().Serialization;
+        var json = """{"Transaction":{"OnSuccess":[{"$type":"PutOperation","Key":"YQ==","Value":"Yg=="}]},"Later":1}""";
+        var txn = Assert.IsType<Txn>(serialization.Deserialize(Encoding.UTF8.GetBytes(json), 4711, "Txn"));
+        Assert.Equal(Operation.Put("a", "b"), Assert.Single(txn.Transaction.OnSuccess));
+    }
+
+    private static AkkaConfigurationBuilder Shop(AkkaConfigurationBuilder akka, bool isStrict) =>
+        akka.WithRemoting("127.0.0.1", 0)
+            .WithClustering()
+            .WithCustomSerializer("invoices", [typeof(Invoice)], system => new InvoiceSerializer(system))
+            .WithStrictSerialization(isStrict);
+
+    private static async Task<IHost> StartHostAsync(
+        Action<AkkaConfigurationBuilder> configure,
+        IPaxosStoreClient? client = null
+    )
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        if (client is not null)
+        {
+            builder.Services.AddSingleton(client);
+        }
+
+        builder.Services.AddAkka("shop", akka => configure(akka.AddHocon("akka.loglevel = OFF", HoconAddMode.Append)));
+        var host = builder.Build();
+        await host.StartAsync();
+        return host;
+    }
+
+    private static IEnumerable<string> SettingsOf(IHost host)
+    {
+        return Flatten("", host.Services.GetRequiredService<ActorSystem>().Settings.Config.Root);
+
+        static IEnumerable<string> Flatten(string path, Akka.Configuration.Hocon.HoconValue value) =>
+            value.IsObject()
+                ? value.GetObject().Items.SelectMany(item => Flatten($"{path}.{item.Key}", item.Value))
+                : [$"{path} = {value}"];
+    }
+
+    private async Task AssertRequestsTravelAsync(IActorRef facade)
+    {
+        Bytes binary = new byte[] { 0, 0xFF, 0x80 };
+        var put = await facade.AskAsync(new Put("a", binary));
+        Assert.Equal(binary, (await facade.AskAsync(new Get("a"))).Entry?.Value);
+        Assert.True((await facade.AskAsync(new CompareAndSet("a", put.Revision, "2"))).Succeeded);
+
+        var transaction = Transaction
+            .If(Condition.Value("a", "2"), Condition.Missing("b"))
+            .Then(Operation.Put("b", ""), Operation.Get(KeyRange.Prefix("a")), Operation.Delete("c"));
+        var txn = await facade.AskAsync(new Txn(transaction));
+        Assert.Equal(await Store.GetAsync("a"), Assert.Single(Assert.IsType<RangeResult>(txn.Results[1]).Entries));
+        Assert.Equal(2, (await facade.AskAsync(new Delete(new KeyRange("a", "c")))).Deleted);
+
+        await Store.PutAsync("large", new byte[200_000]);
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Get("large")));
+        Assert.Contains("maximum-frame-size", error.Message);
+    }
+
+    private async Task AssertChangesTravelAsync(ActorSystem system, IActorRef facade)
+    {
+        var probe = CreateTestProbe(system);
+        probe.Send(facade, new Subscribe("job") { CorrelationId = "tag" });
+        await probe.ExpectMsgAsync<Subscribed>(MaxWait);
+        var subscription = await probe.WatchAsync(probe.LastSender);
+        await Store.PutAsync("job", "1");
+        await Store.DeleteAsync("job");
+        foreach (var kind in (WatchEventKind[])[WatchEventKind.Put, WatchEventKind.Delete])
+        {
+            var change = await probe.ExpectMsgAsync<Changed>(MaxWait);
+            Assert.Equal(kind, change.Kind);
+            Assert.Equal("tag", change.CorrelationId);
+            probe.Reply(new Ack());
+        }
+
+        probe.Send(facade, new Unsubscribe("job"));
+        await probe.ExpectTerminatedAsync(subscription, MaxWait);
+    }
+
+    public sealed record Order(string Id);
+
+    private sealed record Invoice(string Id);
+
+    private sealed class InvoiceSerializer(ExtendedActorSystem system) : Serializer(system)
+    {
+        public override int Identifier => 1001;
+
+        public override bool IncludeManifest => false;
+
+        public override byte[] ToBinary(object obj) => Encoding.UTF8.GetBytes(((Invoice)obj).Id);
+
+        public override object FromBinary(byte[] bytes, Type type) => new Invoice(Encoding.UTF8.GetString(bytes));
+    }
+}

@@ -1,0 +1,144 @@
+using Akka.Streams;
+using Akka.Streams.Dsl;
+using PaxosStore.AkkaNet.Messages;
+using PaxosStore.AkkaNet.Tests.Support;
+
+namespace PaxosStore.AkkaNet.Tests;
+
+public sealed class FacadeTests : StoreTestKit
+{
+    private static readonly KeyRange Jobs = KeyRange.Prefix("jobs/");
+
+    [Fact]
+    public async Task The_requests_of_one_sender_run_in_order()
+    {
+        var facade = StartFacade();
+        var probe = CreateTestProbe();
+        for (var i = 0; i < 50; i++)
+        {
+            probe.Send(facade, new Put("key", $"{i}") { CorrelationId = $"{i}" });
+            probe.Send(facade, new Get("key"));
+        }
+
+        for (var i = 0; i < 50; i++)
+        {
+            Assert.Equal($"{i}", (await probe.ExpectMsgAsync<PutReply>()).CorrelationId);
+            Assert.Equal($"{i}", (await probe.ExpectMsgAsync<GetReply>()).Entry?.Value.ToString());
+        }
+    }
+
+    [Fact]
+    public async Task Of_concurrent_compare_and_sets_on_two_nodes_exactly_one_wins()
+    {
+        IActorRef[] facades = [StartFacade(), StartFacade()];
+        var replies = await Task.WhenAll(
+            Enumerable.Range(0, 20).Select(i => facades[i % 2].AskAsync(new CompareAndSet("key", 0, $"{i}")))
+        );
+        var winner = Assert.Single(replies, reply => reply.Succeeded);
+        Assert.All(replies, reply => Assert.Equal(winner.Current, reply.Current));
+    }
+
+    // Distributed Data reports a timeout for a write that it does not roll back.
+    [Fact]
+    public async Task A_timed_out_write_is_unknown_and_a_rejected_one_did_not_happen()
+    {
+        var facade = StartFacade("akka.paxos-store.max-pending-requests = 1");
+        Link.Cut();
+
+        var late = await Assert.ThrowsAsync<PaxosStoreException>(() =>
+            facade.AskAsync(new Put("a", "1"), TimeSpan.FromMilliseconds(50))
+        );
+        var rejected = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Put("b", "1")));
+
+        Assert.Equal(Outcome.Unknown, late.Outcome);
+        Assert.Equal(Outcome.DidNotHappen, rejected.Outcome);
+        Assert.Contains("max-pending-requests", rejected.Message);
+    }
+
+    [Fact]
+    public async Task A_bad_request_fails_alone()
+    {
+        var facade = StartFacade("akka.paxos-store.max-pending-requests = 1");
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Put("", "1")));
+        Assert.Equal(StoreError.InvalidRequest, error.Error);
+        await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Txn(null!)));
+        Assert.Null((await facade.AskAsync(new Get("missing"))).Entry);
+    }
+
+    [Fact]
+    public async Task A_subscriber_that_does_not_acknowledge_gets_one_change_and_a_failure()
+    {
+        var first = await Store.PutAsync("jobs/1", "a");
+        await Store.PutAsync("jobs/2", "b");
+        var probe = CreateTestProbe();
+
+        probe.Send(StartFacade("akka.paxos-store.ack-timeout = 100ms"), new Subscribe(Jobs, first.Revision));
+
+        await probe.ExpectMsgAsync<Subscribed>();
+        await probe.ExpectMsgAsync<Changed>();
+        Assert.Contains($"from revision {first.Revision}", (await probe.ExpectMsgAsync<RequestFailed>()).Message);
+        Assert.Equal(0, Link.OpenWatches);
+    }
+
+    [Fact]
+    public async Task Subscriptions_are_limited_and_end_with_Unsubscribe_or_their_subscriber()
+    {
+        var facade = StartFacade("akka.paxos-store.max-subscriptions = 1");
+        var probe = CreateTestProbe();
+        probe.Send(facade, new Subscribe(Jobs));
+        await probe.ExpectMsgAsync<Subscribed>();
+        probe.Send(facade, new Subscribe("other"));
+        Assert.Contains("max-subscriptions", (await probe.ExpectMsgAsync<RequestFailed>()).Message);
+
+        probe.Send(facade, new Unsubscribe(Jobs));
+        await EventuallyAsync(() => Link.OpenWatches == 0);
+        probe.Send(facade, new Subscribe("other"));
+        await probe.ExpectMsgAsync<Subscribed>();
+
+        probe.Ref.Tell(PoisonPill.Instance);
+        await EventuallyAsync(() => Link.OpenWatches == 0);
+        await EventuallyAsync(async () => await facade.Ask(new Subscribe(Jobs), MaxWait) is Subscribed);
+    }
+
+    [Fact]
+    public async Task The_source_emits_changes_in_order_and_closes_its_watch()
+    {
+        var system = StartSystem();
+        var first = await Store.PutAsync("jobs/1", "a");
+        var probe = CreateTestProbe();
+        var stream = PaxosStoreExtension
+            .Get(system)
+            .Watch(Jobs, first.Revision)
+            .ViaMaterialized(KillSwitches.Single<WatchEvent>(), Keep.Right)
+            .To(Sink.ForEach<WatchEvent>(change => probe.Ref.Tell($"{change.Kind} {change.Entry.Key}")))
+            .Run(system);
+
+        await Store.PutAsync("other", "b");
+        await Store.DeleteAsync("jobs/1");
+
+        await probe.ExpectMsgAsync("Put jobs/1");
+        await probe.ExpectMsgAsync("Delete jobs/1");
+        stream.Shutdown();
+        await EventuallyAsync(() => Link.OpenWatches == 0);
+    }
+
+    [Fact]
+    public async Task Compaction_fails_a_source_and_a_subscription()
+    {
+        var system = StartSystem();
+        var store = PaxosStoreExtension.Get(system);
+        var last = await Store.PutAsync("jobs/1", "a");
+        await Store.Maintenance.CompactAsync(last.Revision);
+        var probe = CreateTestProbe();
+
+        probe.Send(store.Facade, new Subscribe(Jobs, FromRevision: 1));
+        var stream = store.Watch(Jobs, fromRevision: 1).RunWith(Sink.Ignore<WatchEvent>(), system);
+
+        var failure = await probe.FishForMessageAsync<RequestFailed>(_ => true);
+        Assert.Equal(last.Revision, failure.CompactRevision);
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => stream.WaitAsync(MaxWait));
+        Assert.Equal(StoreError.Compacted, error.Error);
+    }
+
+    private IActorRef StartFacade(string hocon = "") => PaxosStoreExtension.Get(StartSystem(hocon)).Facade;
+}

@@ -1,0 +1,173 @@
+using Akka.Coordination;
+using PaxosStore.AkkaNet.Tests.Support;
+
+namespace PaxosStore.AkkaNet.Tests;
+
+/// <summary>Akka's lease contract, and the faults that other implementations have had.</summary>
+public sealed class LeaseTests : StoreTestKit
+{
+    private const string ShortLife = $"{PaxosLease.ConfigPath}.heartbeat-timeout = 4s";
+
+    [Fact]
+    public async Task One_owner_holds_the_lease_and_the_next_gets_a_greater_token()
+    {
+        var system = StartSystem();
+        var leases = Enumerable.Range(0, 10).Select(i => LeaseOf(system, owner: $"owner-{i}")).ToList();
+        var results = await Task.WhenAll(leases.Select(lease => lease.Acquire()));
+        Assert.Equal(results, leases.Select(lease => lease.CheckLease()));
+        var first = Assert.Single(leases, lease => lease.CheckLease());
+        var next = leases.First(lease => lease != first);
+
+        await next.Release();
+        Assert.False(await next.Acquire());
+        Assert.True(await first.Release());
+
+        Assert.False(first.CheckLease());
+        Assert.True(await next.Acquire());
+        Assert.True(next.FencingToken > first.FencingToken);
+    }
+
+    [Fact]
+    public async Task Concurrent_and_repeated_acquires_share_one_token()
+    {
+        var lease = LeaseOf(StartSystem());
+        var tokens = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => Task.Run(AcquireAsync)));
+        Assert.Single(tokens.Distinct());
+
+        async Task<long> AcquireAsync()
+        {
+            Assert.True(await lease.Acquire());
+            return lease.FencingToken;
+        }
+    }
+
+    // Akka.Management #3397: the split-brain resolver downs its side on any exception.
+    [Fact]
+    public async Task A_transient_error_or_a_lost_reply_does_not_reach_the_split_brain_resolver()
+    {
+        var failed = new HashSet<string>();
+        Link.Before = (method, _) => FailOnce($"before {method}");
+        Link.After = (method, _) => FailOnce($"after {method}");
+
+        Assert.True(await LeaseOf(StartSystem()).Acquire());
+
+        Assert.Contains("after CommitAsync", failed);
+
+        Task FailOnce(string step) =>
+            failed.Add(step)
+                ? throw new PaxosStoreException(StoreError.Unavailable, Outcome.Unknown, step)
+                : Task.CompletedTask;
+    }
+
+    // Akka.Management #1251 and #1289.
+    [Fact]
+    public async Task A_release_during_an_acquire_leaves_the_lease_free()
+    {
+        var lease = LeaseOf(StartSystem());
+        var gate = new TaskCompletionSource();
+        Link.After = (_, _) => gate.Task;
+
+        var both = Task.WhenAll(lease.Acquire(), lease.Release());
+        gate.SetResult();
+        await both;
+
+        Assert.False(lease.CheckLease());
+        Assert.Null(await Store.GetAsync("akka/leases/lease"));
+    }
+
+    [Fact]
+    public async Task An_acquire_during_a_release_holds_the_lease_and_reports_no_loss()
+    {
+        var lease = LeaseOf(StartSystem());
+        var losses = 0;
+        await lease.Acquire(_ => losses++);
+        var gate = new TaskCompletionSource();
+        Link.Before = (_, _) => gate.Task;
+
+        var both = Task.WhenAll(lease.Release(), lease.Acquire());
+        gate.SetResult();
+
+        Assert.All(await both, Assert.True);
+        Assert.True(lease.CheckLease());
+        Assert.Equal(lease.FencingToken, (await Store.GetAsync("akka/leases/lease"))?.CreateRevision);
+        Assert.Equal(0, losses);
+    }
+
+    // Akka.Management #2890.
+    [Fact]
+    public async Task The_result_of_an_earlier_acquire_is_never_reused()
+    {
+        var system = StartSystem();
+        var lease = LeaseOf(system);
+        Link.Before = (_, _) =>
+            throw new PaxosStoreException(StoreError.PermissionDenied, Outcome.DidNotHappen, "denied");
+        Assert.EndsWith("denied", (await Assert.ThrowsAsync<LeaseException>(lease.Acquire)).Message);
+
+        Link.Heal();
+        Assert.True(await lease.Acquire());
+
+        await lease.Release();
+        Assert.True(await LeaseOf(system, owner: "other").Acquire());
+        Assert.False(await lease.Acquire());
+    }
+
+    // akka.net #6973 and #7196: two nodes ran the same singleton.
+    [Fact]
+    public async Task A_duplicate_holder_is_told_of_its_loss_and_fenced_out()
+    {
+        var old = LeaseOf(StartSystem(ShortLife));
+        var next = LeaseOf(StartSystem(client: Store), owner: "other");
+        var lost = new TaskCompletionSource<Exception>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Assert.True(await old.Acquire(lost.SetResult));
+
+        Link.Cut();
+        await EventuallyAsync(next.Acquire);
+
+        Assert.False(old.CheckLease());
+        Assert.IsType<LeaseException>(await lost.Task.WaitAsync(MaxWait));
+        Assert.False((await Store.CommitAsync(Transaction.If(old.Guard))).Succeeded);
+        Assert.True((await Store.CommitAsync(Transaction.If(next.Guard))).Succeeded);
+        Link.Heal();
+        await old.Release();
+        Assert.False(await old.Acquire());
+    }
+
+    [Fact]
+    public async Task A_second_process_with_the_same_owner_name_does_not_get_the_lease()
+    {
+        Assert.True(await LeaseOf(StartSystem()).Acquire());
+        Assert.False(await LeaseOf(StartSystem()).Acquire());
+    }
+
+    [Fact]
+    public async Task Long_and_nested_names_do_not_collide()
+    {
+        var system = StartSystem();
+        var stem = $"shop-singleton-akka://shop/user/{new string('ü', 300)}";
+        foreach (var suffix in (string[])["/a", "", "/A", "-a", "%2Fa"])
+        {
+            Assert.True(await LeaseOf(system, name: stem + suffix).Acquire());
+        }
+    }
+
+    [Fact]
+    public async Task A_silent_store_ends_an_acquire_with_a_timeout()
+    {
+        var lease = LeaseOf(StartSystem($"{PaxosLease.ConfigPath}.lease-operation-timeout = 100ms"));
+        Link.Cut();
+        await Assert.ThrowsAsync<LeaseTimeoutException>(() => lease.Acquire().WaitAsync(MaxWait));
+        Assert.False(lease.CheckLease());
+    }
+
+    [Fact]
+    public async Task The_lease_of_a_terminated_system_expires_although_its_client_lives_on()
+    {
+        var system = StartSystem(ShortLife);
+        Assert.True(await LeaseOf(system).Acquire());
+        await system.Terminate();
+        await EventuallyAsync(LeaseOf(StartSystem()).Acquire);
+    }
+
+    private static PaxosLease LeaseOf(ActorSystem system, string name = "lease", string owner = "shop@host:1") =>
+        (PaxosLease)LeaseProvider.Get(system).GetLease(name, PaxosLease.ConfigPath, owner);
+}

@@ -1,0 +1,86 @@
+using System.Runtime.CompilerServices;
+
+namespace PaxosStore.AkkaNet.Tests.Support;
+
+/// <summary>The way from an application to the store, with faults.</summary>
+public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
+{
+    private int _openWatches;
+
+    /// <summary>Runs before each request, with the name of the method.</summary>
+    public Func<string, CancellationToken, Task> Before { get; set; } = Pass;
+
+    /// <summary>Runs after the store has applied a request.</summary>
+    public Func<string, CancellationToken, Task> After { get; set; } = Pass;
+
+    public int OpenWatches => Volatile.Read(ref _openWatches);
+
+    /// <summary>Leaves all further requests without a reply.</summary>
+    public void Cut() => Before = (_, cancellationToken) => Task.Delay(Timeout.Infinite, cancellationToken);
+
+    public void Heal()
+    {
+        Before = Pass;
+        After = Pass;
+    }
+
+    public Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default) =>
+        SendAsync(() => store.RangeAsync(operation, cancellationToken), cancellationToken);
+
+    public Task<PutResult> PutAsync(PutOperation operation, CancellationToken cancellationToken = default) =>
+        SendAsync(() => store.PutAsync(operation, cancellationToken), cancellationToken);
+
+    public Task<DeleteResult> DeleteAsync(DeleteOperation operation, CancellationToken cancellationToken = default) =>
+        SendAsync(() => store.DeleteAsync(operation, cancellationToken), cancellationToken);
+
+    public Task<TransactionResult> CommitAsync(
+        Transaction transaction,
+        CancellationToken cancellationToken = default
+    ) => SendAsync(() => store.CommitAsync(transaction, cancellationToken), cancellationToken);
+
+    public Task<LeaseGrant> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
+        SendAsync(() => store.GrantLeaseAsync(timeToLive, cancellationToken), cancellationToken);
+
+    public Task<bool> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
+        SendAsync(() => store.RenewLeaseAsync(leaseId, cancellationToken), cancellationToken);
+
+    public async Task RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
+    {
+        await Before(nameof(RevokeLeaseAsync), cancellationToken);
+        await store.RevokeLeaseAsync(leaseId, cancellationToken);
+        await After(nameof(RevokeLeaseAsync), cancellationToken);
+    }
+
+    public async IAsyncEnumerable<WatchBatch> WatchAsync(
+        WatchRequest request,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
+    {
+        Interlocked.Increment(ref _openWatches);
+        try
+        {
+            await foreach (var batch in store.WatchAsync(request, cancellationToken))
+            {
+                yield return batch;
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _openWatches);
+        }
+    }
+
+    private static Task Pass(string method, CancellationToken cancellationToken) => Task.CompletedTask;
+
+    private async Task<T> SendAsync<T>(
+        Func<Task<T>> send,
+        CancellationToken cancellationToken,
+        [CallerMemberName] string method = ""
+    )
+    {
+        await Before(method, cancellationToken);
+        var result = await send();
+        await After(method, cancellationToken);
+        return result;
+    }
+}
