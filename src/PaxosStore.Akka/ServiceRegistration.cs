@@ -36,7 +36,7 @@ internal sealed record ServiceRegistration(string Service, string Host, int Port
 
         var name = Management(root, $"{Bootstrap}.service-name")
             ?? Environment.GetEnvironmentVariable("AKKA__CLUSTER__BOOTSTRAP__SERVICE_NAME")
-            ?? systemName.ToLowerInvariant().Replace('_', '-');
+            ?? systemName.ToLowerInvariant();
         return Management(root, $"{Bootstrap}.service-namespace") is { } suffix ? $"{name}.{suffix}" : name;
     }
 

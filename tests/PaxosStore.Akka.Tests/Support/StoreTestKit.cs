@@ -52,7 +52,7 @@ public abstract class StoreTestKit() : TestKit(TestConfig), IAsyncLifetime
             .ParseString($"{TestConfig}\n{hocon}")
             .WithFallback(PaxosStoreExtension.DefaultConfig);
         var setup = BootstrapSetup.Create().WithConfig(config).And(new PaxosStoreSetup(client ?? Link));
-        var system = ActorSystem.Create("My_Shop", setup);
+        var system = ActorSystem.Create("My-Shop", setup);
         _systems.Add(system);
         return system;
     }
