@@ -92,6 +92,11 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             return inFiles;
         }
 
+        if (SqliteFile.IsMissing(settings.Sql, settings.DataDirectory))
+        {
+            return new JournalContents();
+        }
+
         // The node's ActorSystem depends on the startup decision, so read the database with a temporary one.
         using var system = AkkaConfig.StartLocal(settings, settings.Sql);
         return JournalReader.ReadAsync(system, identity.Node).GetAwaiter().GetResult();

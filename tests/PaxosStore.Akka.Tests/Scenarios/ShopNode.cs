@@ -1,13 +1,17 @@
+using System.Net;
 using Akka.Cluster.Hosting;
 using Akka.Cluster.Hosting.SBR;
 using Akka.Cluster.Sharding;
 using Akka.Coordination;
 using Akka.Hosting;
+using Akka.Http.Dsl;
 using Akka.Management;
 using Akka.Management.Cluster.Bootstrap;
+using Akka.Management.Dsl;
 using Akka.Remote;
 using Akka.Remote.Hosting;
 using Akka.Remote.Transport;
+using Ceen.Httpd;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -84,6 +88,8 @@ internal sealed class ShopNode : IAsyncDisposable
     {
         await Task.Run(() => _host.StartAsync());
         System = (ExtendedActorSystem)Services.GetRequiredService<ActorSystem>();
+        ServeManagementRoutes();
+        await ClusterBootstrap.Get(System).Start();
     }
 
     public async Task BlackholeAsync(ShopNode other)
@@ -107,6 +113,16 @@ internal sealed class ShopNode : IAsyncDisposable
         _host.Dispose();
     }
 
+    // AkkaManagement.Start does the same, but only with Ceen.Httpd 0.9.9, which not every feed has.
+    private void ServeManagementRoutes()
+    {
+        var management = AkkaManagement.Get(System);
+        var config = new ServerConfig { Router = new AkkaRouter(System, management.Routes()) };
+        var endpoint = new IPEndPoint(IPAddress.Loopback, management.Settings.Http.Port);
+        var stopping = Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        _ = HttpServer.ListenAsync(endpoint, usessl: false, config, stopping);
+    }
+
     private void Configure(AkkaConfigurationBuilder akka, int clusterSize, Dictionary<string, FencedResource> resources)
     {
         var lease = new PaxosLeaseOption();
@@ -119,7 +135,7 @@ internal sealed class ShopNode : IAsyncDisposable
                 new ClusterOptions { SplitBrainResolver = new LeaseMajorityOption { LeaseImplementation = lease } }
             )
             .WithAkkaManagement("127.0.0.1", FreePorts.One())
-            .WithClusterBootstrap(requiredContactPoints: clusterSize)
+            .WithClusterBootstrap(requiredContactPoints: clusterSize, autoStart: false)
             .WithSingleton<Worker>(
                 Singleton,
                 Props.Create<Worker>(resources[Singleton]),

@@ -103,6 +103,27 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     }
 
     [Fact]
+    public async Task A_SQLite_file_may_lie_in_a_data_directory_that_does_not_exist_yet()
+    {
+        var directory = Path.Combine(_path, "new");
+        var settings = Settings(new SqlStorage("SQLite.MS", $"Data Source={Path.Combine(directory, "any.db")}"));
+        await using var node = PaxosNode.Start(settings with { DataDirectory = directory }, NullLogger.Instance);
+        await node.Ready.WaitAsync(MaxWait);
+    }
+
+    [Theory]
+    [InlineData("Data Source=/nowhere/any.db", "create it")]
+    [InlineData("Data Source=:memory:", "Data Source=<file>")]
+    [InlineData("Data Source=any;Mode=Memory", "Data Source=<file>")]
+    [InlineData("Host=db", "Data Source=<file>")]
+    public void A_SQLite_connection_without_a_usable_file_is_refused(string connection, string step)
+    {
+        var settings = Settings(new SqlStorage("SQLite.MS", connection));
+        var error = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance));
+        Assert.Contains(step, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_database_that_cannot_be_reached_stops_the_node_and_the_password_is_not_told()
     {
         var settings = Settings(new SqlStorage("PostgreSQL.15", "Host=/nowhere;Database=x;Username=x;Password=canary"));

@@ -1,0 +1,48 @@
+using Microsoft.Data.Sqlite;
+
+namespace PaxosStore.Node.Startup;
+
+/// <summary>Inspects the file of a SQLite journal without opening it, which would create it.</summary>
+internal static class SqliteFile
+{
+    private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
+
+    /// <summary>Returns whether the storage is a SQLite file that the node has yet to create.</summary>
+    /// <exception cref="NodeStartupException">The connection string names no usable file.</exception>
+    public static bool IsMissing(SqlStorage storage, string dataDirectory)
+    {
+        if (storage.Provider != "SQLite.MS")
+        {
+            return false;
+        }
+
+        var path = PathOf(storage.Connection);
+        var directory = Path.GetDirectoryName(path);
+        if (!Directory.Exists(directory) && directory != Path.TrimEndingDirectorySeparator(dataDirectory))
+        {
+            throw new NodeStartupException(
+                $"the directory of {path} does not exist: create it, or change --storage-connection"
+            );
+        }
+
+        return !File.Exists(path);
+    }
+
+    private static string PathOf(string connectionString)
+    {
+        try
+        {
+            var connection = new SqliteConnectionStringBuilder(connectionString);
+            var source = connection.DataSource;
+            var isInMemory = connection.Mode == SqliteOpenMode.Memory || source == ":memory:";
+
+            // The driver resolves URIs and |DataDirectory| itself, so it would open another file than the one checked.
+            var isIndirect = source.StartsWith("file:", StringComparison.OrdinalIgnoreCase) || source.StartsWith('|');
+            return isInMemory || isIndirect ? throw new NodeStartupException(NoFile) : Path.GetFullPath(source);
+        }
+        catch (Exception e) when (e is ArgumentException or FormatException)
+        {
+            throw new NodeStartupException(NoFile);
+        }
+    }
+}
