@@ -93,20 +93,27 @@ public sealed class ArgumentTests
         "--initial-cluster=n1"
     )]
     [InlineData("--data-dir is required", "recover")]
-    public async Task Wrong_arguments_end_with_2_and_say_what_is_expected(string words, params string[] arguments)
+    public async Task Invalid_arguments_give_a_descriptive_error_and_exit_code_2(
+        string message,
+        params string[] arguments
+    )
     {
         var run = await Run.Async(arguments);
-        run.Failed(Ctl.Usage, $"error: {words}");
+        run.AssertFailure(Ctl.Usage, $"error: {message}");
         Assert.Empty(run.Output);
         Assert.Matches(@"\nRun 'paxosctl [a-z -]*--help' for usage\.\n$", run.Error);
     }
 
     [Theory]
     [MemberData(nameof(Commands))]
-    public async Task Every_command_is_in_the_help_and_has_its_own(string command)
+    public async Task Every_command_is_listed_and_has_its_own_help(string command)
     {
-        Assert.Contains($"\n  {command} ", (await Run.Async("--help")).Done().Output, StringComparison.Ordinal);
-        var own = (await Run.Async([.. command.Split(' '), "--help"])).Done().Output;
+        Assert.Contains(
+            $"\n  {command} ",
+            (await Run.Async("--help")).AssertSuccess().Output,
+            StringComparison.Ordinal
+        );
+        var own = (await Run.Async([.. command.Split(' '), "--help"])).AssertSuccess().Output;
         Assert.StartsWith($"Usage: paxosctl {command}", own, StringComparison.Ordinal);
         Assert.Contains("\nOptions:\n", own, StringComparison.Ordinal);
     }
@@ -117,9 +124,9 @@ public sealed class ArgumentTests
     [InlineData("help")]
     [InlineData("status", "--endpoints", "x", "--help")]
     [InlineData("member", "--help")]
-    public async Task Help_is_printed_whatever_else_is_asked_and_fits_a_terminal(params string[] arguments)
+    public async Task Help_overrides_other_arguments_and_fits_the_terminal_width(params string[] arguments)
     {
-        var help = (await Run.Async(arguments)).Done().Output;
+        var help = (await Run.Async(arguments)).AssertSuccess().Output;
         Assert.Contains("paxosctl", help, StringComparison.Ordinal);
         Assert.DoesNotContain(help.Split('\n'), line => line.Length > 130);
     }

@@ -8,11 +8,11 @@ public sealed class RecoverTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task Accepted_it_marks_the_directory_and_says_what_is_next()
+    public async Task A_confirmed_recovery_marks_the_directory_and_prints_the_next_steps()
     {
         AddJournal();
         await File.WriteAllTextAsync(_folder.At("LOCK"), "");
-        var run = (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Done();
+        var run = (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertSuccess();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
         Assert.Equal(
             ["LOCK", "recover.json"],
@@ -31,27 +31,27 @@ public sealed class RecoverTests : IDisposable
     [InlineData("accept\n", true)]
     [InlineData("yes\n", false)]
     [InlineData("", false)]
-    public async Task A_person_types_the_word(string typed, bool done)
+    public async Task An_interactive_recovery_requires_typing_accept(string typed, bool done)
     {
         AddJournal();
         var run = await Run.WithAsync([], typed, "recover", "--data-dir", _folder.Path);
         if (done)
         {
-            run.Done();
+            run.AssertSuccess();
         }
         else
         {
-            run.Failed(Ctl.Failure, "no changes were made");
+            run.AssertFailure(Ctl.Failure, "no changes were made");
         }
 
         Assert.Equal(done, File.Exists(_folder.At("recover.json")));
     }
 
     [Fact]
-    public async Task Without_a_person_it_needs_the_flag()
+    public async Task A_non_interactive_recovery_requires_the_confirmation_flag()
     {
         AddJournal();
-        (await Run.Async("recover", "--data-dir", _folder.Path)).Failed(
+        (await Run.Async("recover", "--data-dir", _folder.Path)).AssertFailure(
             Ctl.Usage,
             "to continue, add --i-accept-data-loss"
         );
@@ -59,20 +59,20 @@ public sealed class RecoverTests : IDisposable
     }
 
     [Fact]
-    public async Task A_directory_without_a_journal_is_none_to_recover_from()
+    public async Task A_directory_without_a_journal_is_rejected()
     {
-        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(
+        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
             "contains no journal or snapshots"
         );
-        (await Run.Async("recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).Failed(
+        (await Run.Async("recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
             "does not exist"
         );
     }
 
     [Fact]
-    public async Task A_node_that_runs_is_stopped_first()
+    public async Task The_directory_of_a_running_node_is_rejected()
     {
         AddJournal();
         using var held = new FileStream(
@@ -81,7 +81,7 @@ public sealed class RecoverTests : IDisposable
             FileAccess.ReadWrite,
             FileShare.None
         );
-        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).Failed(
+        (await Run.Async("recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
             Ctl.Failure,
             "is in use by a running node"
         );

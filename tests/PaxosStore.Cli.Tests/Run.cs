@@ -37,16 +37,16 @@ internal sealed record Run(int Code, string Output, string Error)
         ];
 
     /// <summary>Asserts that the run succeeded, and returns it.</summary>
-    internal Run Done()
+    internal Run AssertSuccess()
     {
         Assert.True(Code == Ctl.Success, $"ended with {Code}: {Error}");
         return this;
     }
 
     /// <summary>Asserts that the run failed with this exit code and message.</summary>
-    internal void Failed(int code, string words)
+    internal void AssertFailure(int code, string message)
     {
-        Assert.Contains(words, Error, StringComparison.Ordinal);
+        Assert.Contains(message, Error, StringComparison.Ordinal);
         Assert.Equal(code, Code);
     }
 }

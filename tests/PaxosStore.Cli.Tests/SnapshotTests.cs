@@ -36,10 +36,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task What_is_saved_is_shown_and_can_be_read_by_a_node()
+    public async Task A_saved_backup_has_a_valid_hash_and_status()
     {
         var file = _folder.At("backup");
-        var run = (await Run.Async(_api, "snapshot", "save", file)).Done();
+        var run = (await Run.Async(_api, "snapshot", "save", file)).AssertSuccess();
         Assert.Contains(
             $"{file}: revision 4, 0.3 MiB, from 127.0.0.1:{_api.Port}",
             run.Output,
@@ -52,7 +52,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         Assert.Equal(SHA256.HashData(bytes.AsSpan(..^32)), bytes[^32..]);
 
         var status = JsonDocument
-            .Parse((await Run.Async("snapshot", "status", file, "-w", "json")).Done().Output)
+            .Parse((await Run.Async("snapshot", "status", file, "-w", "json")).AssertSuccess().Output)
             .RootElement;
         Assert.Equal(
             (4L, 3L, bytes.Length),
@@ -62,29 +62,29 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
             ("PaxosStore", "OK"),
             (status.GetProperty("written_by").GetString(), status.GetProperty("hash").GetString())
         );
-        var table = (await Run.Async("snapshot", "status", file)).Done().Lines;
+        var table = (await Run.Async("snapshot", "status", file)).AssertSuccess().Lines;
         Assert.StartsWith("written by revision compacted keys", table[0], StringComparison.Ordinal);
         Assert.StartsWith("PaxosStore 4 -1 3 0 0", table[1], StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task A_backup_that_breaks_off_leaves_the_last_one_alone()
+    public async Task An_interrupted_save_keeps_the_previous_backup()
     {
         var file = _folder.At("backup");
-        (await Run.Async(_api, "snapshot", "save", file)).Done();
+        (await Run.Async(_api, "snapshot", "save", file)).AssertSuccess();
         var good = await File.ReadAllBytesAsync(file);
 
         _api.Store.Backup = () => new BrokenBackup();
-        (await Run.Async(_api, "snapshot", "save", file)).Failed(Ctl.Failure, "error: ");
+        (await Run.Async(_api, "snapshot", "save", file)).AssertFailure(Ctl.Failure, "error: ");
         Assert.Equal(good, await File.ReadAllBytesAsync(file));
         Assert.Equal(["backup"], Directory.GetFiles(_folder.Path).Select(Path.GetFileName));
     }
 
     [Fact]
-    public async Task What_is_no_backup_is_not_saved_as_one()
+    public async Task An_invalid_backup_is_not_saved()
     {
         _api.Store.Backup = () => new PlainBackup(new byte[1000]);
-        (await Run.Async(_api, "snapshot", "save", _folder.At("backup"))).Failed(
+        (await Run.Async(_api, "snapshot", "save", _folder.At("backup"))).AssertFailure(
             Ctl.Failure,
             "it is not an etcd database"
         );
@@ -92,10 +92,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Where_a_backup_can_not_go_is_told_before_it_is_taken()
+    public async Task An_invalid_destination_is_rejected_before_the_download()
     {
-        (await Run.Async(_api, "snapshot", "save", _folder.Path)).Failed(Ctl.Usage, "is a directory");
-        (await Run.Async(_api, "snapshot", "save", _folder.At("no/such"))).Failed(
+        (await Run.Async(_api, "snapshot", "save", _folder.Path)).AssertFailure(Ctl.Usage, "is a directory");
+        (await Run.Async(_api, "snapshot", "save", _folder.At("no/such"))).AssertFailure(
             Ctl.Failure,
             "does not exist: create it first"
         );
@@ -106,14 +106,17 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     [InlineData(16, "its hash does not match its content")]
     [InlineData(200_000, "its hash does not match its content")]
     [InlineData(-1, "its hash does not match its content")]
-    public async Task A_changed_byte_is_found(int at, string words)
+    public async Task A_corrupt_byte_is_detected(int at, string message)
     {
         var file = await SavedAsync();
         var bytes = await File.ReadAllBytesAsync(file);
         bytes[at < 0 ? bytes.Length + at : at] ^= 0x80;
         await File.WriteAllBytesAsync(file, bytes);
-        (await Run.Async("snapshot", "status", file)).Failed(Ctl.Failure, words);
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("n1"))).Failed(Ctl.Failure, words);
+        (await Run.Async("snapshot", "status", file)).AssertFailure(Ctl.Failure, message);
+        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("n1"))).AssertFailure(
+            Ctl.Failure,
+            message
+        );
         Assert.False(Directory.Exists(_folder.At("n1")));
     }
 
@@ -121,7 +124,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     [InlineData(1, "is truncated")]
     [InlineData(512, "is truncated")]
     [InlineData(int.MaxValue, "it is not an etcd database")]
-    public async Task A_file_that_was_cut_off_is_found(int missing, string words)
+    public async Task A_truncated_file_is_detected(int missing, string message)
     {
         var file = await SavedAsync();
         using (var stream = File.OpenWrite(file))
@@ -129,11 +132,11 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
             stream.SetLength(Math.Max(0, stream.Length - missing));
         }
 
-        (await Run.Async("snapshot", "status", file)).Failed(Ctl.Failure, words);
+        (await Run.Async("snapshot", "status", file)).AssertFailure(Ctl.Failure, message);
     }
 
     [Fact]
-    public async Task A_directory_is_made_that_a_node_can_start_from()
+    public async Task Restore_prepares_a_data_directory_and_prints_the_start_commands()
     {
         var file = await SavedAsync();
         var directory = _folder.At("n1.data");
@@ -147,7 +150,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
                 "--revision-bump=500",
                 "--initial-cluster=n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380"
             )
-        ).Done();
+        ).AssertSuccess();
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(bytes, await File.ReadAllBytesAsync(Path.Combine(directory, "restore.snapshot")));
@@ -179,9 +182,9 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task The_revision_jumps_a_thousand_million_ahead_unless_told_otherwise()
+    public async Task The_default_revision_bump_is_one_billion()
     {
-        (await Run.Async("snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1"))).Done();
+        (await Run.Async("snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
         Assert.StartsWith(
             """{"revisionBump":1000000000}""",
             await File.ReadAllTextAsync(_folder.At("n1/restore.json")),
@@ -190,17 +193,17 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Only_an_empty_directory_is_filled()
+    public async Task Restore_requires_an_empty_directory()
     {
         var file = await SavedAsync();
         Directory.CreateDirectory(_folder.At("empty"));
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).Done();
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).Failed(
+        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertSuccess();
+        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("empty"))).AssertFailure(
             Ctl.Failure,
             "is not empty: choose an empty or a new directory"
         );
-        (await Run.Async("snapshot", "restore", file, "--data-dir", file)).Failed(Ctl.Failure, "is a file");
-        (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).Failed(
+        (await Run.Async("snapshot", "restore", file, "--data-dir", file)).AssertFailure(Ctl.Failure, "is a file");
+        (await Run.Async("snapshot", "restore", _folder.At("nothing"), "--data-dir", _folder.At("n2"))).AssertFailure(
             Ctl.Failure,
             "does not exist"
         );
@@ -208,7 +211,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
 
     /// <summary>A node that started from a partial restore would be empty.</summary>
     [Fact]
-    public async Task A_restore_that_breaks_off_leaves_an_empty_directory()
+    public async Task An_interrupted_restore_leaves_an_empty_directory()
     {
         var terminal = new Terminal(TextReader.Null, TextWriter.Null, TextWriter.Null, Interactive: false);
         string[] restore = ["snapshot", "restore", await SavedAsync(), "--data-dir", _folder.At("n1")];
@@ -229,26 +232,26 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     /// write-ahead log, which can be in another directory.
     /// </summary>
     [Fact]
-    public async Task A_database_without_its_log_is_not_taken_unasked()
+    public async Task A_database_without_its_log_requires_the_ignore_log_flag()
     {
         var file = Path.Combine(Directory.CreateDirectory(_folder.At("etcd/member/snap")).FullName, "db");
         await File.WriteAllBytesAsync(file, (await File.ReadAllBytesAsync(await SavedAsync()))[..^32]);
         Directory.CreateDirectory(_folder.At("etcd/member/wal"));
         foreach (var source in (string[])[file, _folder.At("etcd")])
         {
-            (await Run.Async("snapshot", "restore", source, "--data-dir", _folder.At("n1"))).Failed(
+            (await Run.Async("snapshot", "restore", source, "--data-dir", _folder.At("n1"))).AssertFailure(
                 Ctl.Failure,
                 $"copy or link the log (etcd's --wal-dir) to {_folder.At("etcd/member/wal")}"
             );
             Assert.False(Directory.Exists(_folder.At("n1")));
         }
 
-        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("n1"), "--ignore-log")).Done();
+        (await Run.Async("snapshot", "restore", file, "--data-dir", _folder.At("n1"), "--ignore-log")).AssertSuccess();
     }
 
     private async Task<string> SavedAsync()
     {
-        (await Run.Async(_api, "snapshot", "save", _folder.At("backup"))).Done();
+        (await Run.Async(_api, "snapshot", "save", _folder.At("backup"))).AssertSuccess();
         return _folder.At("backup");
     }
 

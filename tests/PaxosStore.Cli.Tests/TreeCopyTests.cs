@@ -8,7 +8,7 @@ public sealed class TreeCopyTests
     private const string Ann = "ann:secret";
 
     [SkippableFact]
-    public async Task A_tree_moves_over_from_a_real_ZooKeeper_with_its_ACLs_versions_and_sequence_numbers()
+    public async Task A_copy_from_ZooKeeper_preserves_acls_versions_and_sequence_numbers()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
         await using var real = await RealZooKeeper.StartAsync();
@@ -34,8 +34,8 @@ public sealed class TreeCopyTests
             SetAcl("/sealed", [ZkAcl.Digest(Ann, ZkAcl.Read | ZkAcl.Admin)])
         );
 
-        (await CopyAsync($"{host.Port}", $"{real.Port}")).Failed(Ctl.Failure, "is not a PaxosStore server");
-        var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).Done();
+        (await CopyAsync($"{host.Port}", $"{real.Port}")).AssertFailure(Ctl.Failure, "is not a PaxosStore server");
+        var run = (await CopyAsync($"{real.Port}", $"{host.Port}", "--user", Ann)).AssertSuccess();
 
         Assert.StartsWith("copied 453 znodes with 455 bytes", run.Output, StringComparison.Ordinal);
         Assert.Contains("skipped 1 ephemeral", run.Output, StringComparison.Ordinal);
@@ -56,7 +56,7 @@ public sealed class TreeCopyTests
     [InlineData("/missing", "/new", "does not exist")]
     [InlineData("/closed", "/new", "can't read /closed/below (NoAuth); specify --user")]
     [InlineData("/masked", "/new", "has masked password hashes")]
-    public async Task A_copy_that_would_lose_something_writes_nothing(string from, string to, string message)
+    public async Task A_copy_that_would_lose_data_writes_nothing(string from, string to, string message)
     {
         using var store = new InMemoryKvStore();
         await using var host = await ZooKeeperHost.StartAsync(store);
@@ -74,16 +74,16 @@ public sealed class TreeCopyTests
         );
         var before = await ShowAsync(client, "/") + await ShowAsync(client, "/taken");
 
-        (await CopyAsync(host.Port + from, host.Port + to)).Failed(Ctl.Failure, message);
+        (await CopyAsync(host.Port + from, host.Port + to)).AssertFailure(Ctl.Failure, message);
 
         Assert.Equal(before, await ShowAsync(client, "/") + await ShowAsync(client, "/taken"));
     }
 
     [Fact]
-    public async Task A_wrong_address_is_named()
+    public async Task An_invalid_or_unreachable_address_is_reported()
     {
-        (await CopyAsync("2181,zk2:2181", "2181")).Failed(Ctl.Usage, "expected one server");
-        (await CopyAsync($"{FreePorts.One()}", "2181")).Failed(Ctl.Failure, "is unreachable");
+        (await CopyAsync("2181,zk2:2181", "2181")).AssertFailure(Ctl.Usage, "expected one server");
+        (await CopyAsync($"{FreePorts.One()}", "2181")).AssertFailure(Ctl.Failure, "is unreachable");
     }
 
     private static Task<Run> CopyAsync(string from, string to, params string[] more) =>

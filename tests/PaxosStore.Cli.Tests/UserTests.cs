@@ -33,64 +33,67 @@ public sealed class UserTests : IAsyncLifetime
     [InlineData("compact 1")]
     [InlineData("defrag")]
     [InlineData("hashkv")]
-    public async Task Root_does_everything_and_nobody_nothing(string command)
+    public async Task Commands_succeed_as_root_and_fail_without_a_user(string command)
     {
         var words = command.Split(' ');
-        (await Run.Async(_api, [.. words, "--user=root:p:w"])).Done();
-        (await Run.Async(_api, words)).Failed(
+        (await Run.Async(_api, [.. words, "--user=root:p:w"])).AssertSuccess();
+        (await Run.Async(_api, words)).AssertFailure(
             Ctl.Failure,
             "authentication is enabled: specify a user with --user NAME:PASSWORD or PAXOSCTL_USER"
         );
     }
 
     [Fact]
-    public async Task A_backup_is_for_root()
+    public async Task A_backup_requires_the_root_role()
     {
         using var folder = new TemporaryFolder();
-        (await Run.Async(_api, "snapshot", "save", folder.At("b"), "--user", "root:p:w")).Done();
-        (await Run.Async(_api, "snapshot", "save", folder.At("c"), "--user", "ann:p:w")).Failed(
+        (await Run.Async(_api, "snapshot", "save", folder.At("b"), "--user", "root:p:w")).AssertSuccess();
+        (await Run.Async(_api, "snapshot", "save", folder.At("c"), "--user", "ann:p:w")).AssertFailure(
             Ctl.Failure,
             "this command requires a user with the root role"
         );
     }
 
     [Fact]
-    public async Task The_password_may_come_from_the_environment_or_a_person()
+    public async Task The_password_can_come_from_the_environment_or_a_prompt()
     {
         var environment = new Dictionary<string, string> { ["PAXOSCTL_USER"] = "root:p:w" };
-        (await Run.WithAsync(environment, null, "status", $"--endpoints=127.0.0.1:{_api.Port}")).Done();
+        (await Run.WithAsync(environment, null, "status", $"--endpoints=127.0.0.1:{_api.Port}")).AssertSuccess();
         var asked = (
             await Run.WithAsync([], "p:w\n", "status", "--user", "root", $"--endpoints=127.0.0.1:{_api.Port}")
-        ).Done();
+        ).AssertSuccess();
         Assert.Contains("Password for root: ", asked.Error, StringComparison.Ordinal);
-        (await Run.Async(_api, "status", "--user", "root")).Failed(Ctl.Usage, "--user: missing password");
-        (await Run.Async(_api, "status", "--user", "root:wrong")).Failed(
+        (await Run.Async(_api, "status", "--user", "root")).AssertFailure(Ctl.Usage, "--user: missing password");
+        (await Run.Async(_api, "status", "--user", "root:wrong")).AssertFailure(
             Ctl.Failure,
             "check the user name and password."
         );
     }
 
     [Fact]
-    public async Task A_cluster_that_checks_nobody_says_so()
+    public async Task The_user_option_gives_a_warning_when_auth_is_disabled()
     {
         await _api.Store.ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, default);
         Assert.Contains(
             "--user has no effect",
-            (await Run.Async(_api, "status", "--user", "root:p:w")).Done().Error,
+            (await Run.Async(_api, "status", "--user", "root:p:w")).AssertSuccess().Error,
             StringComparison.Ordinal
         );
     }
 
     [Fact]
-    public async Task The_way_back_in_is_through_a_data_directory()
+    public async Task Auth_off_marks_the_data_directory_of_a_stopped_node()
     {
         using var folder = new TemporaryFolder();
-        (await Run.Async("auth-off")).Failed(Ctl.Usage, "--data-dir is required");
-        (await Run.Async("auth-off", "--data-dir", folder.At("x"))).Failed(Ctl.Failure, "does not exist");
-        var run = (await Run.Async("auth-off", "--data-dir", folder.Path)).Done();
+        (await Run.Async("auth-off")).AssertFailure(Ctl.Usage, "--data-dir is required");
+        (await Run.Async("auth-off", "--data-dir", folder.At("x"))).AssertFailure(Ctl.Failure, "does not exist");
+        var run = (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertSuccess();
         Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(folder.At("auth-off.json")));
         Assert.Contains("etcdctl auth enable", run.Output, StringComparison.Ordinal);
         using var held = new FileStream(folder.At("LOCK"), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-        (await Run.Async("auth-off", "--data-dir", folder.Path)).Failed(Ctl.Failure, "is in use by a running node");
+        (await Run.Async("auth-off", "--data-dir", folder.Path)).AssertFailure(
+            Ctl.Failure,
+            "is in use by a running node"
+        );
     }
 }

@@ -9,7 +9,15 @@ namespace PaxosStore.Kv.Tests;
 /// <summary>Tests how Consul ACL tokens and policies map to users and roles.</summary>
 public class AclTests
 {
-    private static readonly AclToken Token = new("a", "digest", "", ["p0", "p1"], false, 0, 0);
+    private static readonly AclToken Token = new(
+        Accessor: "a",
+        Digest: "digest",
+        Description: "",
+        Policies: ["p0", "p1"],
+        IsLocal: false,
+        CreatedUnixMs: 0,
+        ExpiresUnixMs: 0
+    );
     private static readonly string[] Names = ["", "a", "aa", "ab", "aba", "abb", "b", "ba", "c"];
     private readonly Machine _machine = new();
 
@@ -22,15 +30,15 @@ public class AclTests
         );
 
     [Fact]
-    public void A_token_may_do_what_the_most_exact_rule_of_all_its_policies_says()
+    public void The_most_specific_rule_across_all_policies_of_a_token_applies()
     {
         var random = new Random(1);
         Access[] strongestFirst = [Access.None, Access.ReadWrite, Access.Read];
         for (var round = 0; round < 300; round++)
         {
-            var first = Draw();
-            var second = Draw();
-            var defaults = Draw();
+            var first = RandomRules();
+            var second = RandomRules();
+            var defaults = RandomRules();
             Run(Policy("p0", first), Policy("p1", second), Policy(AclPolicy.DefaultName, defaults));
             foreach (
                 var (resource, name) in Enumerable
@@ -39,13 +47,15 @@ public class AclTests
             )
             {
                 Assert.Equal(
-                    Winner([.. first, .. second], resource, name) ?? Winner(defaults, resource, name) ?? 0,
+                    EffectiveAccess([.. first, .. second], resource, name)
+                        ?? EffectiveAccess(defaults, resource, name)
+                        ?? 0,
                     Granted(_machine.View, resource, name)
                 );
             }
         }
 
-        AclRule[] Draw() =>
+        AclRule[] RandomRules() =>
             [
                 .. random
                     .GetItems(Names, random.Next(6))
@@ -57,7 +67,7 @@ public class AclTests
                     )),
             ];
 
-        Access? Winner(AclRule[] rules, AclResource resource, string name) =>
+        Access? EffectiveAccess(AclRule[] rules, AclResource resource, string name) =>
             rules
                 .Where(rule =>
                     rule.Resource == resource
@@ -100,31 +110,43 @@ public class AclTests
     [InlineData("SerfHealth", false)]
     [InlineData("_node_maintenance", false)]
     [InlineData("own", true)]
-    public void A_service_cannot_take_the_id_of_a_check_that_stands_for_its_node(string id, bool isAllowed)
+    public void A_service_token_cannot_register_a_reserved_node_check_id(string id, bool isAllowed)
     {
         var none = System.Collections.Immutable.ImmutableSortedDictionary<string, string>.Empty;
         var register = new CatalogRegisterCommand(
             new CatalogNode("n", "", "10.0.0.1", none, none, false),
             true,
-            new CatalogService("n", "web", "web", [], "", 80, none, none, 1, 1, false),
+            new CatalogService(
+                Node: "n",
+                Id: "web",
+                Name: "web",
+                Tags: [],
+                Address: "",
+                Port: 80,
+                TaggedAddresses: none,
+                Meta: none,
+                PassingWeight: 1,
+                WarningWeight: 1,
+                EnableTagOverride: false
+            ),
             [],
             false,
             false
         );
         Run(register, Policy("p0", new AclRule(AclResource.Service, "web", false, Access.ReadWrite)));
         var check = new CatalogCheck(
-            "n",
-            id,
-            "",
-            "web",
-            "",
-            CheckStatus.Critical,
-            "",
-            "",
-            "",
-            "",
-            TimeSpan.Zero,
-            TimeSpan.Zero
+            Node: "n",
+            Id: id,
+            Name: "",
+            ServiceId: "web",
+            ServiceName: "",
+            Status: CheckStatus.Critical,
+            Notes: "",
+            Output: "",
+            Kind: "",
+            Definition: "",
+            Ttl: TimeSpan.Zero,
+            DeregisterAfter: TimeSpan.Zero
         );
 
         Assert.Equal(
@@ -140,7 +162,7 @@ public class AclTests
     }
 
     [Fact]
-    public void A_deleted_user_does_not_come_back_with_a_change_of_its_policy()
+    public void A_policy_change_does_not_recreate_a_deleted_user()
     {
         Run(new UserDeleteCommand(Token.User), Policy("p0", new AclRule(AclResource.Key, "", true, Access.Read)));
 
@@ -148,7 +170,7 @@ public class AclTests
     }
 
     [Fact]
-    public void A_refused_command_changes_neither_records_nor_users()
+    public void A_rejected_command_changes_neither_records_nor_users()
     {
         var before = _machine.View;
 

@@ -12,7 +12,7 @@ public class AlarmTests
     private static AlarmInfo[] Run(Machine machine, bool raise, ulong member, AlarmKind kind) =>
         [.. ((AlarmResult)machine.Run(new AlarmCommand(raise, member, kind))).Changed];
 
-    private static KvErrorCode Refusal(Machine machine, KvCommand command) =>
+    private static KvErrorCode ErrorOf(Machine machine, KvCommand command) =>
         machine.Run(command) is RefusedResult refused ? refused.Code : KvErrorCode.None;
 
     [Fact]
@@ -49,7 +49,7 @@ public class AlarmTests
 
     /// <summary>The behavior matches etcd 3.4, except that etcd allows a put inside a nested transaction.</summary>
     [Fact]
-    public void Without_space_only_what_adds_data_is_refused()
+    public void The_NoSpace_alarm_rejects_only_commands_that_add_data()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 60));
@@ -68,7 +68,7 @@ public class AlarmTests
         ];
         foreach (var command in refused)
         {
-            Assert.Equal(KvErrorCode.NoSpace, Refusal(machine, command));
+            Assert.Equal(KvErrorCode.NoSpace, ErrorOf(machine, command));
         }
 
         Assert.Equal(3, machine.View.Revision);
@@ -83,7 +83,7 @@ public class AlarmTests
         ];
         foreach (var command in allowed)
         {
-            Assert.Equal(KvErrorCode.None, Refusal(machine, command));
+            Assert.Equal(KvErrorCode.None, ErrorOf(machine, command));
         }
 
         Assert.Equal(0, machine.All().Count);
@@ -91,12 +91,12 @@ public class AlarmTests
         Run(machine, false, 1, AlarmKind.NoSpace);
         foreach (var command in refused[..^1])
         {
-            Assert.Equal(KvErrorCode.None, Refusal(machine, command));
+            Assert.Equal(KvErrorCode.None, ErrorOf(machine, command));
         }
     }
 
     [Fact]
-    public void A_suspect_state_refuses_all_writes_and_holds_still_until_the_alarm_is_disarmed()
+    public void The_Corrupt_alarm_rejects_writes_and_suspends_lease_expiry()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 10));
@@ -117,7 +117,7 @@ public class AlarmTests
         ];
         foreach (var command in refused)
         {
-            Assert.Equal(KvErrorCode.Corrupt, Refusal(machine, command));
+            Assert.Equal(KvErrorCode.Corrupt, ErrorOf(machine, command));
         }
 
         Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "n", [])));
@@ -143,7 +143,7 @@ public class AlarmTests
         Assert.IsType<DoneResult>(machine.Run(new PublishMemberCommand(1, "old", ["u"])));
         Assert.Equal(0UL, machine.View.Members[1].Incarnation);
         machine.Run(new PublishMemberCommand(1, "n", ["u"], 7));
-        Assert.Equal(KvErrorCode.WrongIncarnation, Refusal(machine, new PublishMemberCommand(1, "other", [], 8)));
+        Assert.Equal(KvErrorCode.WrongIncarnation, ErrorOf(machine, new PublishMemberCommand(1, "other", [], 8)));
         Assert.Equal(new MemberAttributes("n", ["u"], 7), machine.View.Members[1]);
         machine.Run(new PublishMemberCommand(1, "n2", [], 7));
         machine.Run(new PublishMemberCommand(1, "n3", [], 0));

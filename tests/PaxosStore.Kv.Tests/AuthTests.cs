@@ -16,7 +16,7 @@ public class AuthTests
     private static Caller As(string user) => new(user, long.MaxValue);
 
     /// <summary>Creates a state machine with the given permissions and authentication enabled.</summary>
-    private static Machine Checked(params (string User, Access Access, KeyRange Range)[] grants)
+    private static Machine CreateWithAuth(params (string User, Access Access, KeyRange Range)[] grants)
     {
         var machine = new Machine();
         Add(machine, "root");
@@ -27,24 +27,24 @@ public class AuthTests
                 Add(machine, user);
             }
 
-            Done(machine, new RoleGrantCommand(user, new Permission(access, range)));
+            AssertSucceeds(machine, new RoleGrantCommand(user, new Permission(access, range)));
         }
 
-        Done(machine, new AuthSwitchCommand(Enable: true));
+        AssertSucceeds(machine, new AuthSwitchCommand(Enable: true));
         return machine;
     }
 
     private static void Add(Machine machine, string name)
     {
-        Done(machine, new UserAddCommand(name, "hash of " + name));
-        Done(machine, new RoleAddCommand(name));
-        Done(machine, new UserRoleCommand(name, name, Grant: true));
+        AssertSucceeds(machine, new UserAddCommand(name, "hash of " + name));
+        AssertSucceeds(machine, new RoleAddCommand(name));
+        AssertSucceeds(machine, new UserRoleCommand(name, name, Grant: true));
     }
 
-    private static void Done(Machine machine, KvCommand command) =>
+    private static void AssertSucceeds(Machine machine, KvCommand command) =>
         Assert.IsType<DoneResult>(machine.Run(command with { Caller = command.Caller ?? Caller.Node }));
 
-    private static KvErrorCode Refusal(Machine machine, KvCommand command)
+    private static KvErrorCode ErrorOf(Machine machine, KvCommand command)
     {
         var before = machine.View;
         if (machine.Run(command) is not RefusedResult refused)
@@ -60,12 +60,12 @@ public class AuthTests
         new(new PutOp(Bytes.Of(key), Bytes.Of("v")) { Lease = lease }) { Caller = caller };
 
     [Fact]
-    public void Checking_needs_root_with_its_role_and_begins_with_the_next_command()
+    public void Enabling_auth_requires_the_root_user_and_takes_effect_with_the_next_command()
     {
         var machine = new Machine();
-        Assert.Equal(KvErrorCode.RootUserNotExist, Refusal(machine, new AuthSwitchCommand(true)));
+        Assert.Equal(KvErrorCode.RootUserNotExist, ErrorOf(machine, new AuthSwitchCommand(true)));
         machine.Run(new UserAddCommand("root", "h"));
-        Assert.Equal(KvErrorCode.RootRoleNotExist, Refusal(machine, new AuthSwitchCommand(true)));
+        Assert.Equal(KvErrorCode.RootRoleNotExist, ErrorOf(machine, new AuthSwitchCommand(true)));
         machine.Run(new UserRoleCommand("root", "root", true));
         var revision = machine.View.Auth.Revision;
         var results = machine.RunAll([
@@ -78,44 +78,44 @@ public class AuthTests
         Assert.IsType<WriteResult>(results[2].Result);
         Assert.IsType<DoneResult>(results[3].Result);
         Assert.Equal((true, revision), (machine.View.Auth.Enabled, machine.View.Auth.Revision));
-        Done(machine, new AuthSwitchCommand(false) { Caller = Root });
+        AssertSucceeds(machine, new AuthSwitchCommand(false) { Caller = Root });
         Assert.Equal((false, revision + 1), (machine.View.Auth.Enabled, machine.View.Auth.Revision));
         Assert.IsType<WriteResult>(machine.Run(Put("k", null)));
     }
 
     [Fact]
-    public void Callers_are_judged_where_commands_are_applied()
+    public void Commands_are_authorized_when_they_are_applied()
     {
-        var machine = Checked(("ann", Access.Write, Bytes.Range("a", "b")));
+        var machine = CreateWithAuth(("ann", Access.Write, Bytes.Range("a", "b")));
         var now = machine.View.Auth.Revision;
-        Assert.Equal(KvErrorCode.UserEmpty, Refusal(machine, Put("a", null)));
-        Assert.Equal(KvErrorCode.AuthOldRevision, Refusal(machine, Put("a", new Caller("ann", now - 1))));
-        Assert.Equal(KvErrorCode.None, Refusal(machine, Put("a", new Caller("ann", now))));
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, Put("b", As("ann"))));
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, Put("a", As("nobody"))));
-        Assert.Equal(KvErrorCode.None, Refusal(machine, Put("b", Caller.Node)));
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, new CompactCommand(2) { Caller = As("ann") }));
+        Assert.Equal(KvErrorCode.UserEmpty, ErrorOf(machine, Put("a", null)));
+        Assert.Equal(KvErrorCode.AuthOldRevision, ErrorOf(machine, Put("a", new Caller("ann", now - 1))));
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("a", new Caller("ann", now))));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("b", As("ann"))));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("a", As("nobody"))));
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("b", Caller.Node)));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new CompactCommand(2) { Caller = As("ann") }));
         Assert.Equal(
             KvErrorCode.PermissionDenied,
-            Refusal(machine, new AlarmCommand(true, 1, AlarmKind.NoSpace) { Caller = As("ann") })
+            ErrorOf(machine, new AlarmCommand(true, 1, AlarmKind.NoSpace) { Caller = As("ann") })
         );
         Assert.Equal(
             KvErrorCode.PermissionDenied,
-            Refusal(machine, new PublishMemberCommand(1, "n", []) { Caller = As("ann") })
+            ErrorOf(machine, new PublishMemberCommand(1, "n", []) { Caller = As("ann") })
         );
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, new TouchTokensCommand([]) { Caller = As("ann") }));
-        Assert.Equal(KvErrorCode.UserEmpty, Refusal(machine, new TouchTokensCommand([])));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new TouchTokensCommand([]) { Caller = As("ann") }));
+        Assert.Equal(KvErrorCode.UserEmpty, ErrorOf(machine, new TouchTokensCommand([])));
 
         // After any change of users and roles, every caller must authenticate again.
-        Done(machine, new RoleAddCommand("new"));
-        Assert.Equal(KvErrorCode.AuthOldRevision, Refusal(machine, Put("a", new Caller("ann", now))));
-        Done(machine, new UserDeleteCommand("ann"));
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, Put("a", As("ann"))));
+        AssertSucceeds(machine, new RoleAddCommand("new"));
+        Assert.Equal(KvErrorCode.AuthOldRevision, ErrorOf(machine, Put("a", new Caller("ann", now))));
+        AssertSucceeds(machine, new UserDeleteCommand("ann"));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("a", As("ann"))));
     }
 
     /// <summary>Compares the merged permissions of two roles with a brute-force check of each key.</summary>
     [Fact]
-    public void Permissions_unite_to_what_their_keys_say()
+    public void Merged_permissions_match_a_brute_force_check()
     {
         string[] keys = ["a", "aa", "ab", "b", "ba", "bb", "c", "ca", "cb"];
         var anyRange = Gen.Select(Pick(keys), Pick([null, "", .. keys]))
@@ -125,14 +125,14 @@ public class AuthTests
         var anyGrant = Gen.Select(Gen.Int[1, 3], anyRange, Gen.Bool);
         Gen.Select(anyGrant.Array[0, 6], anyRange, Gen.Int[1, 3])
             .Sample(
-                (grants, asked, access) =>
+                (grants, requested, access) =>
                 {
-                    var machine = Checked(("ann", Access.None, KeyRange.SingleKey(Bytes.Of("z"))));
-                    Done(machine, new RoleAddCommand("two"));
-                    Done(machine, new UserRoleCommand("ann", "two", true));
+                    var machine = CreateWithAuth(("ann", Access.None, KeyRange.SingleKey(Bytes.Of("z"))));
+                    AssertSucceeds(machine, new RoleAddCommand("two"));
+                    AssertSucceeds(machine, new UserRoleCommand("ann", "two", true));
                     foreach (var (kind, range, second) in grants)
                     {
-                        Done(
+                        AssertSucceeds(
                             machine,
                             new RoleGrantCommand(second ? "two" : "ann", new Permission((Access)kind, range))
                         );
@@ -144,9 +144,9 @@ public class AuthTests
                     var all = role["ann"].Permissions.AddRange(role["two"].Permissions);
                     var allowed = new[] { Access.Read, Access.Write }
                         .Where(a => ((Access)access).HasFlag(a))
-                        .All(a => Covered(all, a, asked));
-                    var verdict = machine.View.Auth.Check(As("ann"), (Access)access, asked);
-                    if (!IsEmpty(asked))
+                        .All(a => Covered(all, a, requested));
+                    var verdict = machine.View.Auth.Check(As("ann"), (Access)access, requested);
+                    if (!IsEmpty(requested))
                     {
                         Assert.Equal(allowed ? KvErrorCode.None : KvErrorCode.PermissionDenied, verdict);
                     }
@@ -165,35 +165,35 @@ public class AuthTests
     /// Checks one key per interval between adjacent range boundaries, because all keys in an interval have the same
     /// permissions. An interval starts at each boundary and at its successor.
     /// </summary>
-    private static bool Covered(ImmutableArray<Permission> permissions, Access access, KeyRange asked)
+    private static bool Covered(ImmutableArray<Permission> permissions, Access access, KeyRange requested)
     {
-        var marks = permissions
+        var boundaries = permissions
             .SelectMany(p => new[] { p.Range.Start.ToArray(), p.Range.End is { IsEmpty: false } e ? e.ToArray() : [] })
-            .Append(asked.Start.ToArray())
+            .Append(requested.Start.ToArray())
             .SelectMany(m => new[] { m, [.. m, 0], [.. m, 0, 0] })
             .Append([0xff, 0xff])
             .ToArray();
-        return marks
-            .Where(m => asked.Contains(m))
+        return boundaries
+            .Where(m => requested.Contains(m))
             .All(m => permissions.Any(p => p.Access.HasFlag(access) && p.Range.Contains(m)));
     }
 
     [Fact]
-    public void A_lease_is_shared_only_by_those_who_may_end_its_keys()
+    public void Using_a_lease_requires_write_access_to_its_keys()
     {
-        var machine = Checked(
+        var machine = CreateWithAuth(
             ("ann", Access.Write, Bytes.Range("a", "b")),
             ("bob", Access.Write, Bytes.Range("b", "c"))
         );
         machine.Run(new LeaseGrantCommand(5, 60) { Caller = As("ann") });
         machine.Run(new LeaseGrantCommand(6, 60) { Caller = As("bob") });
-        Assert.Equal(KvErrorCode.None, Refusal(machine, Put("a", As("ann"), lease: 5)));
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, Put("b", As("bob"), lease: 5)));
-        Assert.Equal(KvErrorCode.PermissionDenied, Refusal(machine, new LeaseRevokeCommand(5) { Caller = As("bob") }));
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("a", As("ann"), lease: 5)));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("b", As("bob"), lease: 5)));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new LeaseRevokeCommand(5) { Caller = As("bob") }));
         var kept = (LeaseKeepAliveResult)machine.Run(new LeaseKeepAliveCommand([6, 5, 7]) { Caller = As("bob") });
         Assert.Equal([60L, LeaseKeepAliveResult.Denied, 0L], kept.TtlSeconds.ToArray());
-        Assert.Equal(KvErrorCode.UserEmpty, Refusal(machine, new LeaseGrantCommand(8, 60)));
-        Assert.Equal(KvErrorCode.None, Refusal(machine, new LeaseRevokeCommand(5) { Caller = As("ann") }));
+        Assert.Equal(KvErrorCode.UserEmpty, ErrorOf(machine, new LeaseGrantCommand(8, 60)));
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, new LeaseRevokeCommand(5) { Caller = As("ann") }));
 
         // Lease expiry needs no permission.
         machine.Tick(61);
@@ -201,42 +201,42 @@ public class AuthTests
     }
 
     [Fact]
-    public void Tokens_end_unused_with_their_user_and_with_the_checking()
+    public void Tokens_are_removed_on_expiry_on_a_password_change_and_when_auth_is_disabled()
     {
-        var machine = Checked(("ann", Access.Read, Bytes.Range("a", "b")));
+        var machine = CreateWithAuth(("ann", Access.Read, Bytes.Range("a", "b")));
         var revision = machine.View.Auth.Revision;
         Assert.Equal(
             KvErrorCode.AuthOldRevision,
-            Refusal(machine, new AuthenticateCommand("ann", revision - 1, "t", 10))
+            ErrorOf(machine, new AuthenticateCommand("ann", revision - 1, "t", 10))
         );
-        Assert.Equal(KvErrorCode.AuthFailed, Refusal(machine, new AuthenticateCommand("nobody", revision, "t", 10)));
+        Assert.Equal(KvErrorCode.AuthFailed, ErrorOf(machine, new AuthenticateCommand("nobody", revision, "t", 10)));
         foreach (var id in (string[])["t1", "t2"])
         {
-            Assert.Equal(KvErrorCode.None, Refusal(machine, new AuthenticateCommand("ann", revision, id, 10)));
+            Assert.Equal(KvErrorCode.None, ErrorOf(machine, new AuthenticateCommand("ann", revision, id, 10)));
         }
 
         machine.Run(new AuthenticateCommand("root", revision, "r", 1000));
         machine.Tick(8);
-        Done(machine, new TouchTokensCommand(["t1", "unknown"]));
+        AssertSucceeds(machine, new TouchTokensCommand(["t1", "unknown"]));
         Assert.Equal(TimeSpan.FromSeconds(18), Token("t1")!.Deadline);
         machine.Tick(2);
         Assert.Null(Token("t2"));
         Assert.Null(machine.View.Auth.Token("t1", TimeSpan.FromSeconds(18)));
-        Done(machine, new UserPasswordCommand("ann", "other"));
+        AssertSucceeds(machine, new UserPasswordCommand("ann", "other"));
         Assert.Null(Token("t1"));
         Assert.NotNull(Token("r"));
-        Done(machine, new AuthSwitchCommand(false));
+        AssertSucceeds(machine, new AuthSwitchCommand(false));
         Assert.Null(Token("r"));
         Assert.Equal(
             KvErrorCode.AuthNotEnabled,
-            Refusal(machine, new AuthenticateCommand("ann", machine.View.Auth.Revision, "t", 10))
+            ErrorOf(machine, new AuthenticateCommand("ann", machine.View.Auth.Revision, "t", 10))
         );
 
         AuthToken? Token(string id) => machine.View.Auth.Token(id, machine.View.LogTime);
     }
 
     [Fact]
-    public void The_token_that_would_end_first_makes_room()
+    public void The_token_with_the_earliest_deadline_is_evicted_at_the_limit()
     {
         var auth = AuthState.Initial;
         foreach (
@@ -268,26 +268,26 @@ public class AuthTests
     }
 
     [Fact]
-    public void A_user_without_a_password_keeps_having_none()
+    public void A_password_change_does_not_affect_a_passwordless_user()
     {
-        var machine = Checked();
-        Done(machine, new UserAddCommand("cn", null));
-        Done(machine, new UserPasswordCommand("cn", "hash"));
+        var machine = CreateWithAuth();
+        AssertSucceeds(machine, new UserAddCommand("cn", null));
+        AssertSucceeds(machine, new UserPasswordCommand("cn", "hash"));
         Assert.Null(machine.View.Auth.Users["cn"].PasswordHash);
         Assert.Equal(
             KvErrorCode.AuthFailed,
-            Refusal(machine, new AuthenticateCommand("cn", machine.View.Auth.Revision, "t", 10))
+            ErrorOf(machine, new AuthenticateCommand("cn", machine.View.Auth.Revision, "t", 10))
         );
     }
 
     [Fact]
-    public void A_second_grant_for_a_range_takes_the_place_of_the_first()
+    public void A_second_grant_for_a_range_replaces_the_first()
     {
-        var machine = Checked(
+        var machine = CreateWithAuth(
             ("ann", Access.ReadWrite, Bytes.Range("a", "b")),
             ("ann", Access.ReadWrite, KeyRange.SingleKey(Bytes.Of("a")))
         );
-        Done(machine, new RoleGrantCommand("ann", new Permission(Access.Read, Bytes.Range("a", "b"))));
+        AssertSucceeds(machine, new RoleGrantCommand("ann", new Permission(Access.Read, Bytes.Range("a", "b"))));
         var permissions = machine.View.Auth.Roles["ann"].Permissions;
         Assert.Equal(
             [(Access.ReadWrite, true), (Access.Read, false)],
@@ -297,10 +297,10 @@ public class AuthTests
             KvErrorCode.PermissionDenied,
             machine.View.Auth.Check(As("ann"), Access.Write, Bytes.Range("a", "b"))
         );
-        Done(machine, new RoleRevokeCommand("ann", KeyRange.SingleKey(Bytes.Of("a"))));
+        AssertSucceeds(machine, new RoleRevokeCommand("ann", KeyRange.SingleKey(Bytes.Of("a"))));
         Assert.Equal(
             KvErrorCode.PermissionNotGranted,
-            Refusal(
+            ErrorOf(
                 machine,
                 new RoleRevokeCommand("ann", new KeyRange(Bytes.Of("a"), ReadOnlyMemory<byte>.Empty)) { Caller = Root }
             )
@@ -308,20 +308,20 @@ public class AuthTests
     }
 
     [Fact]
-    public void Root_stays_while_callers_are_checked()
+    public void Root_cannot_be_removed_while_auth_is_enabled()
     {
-        var machine = Checked();
+        var machine = CreateWithAuth();
         Assert.Equal(
             KvErrorCode.InvalidAuthManagement,
-            Refusal(machine, new UserDeleteCommand("root") { Caller = Root })
+            ErrorOf(machine, new UserDeleteCommand("root") { Caller = Root })
         );
         Assert.Equal(
             KvErrorCode.InvalidAuthManagement,
-            Refusal(machine, new RoleDeleteCommand("root") { Caller = Root })
+            ErrorOf(machine, new RoleDeleteCommand("root") { Caller = Root })
         );
         Assert.Equal(
             KvErrorCode.InvalidAuthManagement,
-            Refusal(machine, new UserRoleCommand("root", "root", false) { Caller = Root })
+            ErrorOf(machine, new UserRoleCommand("root", "root", false) { Caller = Root })
         );
     }
 
@@ -358,7 +358,7 @@ public class AuthTests
 
     /// <summary>The codec, digest, checksum and snapshot cover the whole auth state after random changes.</summary>
     [Fact]
-    public void Users_roles_and_tokens_travel_in_the_log_and_in_snapshots() =>
+    public void Users_roles_and_tokens_round_trip_through_the_log_and_snapshots() =>
         AnyAuth
             .Array[1, 40]
             .Sample(
@@ -406,8 +406,8 @@ public class AuthTests
     [InlineData("token")]
     public void A_difference_in_users_roles_or_tokens_shows_in_digest_and_checksum(string what)
     {
-        var one = Checked(("ann", Access.Read, Bytes.Range("a", "b")));
-        var other = Checked(("ann", Access.Read, Bytes.Range("a", "b")));
+        var one = CreateWithAuth(("ann", Access.Read, Bytes.Range("a", "b")));
+        var other = CreateWithAuth(("ann", Access.Read, Bytes.Range("a", "b")));
         Assert.Equal((Bytes.Digest(one.View), one.View.Checksum), (Bytes.Digest(other.View), other.View.Checksum));
         var revision = one.View.Auth.Revision;
         var (first, second) = what switch
@@ -419,8 +419,8 @@ public class AuthTests
             "switch" => (new AuthSwitchCommand(false), new RoleAddCommand("r")),
             _ => (new AuthenticateCommand("ann", revision, "t", 5), new AuthenticateCommand("ann", revision, "u", 5)),
         };
-        Done(one, first);
-        Done(other, second);
+        AssertSucceeds(one, first);
+        AssertSucceeds(other, second);
         Assert.NotEqual(Bytes.Digest(one.View), Bytes.Digest(other.View));
         Assert.NotEqual(one.View.Checksum, other.View.Checksum);
 
@@ -429,9 +429,9 @@ public class AuthTests
     }
 
     [Fact]
-    public void A_restored_cluster_keeps_users_and_roles_and_nobody_is_signed_in()
+    public void A_restore_keeps_users_and_roles_but_drops_tokens()
     {
-        var machine = Checked(("ann", Access.Read, Bytes.Range("a", "b")));
+        var machine = CreateWithAuth(("ann", Access.Read, Bytes.Range("a", "b")));
         machine.Run(new AuthenticateCommand("ann", machine.View.Auth.Revision, "t", 500));
         using var reader = new KvSnapshotReader();
         reader.Add(Bytes.Snapshot(machine.View));
@@ -442,7 +442,7 @@ public class AuthTests
     }
 
     [Fact]
-    public void Every_truncation_of_a_command_with_a_caller_is_refused()
+    public void Every_truncation_of_a_command_with_a_caller_is_rejected()
     {
         var bytes = CommandCodec.Encode(
             1,

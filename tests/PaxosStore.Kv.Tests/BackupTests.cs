@@ -17,10 +17,10 @@ namespace PaxosStore.Kv.Tests;
 public class BackupTests
 {
     [Fact]
-    public void A_restored_state_answers_as_the_one_before() =>
+    public void A_restored_state_returns_the_same_results_as_the_original() =>
         Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6])
             .Sample(
-                (batches, questions) =>
+                (batches, queries) =>
                 {
                     var machine = new Machine();
                     foreach (var (seconds, commands) in batches)
@@ -37,9 +37,9 @@ public class BackupTests
                         (old.Revision, old.CompactRevision, old.AppliedSlot, old.DataBytes),
                         (view.Revision, view.CompactRevision, view.AppliedSlot, view.DataBytes)
                     );
-                    foreach (var question in questions.Cast<RangeOp>())
+                    foreach (var query in queries.Cast<RangeOp>())
                     {
-                        Assert.Equal(Ask(old, question), Ask(view, question));
+                        Assert.Equal(Query(old, query), Query(view, query));
                     }
 
                     Assert.Equal(old.LeaseIds(), view.LeaseIds());
@@ -50,7 +50,7 @@ public class BackupTests
 
                     for (var start = Math.Max(1, old.CompactRevision); start <= old.Revision; start++)
                     {
-                        Assert.Equal(Watched(machine.State, start), Watched(restored, start));
+                        Assert.Equal(EventsFrom(machine.State, start), EventsFrom(restored, start));
                     }
 
                     Assert.Equal(backup, Write(restored));
@@ -69,19 +69,19 @@ public class BackupTests
                         after.Tick(0);
                     }
 
-                    foreach (var question in questions.Cast<RangeOp>())
+                    foreach (var query in queries.Cast<RangeOp>())
                     {
-                        Assert.Equal(Ask(old, question), Ask(restored.View, question));
+                        Assert.Equal(Query(old, query), Query(restored.View, query));
                     }
 
-                    TreeChecks.AssertSound(restored.View.Root);
+                    TreeChecks.AssertValid(restored.View.Root);
                 },
                 iter: 2_000,
                 threads: 2
             );
 
     [Fact]
-    public void Users_and_roles_come_along_and_nobody_is_signed_in()
+    public void Users_and_roles_are_restored()
     {
         var machine = new Machine();
         machine.Run(new UserAddCommand("root", "$2a$10$hash"));
@@ -122,7 +122,7 @@ public class BackupTests
     /// Covers values larger than a page, more keys than one branch page holds, and the precomputed backup length.
     /// </summary>
     [Fact]
-    public void Large_values_and_many_keys_fill_pages_of_their_own()
+    public void Large_values_and_many_keys_span_multiple_pages()
     {
         var machine = new Machine();
         for (var i = 0; i < 3; i++)
@@ -155,7 +155,7 @@ public class BackupTests
     }
 
     [Fact]
-    public void A_jump_compacts_and_goes_ahead()
+    public void A_revision_bump_advances_the_revision_and_compacts_the_history()
     {
         var machine = new Machine();
         machine.Put("a", "1");
@@ -167,7 +167,7 @@ public class BackupTests
 
     /// <summary>Otherwise an etcd restored from the backup would report alarms for unknown members.</summary>
     [Fact]
-    public void Alarms_of_the_old_members_stay_behind()
+    public void A_backup_excludes_alarms()
     {
         var machine = new Machine();
         machine.Run(new AlarmCommand(true, 1, AlarmKind.NoSpace));
@@ -178,7 +178,7 @@ public class BackupTests
 
     /// <summary><c>etcdutl snapshot restore --bump-revision</c> writes an empty entry at the new revision.</summary>
     [Fact]
-    public void An_etcd_that_was_restored_with_a_jump_is_taken()
+    public void An_etcd_database_with_a_revision_bump_can_be_imported()
     {
         var key = new ByteWriter(64);
         Protobuf.Bytes(key, 1, Bytes.Of("k").Span);
@@ -216,7 +216,7 @@ public class BackupTests
     /// undetected, but it must not crash the reader.
     /// </summary>
     [Fact]
-    public void Flipped_cut_and_foreign_files_are_refused()
+    public void Corrupt_truncated_and_random_files_are_rejected()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 60));
@@ -235,7 +235,7 @@ public class BackupTests
                     var bytes = good.ToArray();
                     bytes[at] ^= (byte)(1 << bit);
                     Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(bytes), bytes.Length));
-                    Tolerate(bytes);
+                    ReadOrReject(bytes);
                 },
                 iter: 5_000,
                 threads: 2
@@ -246,7 +246,7 @@ public class BackupTests
             .Sample(bytes => Assert.Throws<FormatException>(() => Read(bytes)), iter: 1_000, threads: 2);
         Assert.Throws<FormatException>(() => KvBackupReader.CheckHash(From(good), good.Length - 1));
 
-        static void Tolerate(byte[] bytes)
+        static void ReadOrReject(byte[] bytes)
         {
             try
             {
@@ -281,7 +281,7 @@ public class BackupTests
 
     private static ReadAt From(byte[] bytes) => (offset, into) => bytes.AsSpan((int)offset, into.Length).CopyTo(into);
 
-    private static string Watched(KvStateMachine state, long start) =>
+    private static string EventsFrom(KvStateMachine state, long start) =>
         string.Join(
             ' ',
             Bytes.AllSpaces.Select(range =>
@@ -291,7 +291,7 @@ public class BackupTests
             })
         );
 
-    private static string Ask(KvView view, RangeOp op)
+    private static string Query(KvView view, RangeOp op)
     {
         try
         {

@@ -17,7 +17,7 @@ public class CatalogTests
     private CatalogView Catalog => new(_machine.View);
 
     [Fact]
-    public void Registering_the_same_again_moves_no_revision()
+    public void An_identical_registration_does_not_change_the_revision()
     {
         Register("n1", "web", Check("n1", "web", CheckStatus.Passing));
         var revision = _machine.View.Revision;
@@ -33,7 +33,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_query_is_woken_by_its_own_service_only()
+    public void A_query_is_notified_only_of_changes_to_its_service()
     {
         Register("n1", "web");
         Register("n1", "db");
@@ -51,7 +51,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_check_whose_client_is_silent_turns_critical_and_its_service_goes_later()
+    public void An_expired_ttl_check_becomes_critical_and_later_deregisters_its_service()
     {
         var check = Check("n1", "web", CheckStatus.Passing) with
         {
@@ -66,10 +66,10 @@ public class CatalogTests
         Assert.Equal(CheckStatus.Passing, Catalog.Check("n1", "service:web")!.Record.Status);
 
         _machine.Tick(0.01);
-        var lapsed = Catalog.Check("n1", "service:web")!.Record;
+        var expired = Catalog.Check("n1", "service:web")!.Record;
         Assert.Equal(
             (CheckStatus.Critical, "TTL expired (last output before timeout follows): fine"),
-            (lapsed.Status, lapsed.Output)
+            (expired.Status, expired.Output)
         );
 
         _machine.Tick(59.9);
@@ -81,7 +81,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_session_that_ends_releases_its_locks_in_one_revision_and_withholds_them()
+    public void An_expired_session_releases_its_locks_in_one_revision_and_starts_the_lock_delay()
     {
         Register("n1", "web");
         var session = Session(lifetime: 20);
@@ -102,7 +102,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_session_ends_with_a_check_that_it_is_bound_to()
+    public void A_session_is_invalidated_when_its_check_becomes_critical()
     {
         Register("n1", "web", Check("n1", "web", CheckStatus.Passing));
         var session = Session(lifetime: 0, "service:web", deletes: true);
@@ -117,19 +117,19 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_late_result_of_a_probe_changes_nothing()
+    public void A_stale_probe_result_is_ignored()
     {
         Register("n1", "web", Check("n1", "web", CheckStatus.Passing));
-        var begun = Catalog.Check("n1", "service:web")!.ModRevision;
+        var probeRevision = Catalog.Check("n1", "service:web")!.ModRevision;
         Register("n1", "web", Check("n1", "web", CheckStatus.Passing) with { Definition = "another" });
 
-        _machine.Run(new CheckStatusCommand("n1", "service:web", CheckStatus.Critical, "", begun));
+        _machine.Run(new CheckStatusCommand("n1", "service:web", CheckStatus.Critical, "", probeRevision));
 
         Assert.Equal(CheckStatus.Passing, Catalog.Check("n1", "service:web")!.Record.Status);
     }
 
     [Fact]
-    public void A_node_that_was_made_for_a_client_goes_with_the_last_thing_on_it()
+    public void An_implicit_node_is_removed_with_its_last_service()
     {
         Register("host", "web", implied: true);
         _machine.Run(new CatalogDeregisterCommand("host", "web", ""));
@@ -138,7 +138,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_transaction_tells_all_that_fails_and_changes_nothing_then()
+    public void A_failed_transaction_reports_all_errors_and_changes_nothing()
     {
         var result = (ConsulTxnResult)
             _machine.Run(
@@ -164,12 +164,12 @@ public class CatalogTests
             _machine.Run(new FireEventCommand(new CatalogEvent($"e{i}", default, "", "", "")));
         }
 
-        Assert.Equal(Enumerable.Range(44, 256).Select(i => $"e{i}"), Catalog.Events.Select(told => told.Record.Name));
+        Assert.Equal(Enumerable.Range(44, 256).Select(i => $"e{i}"), Catalog.Events.Select(entry => entry.Record.Name));
         Assert.Equal(_machine.View.Revision, Catalog.LastChange(CatalogTopic.Events));
     }
 
     [Fact]
-    public void A_node_that_comes_or_goes_wakes_all_queries_that_show_it()
+    public void Adding_or_removing_a_node_notifies_all_affected_queries()
     {
         CatalogTopic[] topics =
         [
@@ -189,7 +189,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void Sessions_are_no_leases_to_clients_of_etcd()
+    public void Sessions_are_not_visible_as_etcd_leases()
     {
         Register("n1", "web");
         var session = Session(lifetime: 20);
@@ -208,7 +208,7 @@ public class CatalogTests
     // Regression tests for bugs that the simulator found.
 
     [Fact]
-    public void A_critical_check_of_a_node_removes_nothing_and_leaves_a_state_that_can_be_restored()
+    public void A_critical_node_check_deregisters_nothing_and_survives_a_snapshot()
     {
         Register("n1", "web");
         var check = Check("n1", "", CheckStatus.Critical) with
@@ -227,7 +227,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_service_whose_check_is_critical_gets_the_time_that_its_owner_has_set_last()
+    public void A_critical_service_uses_the_most_recent_deregistration_timeout()
     {
         var check = Check("n1", "web", CheckStatus.Critical) with { DeregisterAfter = TimeSpan.FromSeconds(1) };
         Register("n1", "web", check);
@@ -238,7 +238,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_service_that_is_renamed_has_not_been_heard_of()
+    public void Renaming_a_service_does_not_reset_its_check_ttl()
     {
         Register("n1", "web", Check("n1", "web", CheckStatus.Passing) with { Ttl = TimeSpan.FromSeconds(2) });
         _machine.Tick(1);
@@ -252,7 +252,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_query_wakes_when_another_service_takes_a_check_over()
+    public void A_query_is_notified_when_its_check_moves_to_another_service()
     {
         Register("n1", "web", Check("n1", "web", CheckStatus.Critical) with { Id = "c" });
         Register("n1", "db", Check("n1", "db", CheckStatus.Critical) with { Id = "c" });
@@ -261,7 +261,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_session_does_not_begin_while_a_check_of_its_node_is_critical()
+    public void Creating_a_session_fails_while_its_node_check_is_critical()
     {
         Register("n1", "web", Check("n1", "", CheckStatus.Critical) with { Id = CatalogCheck.NodeAlive });
 
@@ -272,15 +272,15 @@ public class CatalogTests
                     _machine.Run(
                         new SessionCreateCommand(
                             new CatalogSession(
-                                0,
-                                "",
-                                "n1",
-                                TimeSpan.Zero,
-                                false,
-                                "",
-                                TimeSpan.Zero,
-                                [CatalogCheck.NodeAlive],
-                                []
+                                Id: 0,
+                                Name: "",
+                                Node: "n1",
+                                LockDelay: TimeSpan.Zero,
+                                DeletesKeys: false,
+                                Ttl: "",
+                                Lifetime: TimeSpan.Zero,
+                                NodeChecks: [CatalogCheck.NodeAlive],
+                                ServiceChecks: []
                             )
                         )
                     )
@@ -290,7 +290,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_revision_that_a_transaction_tells_is_that_of_the_key()
+    public void Transaction_results_contain_the_stored_revision_of_the_key()
     {
         _machine.Run(new ConsulTxnCommand([new(ConsulVerb.Set, Bytes.Of("a"), Bytes.Of("1"))]));
         var result = (ConsulTxnResult)
@@ -306,7 +306,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_clients_lease_on_a_key_is_no_session()
+    public void An_etcd_lease_is_not_treated_as_a_session()
     {
         _machine.Run(new LeaseGrantCommand(5, 100));
         _machine.Put("a", "1", lease: 5);
@@ -326,7 +326,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_user_can_not_tell_a_session_from_a_lease_that_does_not_exist()
+    public void Revoking_a_session_as_a_lease_returns_LeaseNotFound_to_a_user()
     {
         Register("n1", "web");
         var session = Session(lifetime: 20);
@@ -350,7 +350,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_restored_node_withholds_locks_under_the_same_lease_as_the_others()
+    public void A_restored_node_chooses_the_same_lock_delay_lease_as_the_original()
     {
         Register("n1", "web");
         Lock("a", Session(lifetime: 20));
@@ -391,17 +391,17 @@ public class CatalogTests
                     new CatalogNode(node, "", "10.0.0.1", Texts.Empty, Texts.Empty, implied),
                     KeepsNode: false,
                     new CatalogService(
-                        node,
-                        service,
-                        name ?? service,
-                        [],
-                        "",
-                        80,
-                        Texts.Empty,
-                        Texts.Empty,
-                        1,
-                        1,
-                        false
+                        Node: node,
+                        Id: service,
+                        Name: name ?? service,
+                        Tags: [],
+                        Address: "",
+                        Port: 80,
+                        TaggedAddresses: Texts.Empty,
+                        Meta: Texts.Empty,
+                        PassingWeight: 1,
+                        WarningWeight: 1,
+                        EnableTagOverride: false
                     ),
                     check is null ? [] : [check],
                     KeepsStatus: false,
@@ -411,7 +411,20 @@ public class CatalogTests
         );
 
     private static CatalogCheck Check(string node, string service, CheckStatus status) =>
-        new(node, "service:" + service, "", service, service, status, "", "", "ttl", "", TimeSpan.Zero, TimeSpan.Zero);
+        new(
+            Node: node,
+            Id: "service:" + service,
+            Name: "",
+            ServiceId: service,
+            ServiceName: service,
+            Status: status,
+            Notes: "",
+            Output: "",
+            Kind: "ttl",
+            Definition: "",
+            Ttl: TimeSpan.Zero,
+            DeregisterAfter: TimeSpan.Zero
+        );
 
     private long Session(double lifetime, string? check = null, bool deletes = false) =>
         (
@@ -419,15 +432,15 @@ public class CatalogTests
                 _machine.Run(
                     new SessionCreateCommand(
                         new CatalogSession(
-                            0,
-                            "",
-                            "n1",
-                            TimeSpan.FromSeconds(15),
-                            deletes,
-                            "",
-                            TimeSpan.FromSeconds(lifetime),
-                            [],
-                            check is null ? [] : [check]
+                            Id: 0,
+                            Name: "",
+                            Node: "n1",
+                            LockDelay: TimeSpan.FromSeconds(15),
+                            DeletesKeys: deletes,
+                            Ttl: "",
+                            Lifetime: TimeSpan.FromSeconds(lifetime),
+                            NodeChecks: [],
+                            ServiceChecks: check is null ? [] : [check]
                         )
                     )
                 )

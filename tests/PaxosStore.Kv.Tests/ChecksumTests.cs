@@ -11,7 +11,7 @@ public class ChecksumTests
 {
     /// <summary>The incrementally updated checksum equals one computed from all live versions and leases.</summary>
     [Fact]
-    public void The_running_checksum_is_the_sum_over_the_state() =>
+    public void The_incremental_checksum_matches_a_full_recomputation() =>
         Gens
             .AnyBatch.Array[0, 25]
             .Sample(
@@ -42,7 +42,7 @@ public class ChecksumTests
 
     /// <summary>Applies each change to the same initial state. All resulting checksums must differ.</summary>
     [Fact]
-    public void Every_difference_of_a_live_key_or_a_lease_shows()
+    public void Any_change_to_a_live_key_or_lease_changes_the_checksum()
     {
         var seen = new HashSet<UInt128>();
         Action<Machine>[] changes =
@@ -77,7 +77,7 @@ public class ChecksumTests
     }
 
     [Fact]
-    public void Values_of_all_lengths_that_differ_in_one_bit_differ_in_the_hash()
+    public void A_single_bit_changes_the_hash_at_every_length()
     {
         var seen = new HashSet<UInt128>();
         for (var length = 0; length <= 40; length++)
@@ -100,7 +100,7 @@ public class ChecksumTests
     }
 
     [Fact]
-    public void The_bytes_of_the_history_are_those_of_the_versions_held()
+    public void HistoryBytes_counts_the_retained_versions()
     {
         var machine = new Machine();
         Assert.Equal(0, machine.View.HistoryBytes);
@@ -127,7 +127,7 @@ public class ChecksumTests
     }
 
     [Fact]
-    public void The_hash_of_the_history_is_equal_on_nodes_that_have_trimmed_differently_and_shows_every_readable_version()
+    public void The_history_hash_covers_all_readable_versions_and_ignores_trimming()
     {
         var one = new Machine();
         var other = new Machine();
@@ -147,7 +147,7 @@ public class ChecksumTests
             }
         }
 
-        Assert.True(other.View.HistoryBytes > one.View.HistoryBytes, "both have trimmed alike");
+        Assert.True(other.View.HistoryBytes > one.View.HistoryBytes, "the pin did not delay trimming");
         var seen = new HashSet<uint>();
         for (var revision = 10L; revision <= 32; revision++)
         {
@@ -158,8 +158,8 @@ public class ChecksumTests
         }
 
         Assert.Equal(one.View.HashKv(32), one.View.HashKv(0));
-        Assert.Equal((KvErrorCode.Compacted, 10L), Refusal(one, 9));
-        Assert.Equal((KvErrorCode.FutureRevision, 0L), Refusal(one, 33));
+        Assert.Equal((KvErrorCode.Compacted, 10L), ErrorOf(one, 9));
+        Assert.Equal((KvErrorCode.FutureRevision, 0L), ErrorOf(one, 33));
 
         // Later changes do not affect the hash; compaction does.
         var before = one.View.HashKv(32);
@@ -186,7 +186,7 @@ public class ChecksumTests
     /// bytes.
     /// </summary>
     [Fact]
-    public void What_is_summed_and_hashed_never_changes()
+    public void Checksums_and_hashes_match_their_golden_values()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(1, 10));
@@ -219,7 +219,7 @@ public class ChecksumTests
     }
 
     [Fact]
-    public void Every_part_of_a_token_and_of_the_users_counts()
+    public void The_auth_hash_covers_every_field()
     {
         var seen = new HashSet<UInt128>();
         foreach (
@@ -244,7 +244,7 @@ public class ChecksumTests
         }
     }
 
-    private static (KvErrorCode, long) Refusal(Machine machine, long revision)
+    private static (KvErrorCode, long) ErrorOf(Machine machine, long revision)
     {
         var error = Assert.Throws<KvException>(() => machine.View.HashKv(revision));
         return (error.Code, error.CompactRevision);

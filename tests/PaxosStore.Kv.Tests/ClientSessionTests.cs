@@ -36,7 +36,7 @@ public class ClientSessionTests
     }
 
     [Fact]
-    public void Opening_twice_keeps_what_is_remembered()
+    public void Reopening_a_session_keeps_its_cached_results()
     {
         var machine = new Machine();
         machine.Apply(OpenSession(99), Put(99, 1, 0), OpenSession(99));
@@ -45,7 +45,7 @@ public class ClientSessionTests
     }
 
     [Fact]
-    public void An_acknowledged_request_is_never_applied_again_though_its_result_is_gone()
+    public void An_acknowledged_request_is_not_reapplied_after_its_result_is_discarded()
     {
         var machine = new Machine();
         machine.Apply(OpenSession(99), Put(99, 1, 0), Put(99, 2, 2));
@@ -56,7 +56,7 @@ public class ClientSessionTests
     }
 
     [Fact]
-    public void A_refusal_is_remembered_like_any_result()
+    public void A_rejection_is_cached_like_any_other_result()
     {
         var machine = new Machine();
         machine.Apply(OpenSession(99));
@@ -115,7 +115,7 @@ public class ClientSessionTests
             );
 
     [Fact]
-    public void A_session_ends_after_an_hour_of_log_time_without_use_and_not_before()
+    public void A_session_expires_after_one_idle_hour_of_log_time()
     {
         var machine = new Machine();
         machine.Apply(OpenSession(99));
@@ -132,7 +132,7 @@ public class ClientSessionTests
     }
 
     [Fact]
-    public void The_sessions_unused_for_longest_end_and_no_others()
+    public void Only_idle_sessions_expire()
     {
         var machine = new Machine();
         machine.Apply(OpenSession(98), OpenSession(99));
@@ -146,7 +146,7 @@ public class ClientSessionTests
 
     /// <summary>The limit keeps each batch fast when many client sessions expire together.</summary>
     [Fact]
-    public void A_batch_ends_a_bounded_number_of_sessions()
+    public void A_batch_expires_a_limited_number_of_sessions()
     {
         var machine = new Machine();
         machine.Apply([
@@ -187,7 +187,7 @@ public class ClientSessionTests
     }
 
     [Fact]
-    public void The_oldest_session_makes_room_when_there_are_too_many()
+    public void The_oldest_session_is_evicted_at_the_limit()
     {
         var machine = new Machine();
         for (var client = 100UL; client < 100 + ClientSessions.MaxSessions; client += 1000)

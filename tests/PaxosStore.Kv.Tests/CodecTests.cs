@@ -46,7 +46,7 @@ public class CodecTests
             );
 
     [Fact]
-    public void Decoded_fields_are_the_encoded_ones()
+    public void Decoding_preserves_every_field()
     {
         var range = new RangeOp(Bytes.Range("a", "b"))
         {
@@ -142,14 +142,14 @@ public class CodecTests
     }
 
     [Fact]
-    public void Garbage_is_a_format_error_and_nothing_else()
+    public void Invalid_input_throws_only_FormatException()
     {
-        Gen.Byte.Array[0, 60].Sample(Feed, iter: 20_000, threads: 2);
+        Gen.Byte.Array[0, 60].Sample(AssertCanonicalOrRejected, iter: 20_000, threads: 2);
         Gen.Select(AnyCommand, Gen.Int[0, 300], Gen.Byte, Gen.Int[0, 3])
             .Sample(
                 (command, position, value, kind) =>
                 {
-                    Feed(Mutate(CommandCodec.Encode(1, 2, 3, command), position, value, kind));
+                    AssertCanonicalOrRejected(Mutate(CommandCodec.Encode(1, 2, 3, command), position, value, kind));
                 },
                 iter: 20_000,
                 threads: 2
@@ -179,7 +179,7 @@ public class CodecTests
     }
 
     /// <summary>The decoder accepts only what the encoder writes, so that nothing has two encodings.</summary>
-    private static void Feed(byte[] bytes)
+    private static void AssertCanonicalOrRejected(byte[] bytes)
     {
         Try(
             () => CommandCodec.Decode(bytes),
@@ -209,7 +209,7 @@ public class CodecTests
     }
 
     [Fact]
-    public void Every_truncation_of_a_command_is_refused()
+    public void Every_truncation_of_a_command_is_rejected()
     {
         foreach (
             var command in Others.Append(new WriteCommand(new TxnOp([], [new PutOp(Bytes.Of("k"), Bytes.Of("v"))], [])))
@@ -226,19 +226,18 @@ public class CodecTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Deep_nesting_is_refused_on_both_sides(bool success)
+    public void Deeply_nested_operations_fail_to_encode_and_decode(bool success)
     {
-        TxnOp Around(KvOp? op) =>
-            new([], op is not null && success ? [op] : [], op is not null && !success ? [op] : []);
-        KvOp op = Around(null);
+        TxnOp Wrap(KvOp? op) => new([], op is not null && success ? [op] : [], op is not null && !success ? [op] : []);
+        KvOp op = Wrap(null);
         for (var i = 1; i < ByteCodec.MaxNesting; i++)
         {
-            op = Around(op);
+            op = Wrap(op);
         }
 
         var deepest = ByteCodec.Encode(op.Write);
         Assert.IsType<TxnOp>(ByteCodec.Decode(deepest, OperationTable.ReadOp));
-        Assert.Throws<ArgumentException>(() => ByteCodec.Encode(Around(op).Write));
+        Assert.Throws<ArgumentException>(() => ByteCodec.Encode(Wrap(op).Write));
         byte[] deeper = success ? [deepest[0], 4, 0, 1, .. deepest[1..], 0] : [deepest[0], 4, 0, 0, 1, .. deepest[1..]];
         Assert.Contains(
             "nest",
@@ -258,7 +257,7 @@ public class CodecTests
     }
 
     [Fact]
-    public void Deep_nesting_of_results_is_refused_on_both_sides()
+    public void Deeply_nested_results_fail_to_encode_and_decode()
     {
         KvOpResult result = new TxnResult(true, []);
         for (var i = 1; i < ByteCodec.MaxNesting; i++)
@@ -278,7 +277,7 @@ public class CodecTests
     }
 
     [Fact]
-    public void A_number_has_one_spelling_and_64_bits()
+    public void A_varint_must_be_canonical_and_fit_in_64_bits()
     {
         foreach (var number in new ulong[] { 0, 1, 0x7F, 0x80, ulong.MaxValue >> 1, ulong.MaxValue })
         {
@@ -297,7 +296,7 @@ public class CodecTests
     }
 
     [Fact]
-    public void A_member_published_with_its_incarnation_has_one()
+    public void An_explicitly_encoded_incarnation_must_not_be_zero()
     {
         var bytes = CommandCodec.Encode(1, 2, 3, new PublishMemberCommand(4, "n", [], 0x5A));
         bytes[Array.IndexOf(bytes, (byte)0x5A)] = 0;
@@ -309,7 +308,7 @@ public class CodecTests
     }
 
     [Fact]
-    public void A_batch_with_a_malformed_command_is_refused_whole()
+    public void A_malformed_command_fails_the_whole_batch()
     {
         var machine = new Machine();
         var good = CommandCodec.Encode(Machine.Client, 1, 0, new WriteCommand(new PutOp(Bytes.Of("k"), default)));

@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Tests;
 public class CompactionTests
 {
     [Fact]
-    public void A_fresh_store_accepts_one_compaction_at_zero_and_refuses_the_future()
+    public void A_new_store_compacts_once_at_zero_and_rejects_future_revisions()
     {
         var machine = new Machine();
         Assert.Equal((1L, -1L), (machine.View.Revision, machine.View.CompactRevision));
@@ -20,7 +20,7 @@ public class CompactionTests
     }
 
     [Fact]
-    public void Reads_at_the_compact_revision_work_and_below_it_are_refused()
+    public void Reads_succeed_at_the_compact_revision_and_fail_below_it()
     {
         var machine = new Machine();
         for (var i = 0; i < 5; i++)
@@ -46,7 +46,7 @@ public class CompactionTests
     [InlineData(-1)]
     [InlineData(0)]
     [InlineData(1)]
-    public void Compaction_round_a_delete_keeps_revision_and_events(int offset)
+    public void Compacting_at_a_delete_preserves_the_revision_and_the_event(int offset)
     {
         var machine = new Machine();
         machine.Put("k", "v");
@@ -78,7 +78,7 @@ public class CompactionTests
     }
 
     [Fact]
-    public void Trimming_goes_in_slices_and_lets_go_of_versions_tombstones_and_events()
+    public void Trimming_incrementally_frees_versions_tombstones_and_events()
     {
         var machine = new Machine();
         var gone = new List<WeakReference>();
@@ -94,7 +94,7 @@ public class CompactionTests
         Assert.NotEqual(before, machine.View.ComputeDigest());
         Assert.Null(KeyTree.Find(machine.View.Root, Bytes.Inner("dead4999")));
         Assert.Equal(1, machine.All().Count);
-        TreeChecks.AssertSound(machine.View.Root);
+        TreeChecks.AssertValid(machine.View.Root);
         GC.Collect();
         Assert.All(gone, weak => Assert.False(weak.IsAlive));
     }
@@ -114,7 +114,7 @@ public class CompactionTests
     }
 
     [Fact]
-    public void The_digest_does_not_depend_on_how_far_trimming_has_got()
+    public void The_digest_does_not_depend_on_trimming_progress()
     {
         // Compare the state right after the compaction with the state after trimming has finished.
         var machine = new Machine();
@@ -152,7 +152,7 @@ public class CompactionTests
     /// and nothing else.
     /// </summary>
     [Fact]
-    public async Task Readers_of_old_views_are_never_told_a_wrong_answer_while_trimming_runs()
+    public async Task Old_views_never_return_wrong_results_during_trimming()
     {
         var machine = new Machine();
         const int Keys = 20;
@@ -224,7 +224,7 @@ public class CompactionTests
     /// with Compacted.
     /// </summary>
     [Fact]
-    public async Task Watchers_overtaken_by_trimming_get_every_event_or_are_told()
+    public async Task Watchers_get_every_event_or_Compacted_during_trimming()
     {
         var machine = new Machine();
         for (var i = 0; i < 2_000; i++)
@@ -233,8 +233,8 @@ public class CompactionTests
         }
 
         using var stop = new CancellationTokenSource();
-        var whole = 0L;
-        var told = 0L;
+        var completed = 0L;
+        var interrupted = 0L;
         var reader = Task.Factory.StartNew(
             () =>
             {
@@ -251,11 +251,11 @@ public class CompactionTests
                         }
 
                         Assert.Equal(batch.Revision, start + batch.Events.Count - 1);
-                        Interlocked.Increment(ref whole);
+                        Interlocked.Increment(ref completed);
                     }
                     catch (KvException e) when (e.Code == KvErrorCode.Compacted)
                     {
-                        Interlocked.Increment(ref told);
+                        Interlocked.Increment(ref interrupted);
                     }
                 }
             },
@@ -266,7 +266,7 @@ public class CompactionTests
 
         for (
             var i = 0;
-            i < 3_000_000 && (i < 20_000 || Volatile.Read(ref whole) < 100 || Volatile.Read(ref told) < 100);
+            i < 3_000_000 && (i < 20_000 || Volatile.Read(ref completed) < 100 || Volatile.Read(ref interrupted) < 100);
             i++
         )
         {
@@ -279,6 +279,6 @@ public class CompactionTests
 
         await stop.CancelAsync();
         await reader;
-        Assert.True(whole >= 100 && told >= 100, $"{whole} whole, {told} told");
+        Assert.True(completed >= 100 && interrupted >= 100, $"{completed}  completed, {interrupted} compacted");
     }
 }

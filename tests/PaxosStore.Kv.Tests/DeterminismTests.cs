@@ -31,14 +31,17 @@ public class DeterminismTests
             }
         }
 
-        Assert.True(state.View.Revision > 1000 && state.View.CompactRevision > 0, "the log does not do enough");
+        Assert.True(
+            state.View.Revision > 1000 && state.View.CompactRevision > 0,
+            "the log has too few writes or no compaction"
+        );
         Assert.Equal(Batches / LogScript.DigestEvery, here.Distinct().Count());
         var others = await Task.WhenAll(RunProbe(seed), RunProbe(seed));
         Assert.All(others, other => Assert.Equal(here, other));
     }
 
     [Fact]
-    public void Another_log_gives_another_digest()
+    public void Different_logs_give_different_digests()
     {
         var digests = new HashSet<string>();
         for (var seed = 1UL; seed <= 20; seed++)

@@ -12,7 +12,7 @@ public class EtcdLogTests
     private const long Applied = 10;
 
     [Fact]
-    public void Writes_behind_the_database_are_missing()
+    public void Writes_after_the_applied_index_are_reported_as_missing()
     {
         var put = Request((4, "put"));
         Assert.Equal(
@@ -25,7 +25,7 @@ public class EtcdLogTests
     }
 
     [Fact]
-    public void What_changes_no_key_and_no_user_is_not_missed()
+    public void Entries_that_change_no_key_or_user_are_ignored()
     {
         Assert.Empty(
             Missing(
@@ -39,13 +39,13 @@ public class EtcdLogTests
 
     /// <summary>At each start, etcd 3.4 writes a member's name and addresses with a request of its v2 API.</summary>
     [Fact]
-    public void The_name_that_a_member_tells_with_each_start_is_no_write() =>
+    public void Member_attribute_updates_are_ignored() =>
         Assert.Empty(
             Missing(Record(Entry, 11, Request((2, "PUT"), (3, "/0/members/1/attributes"), (4, "{}"), (6, ""))))
         );
 
     [Fact]
-    public void A_database_that_a_member_was_sent_and_did_not_take_is_missing()
+    public void A_received_but_unapplied_snapshot_is_reported_as_missing()
     {
         Assert.Empty(Missing(Record(Snapshot, Applied)));
         Assert.Equal([50], Missing(Record(Snapshot, 0), Record(Entry, 9, []), Record(Snapshot, 50)));
@@ -66,7 +66,7 @@ public class EtcdLogTests
         });
 
     [Fact]
-    public void A_damaged_log_is_no_reason_to_leave_writes_out()
+    public void Log_corruption_never_hides_a_missing_write()
     {
         var good = (byte[])
             [.. Record(Entry, 9, Request((4, "put"))), .. Record(Entry, 11, Request((4, "put"))), .. new byte[64]];

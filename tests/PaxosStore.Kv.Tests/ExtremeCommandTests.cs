@@ -24,7 +24,7 @@ public class ExtremeCommandTests
         new(new CatalogNode("a", "", "", NoTexts, NoTexts, false), false, null, [], false, false);
 
     [Fact]
-    public void Names_that_fill_a_page_each_read_back()
+    public void Page_sized_names_round_trip()
     {
         foreach (var letter in "abcde")
         {
@@ -35,7 +35,7 @@ public class ExtremeCommandTests
     }
 
     [Fact]
-    public void Names_over_the_key_limit_of_bbolt_are_refused()
+    public void Names_over_the_key_limit_of_bbolt_are_rejected()
     {
         var name = new string('\u00E9', 16_385);
 
@@ -53,7 +53,7 @@ public class ExtremeCommandTests
     }
 
     [Fact]
-    public void An_empty_password_hash_reads_back()
+    public void An_empty_password_hash_round_trips()
     {
         _machine.Run(new UserAddCommand("a", ""));
 
@@ -76,7 +76,7 @@ public class ExtremeCommandTests
     [InlineData(long.MinValue)]
     [InlineData(0)]
     [InlineData(long.MaxValue)]
-    public void Any_lifetime_reads_back(long ticks)
+    public void Any_lifetime_round_trips(long ticks)
     {
         _machine.Run(new RunnerAliveCommand(1, new TimeSpan(ticks)));
 
@@ -86,7 +86,17 @@ public class ExtremeCommandTests
     [Fact]
     public void A_session_that_locks_the_empty_key_expires()
     {
-        var session = new CatalogSession(0, "", "a", default, false, "", TimeSpan.FromSeconds(1), [], []);
+        var session = new CatalogSession(
+            Id: 0,
+            Name: "",
+            Node: "a",
+            LockDelay: default,
+            DeletesKeys: false,
+            Ttl: "",
+            Lifetime: TimeSpan.FromSeconds(1),
+            NodeChecks: [],
+            ServiceChecks: []
+        );
         _machine.Run(RegisterNode);
         var id = Assert.IsType<SessionResult>(_machine.Run(new SessionCreateCommand(session))).Session.Id;
         _machine.Run(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, default, Session: id)]));
@@ -100,7 +110,7 @@ public class ExtremeCommandTests
     [Theory]
     [InlineData(long.MaxValue)]
     [InlineData(long.MaxValue - 1)]
-    public void A_revision_bump_that_leaves_no_room_for_writes_is_refused(long bump)
+    public void A_revision_bump_that_leaves_no_room_for_writes_is_rejected(long bump)
     {
         var backup = BackupTests.Write(_machine.State);
 

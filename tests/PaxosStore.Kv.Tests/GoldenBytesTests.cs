@@ -41,33 +41,45 @@ public class GoldenBytesTests
         .Empty.Add("a", "1")
         .Add("b", "2");
     private static readonly CatalogNode Node = new("n", "i", "h", Some, Some, true);
-    private static readonly CatalogService Service = new("n", "s", "web", ["t"], "h", 80, Some, Some, 1, 2, true);
+    private static readonly CatalogService Service = new(
+        Node: "n",
+        Id: "s",
+        Name: "web",
+        Tags: ["t"],
+        Address: "h",
+        Port: 80,
+        TaggedAddresses: Some,
+        Meta: Some,
+        PassingWeight: 1,
+        WarningWeight: 2,
+        EnableTagOverride: true
+    );
 
     private static readonly CatalogCheck Check = new(
-        "n",
-        "c",
-        "name",
-        "s",
-        "web",
-        CheckStatus.Warning,
-        "note",
-        "o",
-        "ttl",
-        "{}",
-        TimeSpan.FromTicks(3),
-        TimeSpan.FromTicks(4)
+        Node: "n",
+        Id: "c",
+        Name: "name",
+        ServiceId: "s",
+        ServiceName: "web",
+        Status: CheckStatus.Warning,
+        Notes: "note",
+        Output: "o",
+        Kind: "ttl",
+        Definition: "{}",
+        Ttl: TimeSpan.FromTicks(3),
+        DeregisterAfter: TimeSpan.FromTicks(4)
     );
 
     private static readonly CatalogSession Session = new(
-        5,
-        "x",
-        "n",
-        TimeSpan.FromTicks(3),
-        true,
-        "15s",
-        TimeSpan.FromTicks(4),
-        ["a"],
-        ["b"]
+        Id: 5,
+        Name: "x",
+        Node: "n",
+        LockDelay: TimeSpan.FromTicks(3),
+        DeletesKeys: true,
+        Ttl: "15s",
+        Lifetime: TimeSpan.FromTicks(4),
+        NodeChecks: ["a"],
+        ServiceChecks: ["b"]
     );
 
     /// <summary>
@@ -241,7 +253,7 @@ public class GoldenBytesTests
     ];
 
     [Fact]
-    public void Commands_keep_their_bytes()
+    public void Commands_match_their_golden_bytes()
     {
         foreach (var (hex, command) in Commands)
         {
@@ -254,7 +266,7 @@ public class GoldenBytesTests
     }
 
     [Fact]
-    public void Results_and_events_keep_their_bytes()
+    public void Results_and_events_match_their_golden_bytes()
     {
         foreach (var (hex, result) in Results)
         {
@@ -270,7 +282,7 @@ public class GoldenBytesTests
     }
 
     [Fact]
-    public void No_command_and_no_result_is_left_out()
+    public void Every_command_and_result_type_has_golden_bytes()
     {
         object[] held =
         [

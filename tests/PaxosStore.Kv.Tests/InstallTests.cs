@@ -19,26 +19,26 @@ public class InstallTests
 
         public int Woken { get; set; }
 
-        public KvException? Refusal { get; private set; }
+        public KvException? Error { get; private set; }
 
         public void Read(int maxBytes)
         {
             try
             {
-                if (Refusal is null)
+                if (Error is null)
                 {
                     Events.AddRange(Watcher.TryRead(maxBytes).Events);
                 }
             }
             catch (KvException e)
             {
-                Refusal = e;
+                Error = e;
             }
         }
 
         public void ReadAll()
         {
-            for (var caughtUp = false; Refusal is null && !caughtUp; )
+            for (var caughtUp = false; Error is null && !caughtUp; )
             {
                 try
                 {
@@ -48,7 +48,7 @@ public class InstallTests
                 }
                 catch (KvException e)
                 {
-                    Refusal = e;
+                    Error = e;
                 }
             }
         }
@@ -59,7 +59,7 @@ public class InstallTests
     /// its events exactly once and in order, or fail with Compacted if its next revision was compacted.
     /// </summary>
     [Fact]
-    public void Watchers_go_on_in_the_new_history_or_are_told() =>
+    public void Watchers_continue_after_an_install_or_get_Compacted() =>
         Gen.Select(
                 Gens.Batch.Array[0, 10],
                 Gens.Batch.Array[0, 10],
@@ -68,23 +68,23 @@ public class InstallTests
                 Gen.Bool
             )
             .Sample(
-                (before, missed, after, habits, straight) =>
+                (before, missed, after, readModes, readImmediately) =>
                 {
                     var behind = new Machine();
                     var ahead = new Machine();
                     using var everything = ahead.State.Watches.Open(new WatchSpec(Bytes.Everything, 1));
-                    var truth = new List<KvEvent>();
-                    Go(before, [behind, ahead], everything, truth);
+                    var allEvents = new List<KvEvent>();
+                    ApplyBatches(before, [behind, ahead], everything, allEvents);
                     var readers = Enumerable.Range(0, 20).Select(i => Open(behind, i)).ToList();
-                    Go(after[..(after.Length / 2)], [behind, ahead], everything, truth);
+                    ApplyBatches(after[..(after.Length / 2)], [behind, ahead], everything, allEvents);
                     for (var i = 0; i < readers.Count; i++)
                     {
-                        if (habits[i] == 1)
+                        if (readModes[i] == 1)
                         {
                             readers[i].Read(40);
                         }
 
-                        if (habits[i] == 2)
+                        if (readModes[i] == 2)
                         {
                             readers[i].ReadAll();
                         }
@@ -93,7 +93,7 @@ public class InstallTests
                     }
 
                     var old = behind.View.Revision;
-                    Go(missed, [ahead], everything, truth);
+                    ApplyBatches(missed, [ahead], everything, allEvents);
                     var newer = Bytes.Restore(Bytes.Snapshot(ahead.View));
                     behind.State.Install(newer);
                     Assert.All(readers, reader => Assert.Equal(1, reader.Woken));
@@ -101,21 +101,21 @@ public class InstallTests
                     behind = ahead.On(behind.State);
                     foreach (var (reader, i) in readers.Select((r, i) => (r, i)))
                     {
-                        if (straight)
+                        if (readImmediately)
                         {
                             reader.ReadAll();
                         }
-                        else if (habits[20 + i] == 1)
+                        else if (readModes[20 + i] == 1)
                         {
                             reader.Read(40);
                         }
                     }
 
                     var compacted = ahead.View.CompactRevision;
-                    Go(after[(after.Length / 2)..], [behind, ahead], everything, truth);
+                    ApplyBatches(after[(after.Length / 2)..], [behind, ahead], everything, allEvents);
                     foreach (var reader in readers)
                     {
-                        Check(reader, truth, behind.View, old, straight ? compacted : null);
+                        Check(reader, allEvents, behind.View, old, readImmediately ? compacted : null);
                     }
                 },
                 iter: 3_000,
@@ -133,11 +133,11 @@ public class InstallTests
         return reader;
     }
 
-    private static void Go(
+    private static void ApplyBatches(
         (int Seconds, KvCommand[] Commands)[] batches,
         Machine[] machines,
         IKvWatcher everything,
-        List<KvEvent> truth
+        List<KvEvent> allEvents
     )
     {
         foreach (var (seconds, commands) in batches)
@@ -154,7 +154,7 @@ public class InstallTests
                     machine.Run(command);
                 }
 
-                truth.AddRange(everything.TryRead(int.MaxValue).Events);
+                allEvents.AddRange(everything.TryRead(int.MaxValue).Events);
             }
 
             foreach (var machine in machines)
@@ -162,23 +162,23 @@ public class InstallTests
                 machine.Tick(0);
             }
 
-            truth.AddRange(everything.TryRead(int.MaxValue).Events);
+            allEvents.AddRange(everything.TryRead(int.MaxValue).Events);
         }
     }
 
-    private static void Check(Reader reader, List<KvEvent> truth, KvView view, long old, long? compactedAtInstall)
+    private static void Check(Reader reader, List<KvEvent> allEvents, KvView view, long old, long? compactedAtInstall)
     {
         reader.ReadAll();
         using var watcher = reader.Watcher;
         var range = ((KvWatcher)watcher).Range;
-        var expected = truth
+        var expected = allEvents
             .Where(e =>
                 e.Kv.ModRevision >= reader.Start && range.Contains(KeyRange.InternalKey(KeySpace.User, e.Kv.Key.Span))
             )
             .ToList();
         var seen = reader.Events.Count;
         Assert.Equal(Show(expected.Take(seen)), Show(reader.Events));
-        if (reader.Refusal is null)
+        if (reader.Error is null)
         {
             Assert.Equal(expected.Count, seen);
             Assert.True(watcher.DeliveredThrough >= Math.Min(view.Revision, reader.Start - 1));
@@ -186,13 +186,13 @@ public class InstallTests
         }
 
         // The watcher's next revision is compacted. It has received all its events up to DeliveredThrough.
-        Assert.Equal(KvErrorCode.Compacted, reader.Refusal.Code);
+        Assert.Equal(KvErrorCode.Compacted, reader.Error.Code);
         Assert.True(watcher.DeliveredThrough < view.CompactRevision);
         if (compactedAtInstall is { } compacted && reader.Start <= old + 1)
         {
             Assert.True(
                 watcher.DeliveredThrough + 1 < compacted || view.CompactRevision > compacted,
-                "it could have gone on"
+                "the watcher failed although its next revision was available"
             );
         }
     }
@@ -206,7 +206,7 @@ public class InstallTests
         );
 
     [Fact]
-    public void An_idle_watcher_is_not_told_of_a_compaction_that_concerned_what_it_had_seen_pass()
+    public void An_idle_watcher_survives_compaction_of_revisions_before_the_install()
     {
         var behind = new Machine();
         var ahead = new Machine();
@@ -231,7 +231,7 @@ public class InstallTests
     }
 
     [Fact]
-    public void A_watcher_of_the_future_sees_nothing_below_its_start()
+    public void A_watcher_with_a_future_start_revision_gets_no_earlier_events()
     {
         var behind = new Machine();
         var ahead = new Machine();
@@ -256,7 +256,7 @@ public class InstallTests
     }
 
     [Fact]
-    public void Only_what_is_newer_and_free_is_installed()
+    public void Install_rejects_an_older_or_already_installed_state()
     {
         var behind = new Machine();
         var ahead = new Machine();
@@ -283,7 +283,7 @@ public class InstallTests
     /// Pins of the old state do not hold back trimming of the new one, and the pinned state stays complete.
     /// </summary>
     [Fact]
-    public void A_pin_of_the_old_state_outlives_it()
+    public void A_pinned_view_stays_valid_after_an_install()
     {
         var behind = new Machine();
         var ahead = new Machine();
@@ -324,8 +324,8 @@ public class InstallTests
         var ahead = new Machine();
         const int Rounds = 400;
         using var stop = new CancellationTokenSource();
-        var whole = 0L;
-        var told = 0L;
+        var completed = 0L;
+        var interrupted = 0L;
         var state = behind.State;
         var readers = Enumerable
             .Range(0, 2)
@@ -343,19 +343,19 @@ public class InstallTests
                             {
                                 for (var reads = 0; reads < 200 && !stop.IsCancellationRequested; reads++)
                                 {
-                                    foreach (var happened in watcher.TryRead(150 * reader).Events)
+                                    foreach (var change in watcher.TryRead(150 * reader).Events)
                                     {
-                                        Assert.Equal(next++, happened.Kv.ModRevision);
+                                        Assert.Equal(next++, change.Kv.ModRevision);
                                     }
 
                                     Assert.Equal(next - 1, watcher.DeliveredThrough);
                                 }
 
-                                Interlocked.Increment(ref whole);
+                                Interlocked.Increment(ref completed);
                             }
                             catch (KvException e) when (e.Code == KvErrorCode.Compacted)
                             {
-                                Interlocked.Increment(ref told);
+                                Interlocked.Increment(ref interrupted);
                             }
                         }
                     },
@@ -365,7 +365,7 @@ public class InstallTests
                 )
             )
             .ToArray();
-        bool Enough() => Volatile.Read(ref whole) >= 20 && Volatile.Read(ref told) >= 20;
+        bool Enough() => Volatile.Read(ref completed) >= 20 && Volatile.Read(ref interrupted) >= 20;
         for (
             var round = 0;
             round < 20_000 && (round < Rounds || !Enough()) && !readers.Any(r => r.IsCompleted);
@@ -393,6 +393,6 @@ public class InstallTests
 
         await stop.CancelAsync();
         await Task.WhenAll(readers);
-        Assert.True(whole >= 20 && told >= 20, $"{whole} whole, {told} told");
+        Assert.True(completed >= 20 && interrupted >= 20, $"{completed}  completed, {interrupted} compacted");
     }
 }

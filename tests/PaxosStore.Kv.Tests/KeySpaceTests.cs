@@ -17,7 +17,7 @@ public class KeySpaceTests
     private static readonly KeyRange Znodes = Bytes.Everything with { Space = KeySpace.Znodes };
 
     [Fact]
-    public void The_same_key_in_two_spaces_is_two_keys_with_one_history()
+    public void Key_spaces_have_separate_keys_but_share_revisions()
     {
         var machine = new Machine();
         machine.Run(new WriteCommand(User));
@@ -34,7 +34,7 @@ public class KeySpaceTests
     }
 
     [Fact]
-    public void A_lease_takes_its_keys_of_all_spaces_in_one_revision()
+    public void Revoking_a_lease_deletes_its_keys_in_all_spaces_in_one_revision()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 10));
@@ -45,7 +45,7 @@ public class KeySpaceTests
     }
 
     [Fact]
-    public void Permission_for_a_range_is_one_for_its_space()
+    public void A_permission_applies_to_only_one_key_space()
     {
         var machine = new Machine();
         KvCommand[] setup =

@@ -24,7 +24,7 @@ public class KeyTreeTests
     /// Edits of random length with puts, tombstones and removals. Every published root must stay unchanged.
     /// </summary>
     [Fact]
-    public void Roots_stay_sound_and_unchanged_while_later_edits_go_on() =>
+    public void Published_roots_stay_valid_and_unchanged_during_later_edits() =>
         Gen.Select(Gen.Byte, Gen.Int[0, 9])
             .Array[0, 400]
             .Sample(
@@ -80,7 +80,7 @@ public class KeyTreeTests
 
                     foreach (var (old, keys) in published)
                     {
-                        TreeChecks.AssertSound(old);
+                        TreeChecks.AssertValid(old);
                         Assert.Equal(keys, Walk(old, Bytes.Everything with { Start = default }, long.MaxValue));
                         Assert.Equal(
                             keys.Length,
@@ -153,7 +153,7 @@ public class KeyTreeTests
             root = KeyTree.Put(root, new KeyVersion(key, default, i + 1, isTombstone: false), i / 100);
         }
 
-        TreeChecks.AssertSound(root);
+        TreeChecks.AssertValid(root);
         Assert.InRange(root!.Height, 17, 24);
     }
 

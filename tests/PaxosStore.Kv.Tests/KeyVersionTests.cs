@@ -13,7 +13,7 @@ public sealed class KeyVersionTests
     [InlineData(8, 70)]
     [InlineData(0, 64)]
     [InlineData(10, 1_000_000)]
-    public void A_value_is_kept_in_its_command_or_copied_from_it(int length, int command)
+    public void A_value_shares_the_command_buffer_only_if_the_overhead_is_small(int length, int command)
     {
         var bytes = new byte[command];
         new Random(command).NextBytes(bytes);

@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Tests;
 public class LeaseTests
 {
     [Fact]
-    public void A_lease_lapses_at_its_deadline_in_log_time_and_its_keys_go_in_one_revision()
+    public void A_lease_expires_at_its_deadline_and_deletes_its_keys_in_one_revision()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 10));
@@ -30,7 +30,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Log_time_that_steps_back_stands_still()
+    public void Log_time_never_moves_backward()
     {
         var machine = new Machine();
         machine.Tick(100);
@@ -41,7 +41,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Keep_alive_starts_the_time_anew_and_answers_zero_for_the_unknown()
+    public void Keep_alive_resets_the_ttl_and_returns_zero_for_unknown_leases()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 10));
@@ -60,7 +60,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Leases_that_lapse_together_go_in_order_of_deadline_then_id_one_revision_each()
+    public void Leases_expire_in_deadline_then_id_order_with_one_revision_each()
     {
         var machine = new Machine();
         foreach (var (id, ttl) in new[] { (3L, 5L), (2L, 4L), (1L, 5L), (4L, 5L) })
@@ -82,7 +82,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void A_flood_of_lapsed_leases_is_worked_off_a_bounded_number_at_a_time()
+    public void A_batch_expires_a_limited_number_of_leases()
     {
         var machine = new Machine();
         machine.RunAll([.. Enumerable.Range(1, 2500).Select(i => (KvCommand)new LeaseGrantCommand(i, 1))]);
@@ -116,7 +116,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void An_unknown_lease_refuses_the_whole_transaction()
+    public void An_unknown_lease_fails_the_whole_transaction()
     {
         var machine = new Machine();
         KvOp[] ops = [new PutOp(Bytes.Of("a"), default), new PutOp(Bytes.Of("b"), default) { Lease = 9 }];
@@ -128,7 +128,7 @@ public class LeaseTests
     }
 
     [Fact]
-    public void Picked_ids_are_positive_unlike_and_the_same_on_every_node()
+    public void Generated_ids_are_positive_unique_and_deterministic()
     {
         var one = new Machine();
         var other = new Machine();

@@ -17,7 +17,7 @@ public class ModelTests
     public void The_state_machine_agrees_with_the_naive_model() =>
         Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6])
             .Sample(
-                (batches, questions) =>
+                (batches, queries) =>
                 {
                     var machine = new Machine();
                     var model = new NaiveModel();
@@ -34,41 +34,41 @@ public class ModelTests
 
                         Assert.Equal(model.Revision, machine.View.Revision);
                         Assert.Equal(model.Compact, machine.View.CompactRevision);
-                        oldViews.Add((machine.View, [.. questions.Select(q => Ask(machine.View, (RangeOp)q))]));
-                        CompareReads(machine.View, model, questions);
+                        oldViews.Add((machine.View, [.. queries.Select(q => Query(machine.View, (RangeOp)q))]));
+                        CompareReads(machine.View, model, queries);
                     }
 
                     machine.Tick(0);
                     machine.Tick(0);
                     model.Advance(machine.Time);
-                    CompareReads(machine.View, model, questions);
+                    CompareReads(machine.View, model, queries);
                     foreach (var (view, answers) in oldViews)
                     {
-                        CompareOldView(view, questions, answers);
+                        CompareOldView(view, queries, answers);
                     }
 
                     CompareWatchers(machine, model);
-                    TreeChecks.AssertSound(machine.View.Root);
+                    TreeChecks.AssertValid(machine.View.Root);
                 },
                 iter: 3_000,
                 threads: 2
             );
 
-    private static void CompareReads(KvView view, NaiveModel model, KvOp[] questions)
+    private static void CompareReads(KvView view, NaiveModel model, KvOp[] queries)
     {
-        foreach (var question in questions.Cast<RangeOp>())
+        foreach (var query in queries.Cast<RangeOp>())
         {
             string expected;
             try
             {
-                expected = Bytes.Hex(model.Range(question, model.Revision));
+                expected = Bytes.Hex(model.Range(query, model.Revision));
             }
             catch (KvException e)
             {
                 expected = e.Code.ToString();
             }
 
-            Assert.Equal(expected, Ask(view, question));
+            Assert.Equal(expected, Query(view, query));
         }
 
         Assert.Equal(model.LeaseIds, view.LeaseIds());
@@ -81,11 +81,11 @@ public class ModelTests
     }
 
     /// <summary>After a compaction, an old view may refuse to answer, but must not change its answers.</summary>
-    private static void CompareOldView(KvView view, KvOp[] questions, string[] answers)
+    private static void CompareOldView(KvView view, KvOp[] queries, string[] answers)
     {
-        for (var i = 0; i < questions.Length; i++)
+        for (var i = 0; i < queries.Length; i++)
         {
-            var now = Ask(view, (RangeOp)questions[i]);
+            var now = Query(view, (RangeOp)queries[i]);
             if (now != nameof(KvErrorCode.Compacted))
             {
                 Assert.Equal(answers[i], now);
@@ -132,7 +132,7 @@ public class ModelTests
         }
     }
 
-    private static string Ask(KvView view, RangeOp op)
+    private static string Query(KvView view, RangeOp op)
     {
         try
         {
@@ -187,7 +187,7 @@ public class ModelTests
     }
 
     [Fact]
-    public void Read_only_transactions_evaluate_as_through_the_log() =>
+    public void Read_only_transactions_give_the_same_result_locally_and_through_the_log() =>
         Gen.Select(
                 Gens.Batch.Array[0, 10],
                 Gens.Comparison.Array[0, 3],
@@ -227,7 +227,7 @@ public class ModelTests
             );
 
     [Fact]
-    public void Evaluate_refuses_a_transaction_that_could_write()
+    public void Evaluate_rejects_a_transaction_that_could_write()
     {
         var put = new PutOp(Bytes.Of("a"), Bytes.Of("v"));
         var nested = new TxnOp([], [], ImmutableArray.Create<KvOp>(put));

@@ -10,13 +10,13 @@ public class PinTests
 {
     /// <summary>A slow snapshot of a busy machine equals the snapshot of an idle machine in the same state.</summary>
     [Fact]
-    public async Task A_pinned_view_is_written_whole_while_compactions_go_on()
+    public async Task A_snapshot_of_a_pinned_view_is_complete_despite_concurrent_compactions()
     {
         var busy = new Machine();
-        var still = new Machine();
+        var idle = new Machine();
         for (var i = 0; i < 3_000; i++)
         {
-            foreach (var machine in new[] { busy, still })
+            foreach (var machine in new[] { busy, idle })
             {
                 machine.Put("k" + (i % 50), "v" + i);
                 if (i % 11 == 0)
@@ -31,7 +31,7 @@ public class PinTests
             }
         }
 
-        var expected = Bytes.Snapshot(still.View);
+        var expected = Bytes.Snapshot(idle.View);
         for (var round = 0; round < 5; round++)
         {
             var pin = busy.State.PinView();
@@ -87,7 +87,7 @@ public class PinTests
 
     /// <summary>An idle store frees compacted memory without a new batch, and its state does not change.</summary>
     [Fact]
-    public void What_compaction_freed_is_given_back_between_batches()
+    public void Compacted_history_is_freed_between_batches()
     {
         var machine = new Machine();
         for (var i = 0; i < 3_000; i++)
@@ -115,7 +115,7 @@ public class PinTests
     }
 
     [Fact]
-    public void A_view_tells_whether_compacted_history_is_still_held()
+    public void A_view_reports_whether_it_retains_compacted_history()
     {
         var machine = new Machine();
         for (var i = 0; i < 100; i++)
@@ -142,7 +142,7 @@ public class PinTests
     /// Without a pin, compaction can remove versions that the snapshot needs. The writer must then fail.
     /// </summary>
     [Fact]
-    public void A_view_that_is_not_pinned_is_never_written_with_holes()
+    public void A_snapshot_of_an_unpinned_view_fails_if_its_history_is_trimmed()
     {
         var machine = new Machine();
         for (var i = 0; i < 2_000; i++)
@@ -169,44 +169,44 @@ public class PinTests
     /// Applies the same log with random pins and without pins. All results and digests must be equal.
     /// </summary>
     [Fact]
-    public void Pins_change_no_result() =>
+    public void Pins_do_not_affect_results() =>
         Gen.Select(Gens.AnyBatch.Array[0, 30], Gen.Int[0, 3].Array[30])
             .Sample(
-                (batches, turns) =>
+                (batches, pinActions) =>
                 {
                     var pinned = new Machine();
-                    var free = new Machine();
+                    var unpinned = new Machine();
                     var pins = new Queue<KvPin>();
                     for (var i = 0; i < batches.Length; i++)
                     {
-                        if (turns[i] == 0)
+                        if (pinActions[i] == 0)
                         {
                             pins.Enqueue(pinned.State.PinView());
                         }
 
-                        if (turns[i] == 1 && pins.TryDequeue(out var pin))
+                        if (pinActions[i] == 1 && pins.TryDequeue(out var pin))
                         {
                             pin.Dispose();
                         }
 
-                        foreach (var machine in new[] { pinned, free })
+                        foreach (var machine in new[] { pinned, unpinned })
                         {
                             machine.Time += TimeSpan.FromSeconds(batches[i].Seconds);
                         }
 
                         Assert.Equal(
-                            free.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result)),
+                            unpinned.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result)),
                             pinned.RunAll(batches[i].Commands).Select(a => Bytes.Hex(a.Result))
                         );
-                        Assert.Equal(Bytes.Digest(free.View), Bytes.Digest(pinned.View));
-                        Assert.Equal(free.View.Checksum, pinned.View.Checksum);
+                        Assert.Equal(Bytes.Digest(unpinned.View), Bytes.Digest(pinned.View));
+                        Assert.Equal(unpinned.View.Checksum, pinned.View.Checksum);
                         foreach (var held in pins)
                         {
                             Assert.NotEmpty(Bytes.Snapshot(held.View));
                         }
                     }
 
-                    Assert.Equal(Bytes.Snapshot(free.View), Bytes.Snapshot(pinned.View));
+                    Assert.Equal(Bytes.Snapshot(unpinned.View), Bytes.Snapshot(pinned.View));
                 },
                 iter: 1_000,
                 threads: 2
@@ -214,7 +214,7 @@ public class PinTests
 
     /// <summary>Pins taken at any moment while the state machine compacts and trims keep a complete state.</summary>
     [Fact]
-    public async Task Pins_taken_at_any_moment_hold()
+    public async Task Pins_taken_during_compaction_stay_valid()
     {
         var machine = new Machine();
         for (var i = 0; i < 200; i++)

@@ -31,7 +31,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Without_a_retention_history_stays_until_a_client_compacts()
+    public void Without_auto_compaction_history_is_kept_until_a_client_compacts()
     {
         Configure(retention: default);
         Fill(_ => "key");
@@ -45,7 +45,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void The_alarm_ends_after_a_delete_and_after_a_higher_quota()
+    public void The_alarm_clears_after_a_delete_or_a_quota_increase()
     {
         Configure(Automatic);
         Fill(i => $"a{i}");
@@ -66,7 +66,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void New_sessions_use_a_bounded_reserve_and_old_ones_resume_beyond_it()
+    public void A_full_store_limits_new_sessions_but_still_resumes_existing_ones()
     {
         Configure(Automatic);
         Fill(i => $"a{i}");
@@ -82,7 +82,7 @@ public sealed class QuotaTests
     [Theory]
     [InlineData(0)]
     [InlineData(1_000)]
-    public void A_member_that_loads_snapshots_decides_like_one_that_pins_its_history(long revisions)
+    public void Quota_decisions_do_not_depend_on_snapshots_or_pins(long revisions)
     {
         Configure(new Retention(Revisions: revisions), quotaBytes: 20_000);
         using var pin = _machine.State.PinView();

@@ -41,7 +41,7 @@ public class ReadBackPropertyTests
     }
 
     [Fact]
-    public void Every_reachable_state_reads_back()
+    public void Every_reachable_state_round_trips()
     {
         var setting = Environment.GetEnvironmentVariable("PAXOSSTORE_READBACK_STATES") ?? "0";
         var states = Math.Max(MinStates, int.Parse(setting, CultureInfo.InvariantCulture));
@@ -95,7 +95,17 @@ public class ReadBackPropertyTests
             new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
             ExtremeCommandTests.RegisterNode,
             new SessionCreateCommand(
-                new CatalogSession(0, "", "a", TimeSpan.MaxValue, false, "", TimeSpan.FromMinutes(1), [], [])
+                new CatalogSession(
+                    Id: 0,
+                    Name: "",
+                    Node: "a",
+                    LockDelay: TimeSpan.MaxValue,
+                    DeletesKeys: false,
+                    Ttl: "",
+                    Lifetime: TimeSpan.FromMinutes(1),
+                    NodeChecks: [],
+                    ServiceChecks: []
+                )
             ),
             new RoleAddCommand("a"),
             new UserAddCommand("a", "hash"),

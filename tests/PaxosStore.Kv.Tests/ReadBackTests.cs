@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Tests;
 public class ReadBackTests
 {
     [Fact]
-    public void A_lease_with_the_smallest_id_reads_back()
+    public void A_lease_with_the_smallest_id_round_trips()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(long.MinValue, 86_400));
@@ -27,7 +27,7 @@ public class ReadBackTests
     [InlineData(0, 1, Access.ReadWrite)]
     [InlineData(0, 0, Access.Read)]
     [InlineData(0, 7, Access.Read)]
-    public void A_permission_that_etcd_holds_twice_is_imported_once(int first, int second, Access expected)
+    public void Duplicate_etcd_permissions_are_merged_on_import(int first, int second, Access expected)
     {
         var role = new ByteWriter(64);
         Protobuf.Bytes(role, 1, "app"u8);
@@ -53,7 +53,7 @@ public class ReadBackTests
     [InlineData(EtcdBuckets.Users, 1)]
     [InlineData(EtcdBuckets.Users, 3)]
     [InlineData(EtcdBuckets.Roles, 1)]
-    public void An_import_refuses_a_name_that_is_not_utf8(string bucket, int field)
+    public void An_import_rejects_a_name_that_is_not_utf8(string bucket, int field)
     {
         byte[] name = [(byte)'a', 0xff];
         var record = new ByteWriter(64);
@@ -66,7 +66,7 @@ public class ReadBackTests
     [Theory]
     [InlineData(0)]
     [InlineData(0x80)]
-    public void An_import_refuses_a_tombstone_whose_revision_is_not_positive(byte highestByte)
+    public void An_import_rejects_a_tombstone_whose_revision_is_not_positive(byte highestByte)
     {
         var id = new byte[EtcdBuckets.RevisionBytes + 1];
         id[0] = highestByte;

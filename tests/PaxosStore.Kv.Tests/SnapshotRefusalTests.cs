@@ -15,7 +15,7 @@ namespace PaxosStore.Kv.Tests;
 public class SnapshotRefusalTests
 {
     private const long AuthRevision = 6;
-    private const long Written = 1_004;
+    private const long WrittenAtUnixMs = 1_004;
     private static readonly RefusedResult Refusal = new(KvErrorCode.Compacted) { Revision = 5, Term = 1 };
 
     // The state has a client session with results, users, roles and a token, among other things.
@@ -31,7 +31,10 @@ public class SnapshotRefusalTests
         machine.Run(new UserRoleCommand("root", "root", true));
         machine.Run(new AuthSwitchCommand(true));
         machine.Run(new AuthenticateCommand("root", machine.View.Auth.Revision, "t", 500) { Caller = Caller.Node });
-        Assert.Equal((AuthRevision, Written), (machine.View.Auth.Revision, machine.View.Root!.Head.CreatedAtUnixMs));
+        Assert.Equal(
+            (AuthRevision, WrittenAtUnixMs),
+            (machine.View.Auth.Revision, machine.View.Root!.Head.CreatedAtUnixMs)
+        );
         return new SnapshotDraft(Bytes.Snapshot(machine.View));
     }
 
@@ -45,7 +48,7 @@ public class SnapshotRefusalTests
         ["more keys than versions"] = (d => d.Header = d.Header with { LiveKeys = 4 }, "header is damaged"),
         ["log time"] = (d => d.Header = d.Header with { LogTime = TimeSpan.FromTicks(-1) }, "header is damaged"),
 
-        ["nothing at all"] = (d => d.Records.Clear(), "counters are missing"),
+        ["no records"] = (d => d.Records.Clear(), "counters are missing"),
         ["no counters"] = (d => d.Records.RemoveAt(0), "the counters must appear exactly once, as the first record"),
         ["counters twice"] = (
             d => d.Repeat(SnapshotTag.Counters),
@@ -55,28 +58,28 @@ public class SnapshotRefusalTests
             d => (d.Records[^1], d.Records[1]) = (d.Records[1], d.Records[^1]),
             "the auth record is missing"
         ),
-        ["a lease late"] = (
+        ["misplaced lease"] = (
             d => d.Records.Insert(d.Find(SnapshotTag.Base) + 1, Record(SnapshotTag.Lease, w => Lease(w, 7))),
             "is out of order"
         ),
-        ["a base late"] = (
+        ["misplaced base version"] = (
             d => d.Records.Insert(d.Find(SnapshotTag.Put) + 1, Version(SnapshotTag.Base, "x", 2)),
             "is out of order"
         ),
         ["an unknown record"] = (d => d.Records.Add([99]), "record 99 is unknown"),
-        ["too long a record"] = (d => d.Records[1] = [.. d.Records[1], 0], "bytes are left over"),
+        ["trailing bytes"] = (d => d.Records[1] = [.. d.Records[1], 0], "bytes are left over"),
 
         ["a lease twice"] = (d => d.Repeat(SnapshotTag.Lease), "leases are not in order"),
-        ["a deadline before all"] = (
+        ["negative deadline"] = (
             d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, -1)),
             "a lease deadline is negative"
         ),
-        ["another deadline"] = (
+        ["wrong deadline"] = (
             d => d.Replace(SnapshotTag.Lease, w => Lease(w, 5, 0)),
             "the checksum of the live keys and leases"
         ),
-        ["a lease less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Lease) + 1), "1 of 2 leases"),
-        ["the lease of a key"] = (
+        ["missing lease"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Lease) + 1), "1 of 2 leases"),
+        ["key with unknown lease"] = (
             d => d.Replace(SnapshotTag.Lease, w => Lease(w, 4)),
             "a key has lease 5, which does not exist"
         ),
@@ -89,12 +92,12 @@ public class SnapshotRefusalTests
             d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 0, created: 0),
             "a revision is not positive"
         ),
-        ["an event below"] = (
+        ["compacted event"] = (
             d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 3),
             "events are not in order"
         ),
         ["an event after a later one"] = (d => d.Swap(SnapshotTag.Put, SnapshotTag.Delete), "events are not in order"),
-        ["an event of the future"] = (
+        ["future event"] = (
             d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 6),
             "an event is newer than the snapshot"
         ),
@@ -110,8 +113,8 @@ public class SnapshotRefusalTests
             d => d.Records[d.Find(SnapshotTag.Put)] = Version(SnapshotTag.Put, "b", 4, version: 0),
             "a version is not positive"
         ),
-        ["a version less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Delete)), "2 of 3 versions"),
-        ["another value"] = (
+        ["missing version"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Delete)), "2 of 3 versions"),
+        ["wrong value"] = (
             d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "9", lease: 5),
             "the checksum of the live keys"
         ),
@@ -119,10 +122,10 @@ public class SnapshotRefusalTests
             d => d.Records[d.Find(SnapshotTag.Base)] = Version(SnapshotTag.Base, "a", 2, value: "11", lease: 5),
             "live keys take"
         ),
-        ["another number of keys"] = (d => d.Header = d.Header with { LiveKeys = 2 }, "1 of 2 keys are alive"),
+        ["wrong number of keys"] = (d => d.Header = d.Header with { LiveKeys = 2 }, "1 of 2 keys are alive"),
 
         ["a session twice"] = (d => d.Repeat(SnapshotTag.Session), "client sessions are not in order"),
-        ["a lower session behind"] = (
+        ["unsorted sessions"] = (
             d =>
                 d.Records.Insert(
                     d.Find(SnapshotTag.Member),
@@ -130,21 +133,21 @@ public class SnapshotRefusalTests
                 ),
             "client sessions are not in order"
         ),
-        ["a session of no time"] = (d => d.Replace(SnapshotTag.Session, w => Session(w, 0, -1)), "used in the future"),
-        ["a session of the future"] = (
+        ["negative session time"] = (d => d.Replace(SnapshotTag.Session, w => Session(w, 0, -1)), "used in the future"),
+        ["future session time"] = (
             d => d.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks + 1)),
             "used in the future"
         ),
-        ["a session less"] = (
+        ["missing session"] = (
             d => d.Records.RemoveAll(r => r[0] is (byte)SnapshotTag.Session or (byte)SnapshotTag.Result),
             "0 of 1 client sessions"
         ),
-        ["a result of nobody"] = (
+        ["orphaned result"] = (
             d => d.Records.RemoveAt(d.Find(SnapshotTag.Session)),
             "a result belongs to no client session"
         ),
         ["a result twice"] = (d => d.Repeat(SnapshotTag.Result), "results are not in order"),
-        ["more than a result"] = (
+        ["trailing bytes in a result"] = (
             d => d.Records[d.Find(SnapshotTag.Result)] = [.. d.Records[d.Find(SnapshotTag.Result)], 0],
             "bytes are left over"
         ),
@@ -157,43 +160,43 @@ public class SnapshotRefusalTests
             "has too many cached results"
         ),
         ["a member twice"] = (d => d.Repeat(SnapshotTag.Member), "members are not in order"),
-        ["a member between"] = (
+        ["unsorted members"] = (
             d => d.Records.InsertRange(d.Find(SnapshotTag.Member) + 1, [Member(5), Member(4)]),
             "members are not in order"
         ),
-        ["a member less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Member)), "0 of 1 members"),
+        ["missing member"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Member)), "0 of 1 members"),
         ["an alarm twice"] = (d => d.Repeat(SnapshotTag.Alarm), "alarms are not in order"),
-        ["an alarm between"] = (
+        ["unsorted alarms"] = (
             d => d.Records.InsertRange(d.Find(SnapshotTag.Alarm) + 1, [Alarm(5), Alarm(4)]),
             "alarms are not in order"
         ),
-        ["no alarm"] = (
+        ["alarm without a kind"] = (
             d => d.Replace(SnapshotTag.Alarm, w => new AlarmInfo(3, AlarmKind.None).Write(w)),
             "an alarm has no kind"
         ),
-        ["an alarm less"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Alarm)), "0 of 1 alarms"),
+        ["missing alarm"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Alarm)), "0 of 1 alarms"),
 
-        ["users announced twice"] = (d => d.Repeat(SnapshotTag.Auth), "appears twice"),
-        ["users not announced"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Auth)), "the auth record is missing"),
-        ["another number of users"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, users: 2)), "1 of 2 users"),
-        ["another number of roles"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, roles: 1)), "2 of 1 roles"),
-        ["another number of tokens"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, tokens: 0)), "1 of 0 tokens"),
+        ["duplicate auth record"] = (d => d.Repeat(SnapshotTag.Auth), "appears twice"),
+        ["missing auth record"] = (d => d.Records.RemoveAt(d.Find(SnapshotTag.Auth)), "the auth record is missing"),
+        ["wrong number of users"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, users: 2)), "1 of 2 users"),
+        ["wrong number of roles"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, roles: 1)), "2 of 1 roles"),
+        ["wrong number of tokens"] = (d => d.Replace(SnapshotTag.Auth, w => Auth(w, tokens: 0)), "1 of 0 tokens"),
         ["no revision of users"] = (
             d => d.Replace(SnapshotTag.Auth, w => Auth(w, revision: 0)),
             "the revision of users and roles is not positive"
         ),
-        ["another revision of users"] = (
+        ["wrong revision of users"] = (
             d => d.Replace(SnapshotTag.Auth, w => Auth(w, revision: 1)),
             "the checksum of the live keys and leases"
         ),
         ["a user twice"] = (d => d.Repeat(SnapshotTag.User), "users, roles or tokens are not in order"),
         ["a role twice"] = (d => d.Repeat(SnapshotTag.Role), "users, roles or tokens are not in order"),
         ["a token twice"] = (d => d.Repeat(SnapshotTag.Token), "users, roles or tokens are not in order"),
-        ["the token of nobody"] = (
+        ["orphaned token"] = (
             d => d.Replace(SnapshotTag.Token, w => AuthRecord.Write(w, "t", new AuthToken("ann", 500, TimeSpan.Zero))),
             "a token belongs to no user"
         ),
-        ["roles of a user turned round"] = (
+        ["unsorted user roles"] = (
             d => d.Replace(SnapshotTag.User, w => User(w, ["root", "r"])),
             "roles of a user are not in order"
         ),
@@ -202,11 +205,17 @@ public class SnapshotRefusalTests
             "roles of a user are not in order"
         ),
         ["a permission twice"] = (
-            d => d.Replace(SnapshotTag.Role, w => AuthRecord.Write(w, new AuthRole("r", [Reading("a"), Reading("a")]))),
+            d =>
+                d.Replace(SnapshotTag.Role, w =>
+                    AuthRecord.Write(w, new AuthRole("r", [ReadPermission("a"), ReadPermission("a")]))
+                ),
             "permissions are not in order"
         ),
-        ["permissions turned round"] = (
-            d => d.Replace(SnapshotTag.Role, w => AuthRecord.Write(w, new AuthRole("r", [Reading("b"), Reading("a")]))),
+        ["unsorted permissions"] = (
+            d =>
+                d.Replace(SnapshotTag.Role, w =>
+                    AuthRecord.Write(w, new AuthRole("r", [ReadPermission("b"), ReadPermission("a")]))
+                ),
             "permissions are not in order"
         ),
     };
@@ -215,7 +224,7 @@ public class SnapshotRefusalTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void Refused(string name)
+    public void An_inconsistent_snapshot_is_rejected(string name)
     {
         var draft = Draft();
         Cases[name].Edit(draft);
@@ -224,7 +233,7 @@ public class SnapshotRefusalTests
     }
 
     [Fact]
-    public void Put_together_rightly_it_is_the_snapshot_it_was()
+    public void An_unmodified_draft_is_a_valid_snapshot()
     {
         var draft = Draft();
         var bytes = draft.ToBytes();
@@ -241,7 +250,7 @@ public class SnapshotRefusalTests
 
     /// <summary>Tests the last valid value before each limit.</summary>
     [Fact]
-    public void At_the_bounds_it_is_taken()
+    public void Boundary_values_are_accepted()
     {
         var draft = Draft();
         draft.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks));
@@ -251,14 +260,30 @@ public class SnapshotRefusalTests
             (TimeSpan.FromSeconds(10), Refusal),
             (session.LastUsed, session.Find(ClientSession.MaxResults - 1))
         );
-        var empty = new KvSnapshotHeader(0, 1, -1, 0, 0, TimeSpan.Zero, 0);
+        var empty = new KvSnapshotHeader(
+            Slot: 0,
+            Revision: 1,
+            CompactRevision: -1,
+            LiveKeys: 0,
+            Versions: 0,
+            LogTime: TimeSpan.Zero,
+            Term: 0
+        );
         Assert.Equal(empty, KvSnapshotHeader.Parse(empty.ToBytes()));
-        var full = new KvSnapshotHeader(0, 7, 7, 3, 3, TimeSpan.Zero, 0);
+        var full = new KvSnapshotHeader(
+            Slot: 0,
+            Revision: 7,
+            CompactRevision: 7,
+            LiveKeys: 3,
+            Versions: 3,
+            LogTime: TimeSpan.Zero,
+            Term: 0
+        );
         Assert.Equal(full, KvSnapshotHeader.Parse(full.ToBytes()));
     }
 
     [Fact]
-    public void What_is_no_snapshot_is_told_from_one_of_another_version()
+    public void A_wrong_magic_number_gives_a_specific_error()
     {
         var bytes = Draft().ToBytes();
         bytes[0] = (byte)'Q';
@@ -290,7 +315,7 @@ public class SnapshotRefusalTests
     [InlineData(0u, "a record can't be 0 bytes long")]
     [InlineData(uint.MaxValue, "a record can't be 4294967295 bytes long")]
     [InlineData(0x7FFFFFC4u, "a record can't be 2147483588 bytes long")]
-    public void A_length_that_no_record_has_is_refused_before_anything_is_reserved(uint length, string reason)
+    public void An_invalid_record_length_is_rejected_before_allocation(uint length, string reason)
     {
         var bytes = Draft().ToBytes();
         BitConverter.GetBytes(length).CopyTo(bytes, KvSnapshotHeader.Length);
@@ -302,7 +327,7 @@ public class SnapshotRefusalTests
     }
 
     [Fact]
-    public void Another_hash_is_refused_and_the_reader_is_of_no_use_any_more()
+    public void A_hash_mismatch_fails_the_reader_permanently()
     {
         var bytes = Draft().ToBytes();
         bytes[^1] ^= 1;
@@ -325,7 +350,7 @@ public class SnapshotRefusalTests
         Assert.False(reader.IsComplete);
     }
 
-    private static Permission Reading(string key) => new(Access.Read, KeyRange.SingleKey(Bytes.Of(key)));
+    private static Permission ReadPermission(string key) => new(Access.Read, KeyRange.SingleKey(Bytes.Of(key)));
 
     private static void Lease(ByteWriter writer, long id, long deadline = 700_000_000)
     {
@@ -349,8 +374,8 @@ public class SnapshotRefusalTests
             CreateRevision = created,
             Version = version,
             Lease = lease,
-            CreatedAtUnixMs = Written,
-            ModifiedAtUnixMs = Written,
+            CreatedAtUnixMs = WrittenAtUnixMs,
+            ModifiedAtUnixMs = WrittenAtUnixMs,
         };
         return [.. Record(tag, w => SnapshotRecord.WriteVersion(w, made)), .. made.Value.Span];
     }

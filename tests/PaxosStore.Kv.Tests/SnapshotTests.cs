@@ -15,7 +15,7 @@ public class SnapshotTests
     /// results, reads, events and digests as the original.
     /// </summary>
     [Fact]
-    public void A_restored_state_behaves_as_the_one_it_was_made_of() =>
+    public void A_restored_state_behaves_like_the_original() =>
         Gen.Select(Gens.AnyBatch.Array[0, 20], Gens.AnyBatch.Array[0, 12], Gen.Int[1, 400], Gen.Int[1, 400])
             .Sample(
                 (before, after, chunkBytes, pieces) =>
@@ -79,7 +79,7 @@ public class SnapshotTests
                 copy.NextLeaseDeadline
             )
         );
-        TreeChecks.AssertSound(copy.Root);
+        TreeChecks.AssertValid(copy.Root);
         for (var revision = 0L; revision <= view.Revision; revision++)
         {
             if (revision > 0 && revision < view.CompactRevision)
@@ -121,7 +121,7 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void Chunks_have_the_size_asked_for_and_large_values_span_several()
+    public void Chunks_have_the_requested_size_and_large_values_span_several_chunks()
     {
         var machine = new Machine();
         var value = new byte[100_000];
@@ -141,7 +141,7 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void The_hash_has_taken_in_every_byte_wherever_the_chunks_are_cut()
+    public void The_hash_covers_every_byte_at_any_chunk_size()
     {
         var machine = new Machine();
         for (var i = 0; i < 20; i++)
@@ -160,7 +160,7 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void The_header_says_which_state_it_is()
+    public void The_header_identifies_the_state()
     {
         var machine = new Machine();
         for (var i = 0; i < 5; i++)
@@ -175,7 +175,15 @@ public class SnapshotTests
 
         // Still readable: k0 and k1 as of revision 5 (k1's change is an event too), the put of revision 6 and the
         // deletion of revision 7.
-        var header = new KvSnapshotHeader(machine.View.AppliedSlot, 7, 5, 1, 4, TimeSpan.FromSeconds(3), 1);
+        var header = new KvSnapshotHeader(
+            Slot: machine.View.AppliedSlot,
+            Revision: 7,
+            CompactRevision: 5,
+            LiveKeys: 1,
+            Versions: 4,
+            LogTime: TimeSpan.FromSeconds(3),
+            Term: 1
+        );
         Assert.Equal(header, KvSnapshotHeader.Parse(bytes));
         using var reader = new KvSnapshotReader();
         reader.Add(bytes.AsSpan(0, 63));
@@ -199,7 +207,7 @@ public class SnapshotTests
 
     /// <summary>Snapshots contain these bytes. Changing the expected value changes the format.</summary>
     [Fact]
-    public void Golden_bytes()
+    public void A_snapshot_matches_its_golden_bytes()
     {
         var machine = new Machine();
         Fill(machine);
@@ -249,7 +257,7 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void Every_truncation_and_every_changed_bit_is_refused()
+    public void Every_truncation_and_every_changed_bit_is_rejected()
     {
         var bytes = Sample();
         Assert.NotNull(Bytes.Restore(bytes));
@@ -274,7 +282,7 @@ public class SnapshotTests
     /// A corrupt snapshot with a correct SHA-256 either throws <c>FormatException</c> or yields a usable state.
     /// </summary>
     [Fact]
-    public void Records_that_no_state_wrote_are_a_format_error_and_nothing_else()
+    public void Corrupt_records_throw_only_FormatException()
     {
         var bytes = Sample();
         var refused = 0L;
@@ -306,7 +314,7 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void A_new_cluster_begins_ahead_of_the_old_one_and_with_nothing_but_its_keys_and_leases()
+    public void A_restore_bumps_the_revision_and_drops_members_alarms_and_client_sessions()
     {
         var machine = new Machine();
         machine.Run(new LeaseGrantCommand(5, 60));
@@ -319,8 +327,8 @@ public class SnapshotTests
         machine.Run(new PublishMemberCommand(3, "n", ["u"], 9));
         machine.Run(new AlarmCommand(true, 3, AlarmKind.Corrupt));
         var bytes = Bytes.Snapshot(machine.View);
-        var one = Renewed(bytes, new RestoreOptions());
-        var other = Renewed(bytes, new RestoreOptions());
+        var one = RestoreAsNewCluster(bytes, new RestoreOptions());
+        var other = RestoreAsNewCluster(bytes, new RestoreOptions());
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
 
         var compacted = machine.View.Revision + RestoreOptions.DefaultRevisionBump;
@@ -351,9 +359,9 @@ public class SnapshotTests
         Assert.Equal(KvErrorCode.ClientSessionExpired, ((RefusedResult)applied[0].Result).Code);
         Assert.Equal(compacted + 1, applied[2].Result.Revision);
         using var watcher = one.Watches.Open(new WatchSpec(Bytes.Everything, compacted));
-        var happened = Assert.Single(watcher.TryRead(1000).Events);
-        Assert.Equal(("3", "2"), (Bytes.Text(happened.Kv.Value), Bytes.Text(happened.Previous!.Value)));
-        Assert.Equal(3, happened.Kv.Version);
+        var change = Assert.Single(watcher.TryRead(1000).Events);
+        Assert.Equal(("3", "2"), (Bytes.Text(change.Kv.Value), Bytes.Text(change.Previous!.Value)));
+        Assert.Equal(3, change.Kv.Version);
 
         // The second restored node reaches the same state.
         other.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
@@ -363,19 +371,17 @@ public class SnapshotTests
     }
 
     [Fact]
-    public void A_new_cluster_may_begin_at_another_slot_and_never_at_a_lower_revision()
+    public void A_restore_can_change_the_slot_but_cannot_lower_the_revision()
     {
         var bytes = Sample();
-        Assert.Equal(
-            (7L, 122L),
-            (Renewed(bytes, new RestoreOptions(100, 7)).View is var view ? view.AppliedSlot : 0, view.Revision)
-        );
-        Assert.Throws<ArgumentOutOfRangeException>(() => Renewed(bytes, new RestoreOptions(-1)));
-        Assert.Throws<ArgumentOutOfRangeException>(() => Renewed(bytes, new RestoreOptions(long.MaxValue)));
-        Assert.Throws<ArgumentOutOfRangeException>(() => Renewed(bytes, new RestoreOptions(1, -1)));
+        var view = RestoreAsNewCluster(bytes, new RestoreOptions(RevisionBump: 100, Slot: 7)).View;
+        Assert.Equal((7L, 122L), (view.AppliedSlot, view.Revision));
+        Assert.Throws<ArgumentOutOfRangeException>(() => RestoreAsNewCluster(bytes, new RestoreOptions(-1)));
+        Assert.Throws<ArgumentOutOfRangeException>(() => RestoreAsNewCluster(bytes, new RestoreOptions(long.MaxValue)));
+        Assert.Throws<ArgumentOutOfRangeException>(() => RestoreAsNewCluster(bytes, new RestoreOptions(1, -1)));
     }
 
-    private static KvStateMachine Renewed(byte[] bytes, RestoreOptions options)
+    private static KvStateMachine RestoreAsNewCluster(byte[] bytes, RestoreOptions options)
     {
         using var reader = new KvSnapshotReader();
         reader.Add(bytes);

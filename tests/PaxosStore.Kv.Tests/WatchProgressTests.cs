@@ -20,13 +20,13 @@ public sealed class WatchProgressTests
     [InlineData(300, 1)]
     [InlineData(360, 10)]
     [InlineData(6, 10)]
-    public void Compactions_by_time_never_take_what_was_heard_last(double seconds, int lag)
+    public void Periodic_compaction_never_removes_the_resume_revision(double seconds, int lag)
     {
         var random = new Random(lag);
         using var quiet = Open("quiet");
         using var rare = Open("rare");
-        var heardQuiet = 1L;
-        var heardRare = 1L;
+        var quietLastSeen = 1L;
+        var rareLastSeen = 1L;
         var current = new List<long>();
         for (var round = 0; round < 60; round++)
         {
@@ -37,7 +37,7 @@ public sealed class WatchProgressTests
             }
 
             _machine.Tick(seconds);
-            Hear(rare, ref heardRare);
+            ReadProgress(rare, ref rareLastSeen);
             current.Add(_machine.View.Revision);
             if (round < lag)
             {
@@ -48,34 +48,34 @@ public sealed class WatchProgressTests
             if (_machine.View.CompactRevision < 1)
             {
                 _machine.Run(new CompactCommand(target));
-                Hear(quiet, ref heardQuiet);
-                Hear(rare, ref heardRare);
+                ReadProgress(quiet, ref quietLastSeen);
+                ReadProgress(rare, ref rareLastSeen);
             }
 
             Assert.True(
-                heardQuiet + 1 >= target,
-                $"round {round}: {heardQuiet} was heard, {target} is the oldest that is left"
+                quietLastSeen + 1 >= target,
+                $"round {round}: {quietLastSeen} was reported, but compaction is at {target}"
             );
             Assert.True(
-                heardRare + 1 >= target,
-                $"round {round}: {heardRare} was heard, {target} is the oldest that is left"
+                rareLastSeen + 1 >= target,
+                $"round {round}: {rareLastSeen} was reported, but compaction is at {target}"
             );
             if (target > _machine.View.CompactRevision)
             {
                 _machine.Run(new CompactCommand(target));
             }
 
-            Hear(quiet, ref heardQuiet);
-            Hear(rare, ref heardRare);
+            ReadProgress(quiet, ref quietLastSeen);
+            ReadProgress(rare, ref rareLastSeen);
         }
     }
 
     [Fact]
-    public void Compactions_by_revisions_tell_in_time_and_not_each_time()
+    public void Revision_based_compaction_sends_timely_but_infrequent_progress_notifications()
     {
         using var quiet = Open("quiet");
-        var heard = 1L;
-        var told = 0;
+        var lastSeen = 1L;
+        var notifications = 0;
         for (var second = 0; second < 600; second++)
         {
             for (var i = 0; i < 10; i++)
@@ -90,19 +90,22 @@ public sealed class WatchProgressTests
                 continue;
             }
 
-            Assert.True(told == 0 || heard + 1 >= target, $"{heard} was heard, {target} is the oldest that is left");
+            Assert.True(
+                notifications == 0 || lastSeen + 1 >= target,
+                $"{lastSeen} was reported, but compaction is at {target}"
+            );
             _machine.Run(new CompactCommand(target));
-            if (Hear(quiet, ref heard))
+            if (ReadProgress(quiet, ref lastSeen))
             {
-                told++;
+                notifications++;
             }
         }
 
-        Assert.InRange(told, 10, 21);
+        Assert.InRange(notifications, 10, 21);
     }
 
     [Fact]
-    public void Progress_follows_the_events_and_comes_only_when_all_were_read()
+    public void Progress_is_reported_only_after_all_events_are_read()
     {
         using var watcher = Open("a");
         for (var i = 0; i < 5; i++)
@@ -118,7 +121,7 @@ public sealed class WatchProgressTests
     }
 
     [Fact]
-    public void A_watcher_that_resumes_after_the_compaction_hears_too_and_one_of_the_future_does_not()
+    public void A_resumed_watcher_gets_progress_but_a_future_watcher_does_not()
     {
         for (var i = 0; i < 9; i++)
         {
@@ -134,7 +137,7 @@ public sealed class WatchProgressTests
     }
 
     [Fact]
-    public void Who_did_not_ask_is_neither_told_nor_woken()
+    public void A_watcher_gets_no_progress_unless_it_requests_it()
     {
         using var watcher = _machine.State.Watches.Open(new WatchSpec(KeyRange.SingleKey(Bytes.Of("a")), 0));
         var woken = 0;
@@ -149,17 +152,17 @@ public sealed class WatchProgressTests
         _machine.State.Watches.Open(new WatchSpec(KeyRange.SingleKey(Bytes.Of(key)), start) { Progress = true });
 
     // Tracks the revision that a client would resume after: that of the last event or progress notification.
-    private static bool Hear(IKvWatcher watcher, ref long heard)
+    private static bool ReadProgress(IKvWatcher watcher, ref long lastSeen)
     {
         var batch = watcher.TryRead(int.MaxValue);
         if (batch.Events.Count > 0)
         {
-            heard = batch.Events[^1].Kv.ModRevision;
+            lastSeen = batch.Events[^1].Kv.ModRevision;
         }
 
         if (batch.IsProgressDue)
         {
-            heard = batch.Revision;
+            lastSeen = batch.Revision;
         }
 
         return batch.IsProgressDue;

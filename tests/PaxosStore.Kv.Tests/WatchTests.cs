@@ -17,7 +17,7 @@ public class WatchTests
     ) => machine.State.Watches.Open(new WatchSpec(range, start, puts, deletes));
 
     [Fact]
-    public void A_watcher_without_a_start_sees_what_comes_after_and_is_woken_once()
+    public void A_watcher_without_a_start_revision_gets_new_events_and_one_signal_per_read()
     {
         var machine = new Machine();
         machine.Put("a", "1");
@@ -42,7 +42,7 @@ public class WatchTests
     }
 
     [Fact]
-    public void A_start_in_the_future_delivers_nothing_and_is_not_caught_up_until_the_store_gets_there()
+    public void A_watcher_with_a_future_start_revision_waits_for_that_revision()
     {
         var machine = new Machine();
         using var watcher = Open(machine, Bytes.Everything, 6);
@@ -65,7 +65,7 @@ public class WatchTests
     }
 
     [Fact]
-    public void A_transaction_is_delivered_whole_with_an_event_per_write_in_their_order()
+    public void The_events_of_a_transaction_are_delivered_together_and_in_order()
     {
         var machine = new Machine();
         using var watcher = Open(machine, Bytes.Everything);
@@ -88,7 +88,7 @@ public class WatchTests
     }
 
     [Fact]
-    public void An_idle_watcher_survives_compaction_and_a_slow_one_is_told()
+    public void An_idle_watcher_survives_compaction_and_a_slow_watcher_gets_Compacted()
     {
         var machine = new Machine();
         using var idle = Open(machine, KeyRange.SingleKey(Bytes.Of("quiet")));
@@ -127,7 +127,7 @@ public class WatchTests
     /// that was already delivered, and must not make the watcher skip later events.
     /// </summary>
     [Fact]
-    public void A_late_wake_up_hides_nothing_behind_it()
+    public void A_late_signal_does_not_skip_later_events()
     {
         var machine = new Machine();
         using var watcher = (KvWatcher)Open(machine, KeyRange.SingleKey(Bytes.Of("a")), 1);
@@ -140,7 +140,7 @@ public class WatchTests
     }
 
     [Fact]
-    public void A_closed_watcher_is_not_called_and_leaves_nothing_behind()
+    public void A_disposed_watcher_is_unregistered_and_not_signaled()
     {
         var machine = new Machine();
         var calls = 0;
@@ -175,7 +175,7 @@ public class WatchTests
     /// Compares the interval index with a linear scan. A write must signal exactly the open watchers of its key.
     /// </summary>
     [Fact]
-    public void Exactly_the_watchers_of_a_key_are_woken() =>
+    public void A_write_signals_exactly_the_watchers_of_its_key() =>
         Gen.Select(Gens.Range.Array[0, 30], Gens.Key.Array[1, 5], Gen.Int[1, 4])
             .Sample(
                 (ranges, keys, every) =>
@@ -221,7 +221,7 @@ public class WatchTests
     /// is ahead of its events.
     /// </summary>
     [Fact]
-    public async Task Watchers_miss_nothing_while_the_applier_runs()
+    public async Task Watchers_miss_no_events_during_concurrent_writes()
     {
         var machine = new Machine();
         const int Puts = 20_000;

@@ -42,16 +42,16 @@ public class ZnodeTests
         double containerEnds
     )
     {
-        Must(
+        AssertWrite(
             Create("/c", mode: CreateMode.Container),
             Create("/c/x"),
             new ZnodeDelete("/c/x"),
             Create("/e", "v", CreateMode.Ephemeral)
         );
-        Must(Create("/t", mode: CreateMode.Ttl) with { TtlMs = 4_500 }, new ZnodeSetData("/e", null));
+        AssertWrite(Create("/t", mode: CreateMode.Ttl) with { TtlMs = 4_500 }, new ZnodeSetData("/e", null));
         _machine.Run(new CompactCommand(_machine.View.Revision));
         _machine.Tick(2);
-        var before = Show(Tree);
+        var before = Describe(Tree);
 
         var state = fromBackup
             ? BackupTests.Read(BackupTests.Write(_machine.State), new RestoreOptions(1_000))
@@ -60,7 +60,7 @@ public class ZnodeTests
         var start = _machine.Time = state.View.LogTime;
         _machine.Run(new OpenClientSessionCommand());
 
-        Assert.Equal(before, Show(Tree));
+        Assert.Equal(before, Describe(Tree));
         Assert.Empty(_machine.View.LeaseIds());
         Assert.Equal("/s0000000003", Write(Create("/s", mode: CreateMode.Sequential)).Outcomes[0].Path);
         foreach (var (path, seconds) in new[] { ("/t", ttlEnds), ("/e", sessionEnds), ("/c", containerEnds) })
@@ -77,9 +77,9 @@ public class ZnodeTests
 
     /// <summary>Snapshots and backups contain these bytes. Changing an expected value changes the format.</summary>
     [Fact]
-    public void Stored_records_keep_their_bytes()
+    public void Stored_records_match_their_golden_bytes()
     {
-        Must(Create("/a", "v", CreateMode.Ttl) with { TtlMs = 300 });
+        AssertWrite(Create("/a", "v", CreateMode.Ttl) with { TtlMs = 300 });
         var stored = _machine.View.Range(new RangeOp(Bytes.Everything with { Space = KeySpace.Znodes })).Kvs;
         Assert.Equal(
             ["632F=0204", "6E0061=01010176010606D60FD60F000000D80400", $"73{_session.Id:X16}=736563726574", "742F61="],
@@ -88,9 +88,15 @@ public class ZnodeTests
     }
 
     [Fact]
-    public void Etcds_commands_reach_neither_sessions_nor_timers()
+    public void Etcd_commands_cannot_access_sessions_or_timers()
     {
-        Must(Create("/e", mode: CreateMode.Ephemeral), Create("/t", mode: CreateMode.Ttl) with { TtlMs = 5_000 });
+        AssertWrite(
+            Create("/e", mode: CreateMode.Ephemeral),
+            Create("/t", mode: CreateMode.Ttl) with
+            {
+                TtlMs = 5_000,
+            }
+        );
         _machine.Tick(1);
         var before = _machine.View;
         Assert.Equal(2, before.Leases.Count);
@@ -99,11 +105,11 @@ public class ZnodeTests
         {
             Assert.Null(before.Lease(id));
             Assert.Equal(0, ((LeaseKeepAliveResult)_machine.Run(new LeaseKeepAliveCommand([id]))).TtlSeconds[0]);
-            Assert.Equal(KvErrorCode.LeaseNotFound, Refusal(new LeaseRevokeCommand(id)));
-            Assert.Equal(KvErrorCode.LeaseExists, Refusal(new LeaseGrantCommand(id, 1)));
+            Assert.Equal(KvErrorCode.LeaseNotFound, ErrorOf(new LeaseRevokeCommand(id)));
+            Assert.Equal(KvErrorCode.LeaseExists, ErrorOf(new LeaseGrantCommand(id, 1)));
             Assert.Equal(
                 KvErrorCode.LeaseNotFound,
-                Refusal(new WriteCommand(new PutOp(Bytes.Of("k"), default) { Lease = id }))
+                ErrorOf(new WriteCommand(new PutOp(Bytes.Of("k"), default) { Lease = id }))
             );
         }
 
@@ -114,20 +120,20 @@ public class ZnodeTests
     [Fact]
     public void A_full_store_lets_clients_connect_and_delete_but_not_create()
     {
-        Must(Create("/a"));
+        AssertWrite(Create("/a"));
         _machine.Run(new AlarmCommand(true, 1, AlarmKind.NoSpace));
-        Assert.Equal(KvErrorCode.NoSpace, Refusal(new ZnodeWriteCommand(_session, [], [Create("/b")])));
+        Assert.Equal(KvErrorCode.NoSpace, ErrorOf(new ZnodeWriteCommand(_session, [], [Create("/b")])));
         Assert.IsType<ZnodeConnectResult>(_machine.Run(new ZnodeConnectCommand(0, default, 1_000)));
-        Must(new ZnodeDelete("/a"));
+        AssertWrite(new ZnodeDelete("/a"));
     }
 
     // Quotas.
 
     [Fact]
-    public void A_quota_counts_its_subtree_without_events_and_hard_limits_refuse_only_when_enforced()
+    public void A_quota_tracks_its_subtree_without_events_and_rejects_only_when_enforced()
     {
-        Must(Create("/q", "1"), Create("/q/a", "22"), Create("/q-b", "outside"));
-        Must(Create(Quota), Create(Limits, "count=1,bytes=1=;byteHardLimit=5;countHardLimit=3"), Create(Stats));
+        AssertWrite(Create("/q", "1"), Create("/q/a", "22"), Create("/q-b", "outside"));
+        AssertWrite(Create(Quota), Create(Limits, "count=1,bytes=1=;byteHardLimit=5;countHardLimit=3"), Create(Stats));
         var revision = Tree.Revision;
         var stat = Tree.Find(Stats)!.Stat;
         Assert.Equal("count=2,bytes=3", Data(Stats));
@@ -135,10 +141,10 @@ public class ZnodeTests
         Assert.Equal(ZnodeError.QuotaExceeded, Write(Create("/q/b", "333")).Error);
         Assert.Equal(ZnodeError.QuotaExceeded, Write(Create("/q/b"), Create("/q/c")).Error);
         Assert.Equal(ZnodeError.QuotaExceeded, Write(new ZnodeSetData("/q", Bytes.Of("4444"), Version: 9)).Error);
-        Must(Create("/q/a/e", "22", CreateMode.Ephemeral), Create("/q-c", "outside"));
+        AssertWrite(Create("/q/a/e", "22", CreateMode.Ephemeral), Create("/q-c", "outside"));
         Assert.Equal("count=3,bytes=5", Data(Stats));
         _machine.Run(new ZnodeWriteCommand(_session, [], [Create("/q/b", "333")], EnforcesQuota: false));
-        Must(new ZnodeSetData("/q/b", Bytes.Of("22")));
+        AssertWrite(new ZnodeSetData("/q/b", Bytes.Of("22")));
         Assert.Equal("count=4,bytes=7", Data(Stats));
         _machine.Tick(10);
 
@@ -149,8 +155,8 @@ public class ZnodeTests
     [Fact]
     public void A_quota_that_a_multi_sets_counts_the_operations_before_and_after_it()
     {
-        Must(Create("/q", "1"), Create("/q/old", "55555"));
-        Must(
+        AssertWrite(Create("/q", "1"), Create("/q/old", "55555"));
+        AssertWrite(
             new ZnodeDelete("/q/old"),
             Create("/q/a", "22"),
             Create("/q-b", "1"),
@@ -163,9 +169,9 @@ public class ZnodeTests
     }
 
     [Fact]
-    public void A_session_ends_though_it_owns_the_quota_over_its_znodes()
+    public void A_session_that_owns_its_quota_nodes_can_expire()
     {
-        Must(
+        AssertWrite(
             Create(Quota),
             Create(Limits, mode: CreateMode.Ephemeral),
             Create(Stats, mode: CreateMode.Ephemeral),
@@ -178,11 +184,11 @@ public class ZnodeTests
     // Size limits. A command that exhausts memory would crash every member, again on every restart.
 
     [Fact]
-    public void The_end_of_a_session_writes_the_usage_of_a_quota_once()
+    public void Session_expiry_updates_the_quota_usage_once()
     {
-        Must(Create("/q"), Create(Quota), Create(Limits));
-        Must([.. Enumerable.Repeat(Create("/q/e", mode: CreateMode.EphemeralSequential), 100)]);
-        Must(Create(Stats) with { Acl = LargeAcl });
+        AssertWrite(Create("/q"), Create(Quota), Create(Limits));
+        AssertWrite([.. Enumerable.Repeat(Create("/q/e", mode: CreateMode.EphemeralSequential), 100)]);
+        AssertWrite(Create(Stats) with { Acl = LargeAcl });
         var before = _machine.View.HistoryBytes;
         _machine.Tick(10);
         Assert.Equal("count=1,bytes=0", Data(Stats));
@@ -190,9 +196,9 @@ public class ZnodeTests
     }
 
     [Fact]
-    public void An_acl_that_is_too_large_to_copy_with_each_write_is_invalid()
+    public void An_oversized_acl_is_invalid()
     {
-        Must(Create("/a") with { Acl = LargeAcl });
+        AssertWrite(Create("/a") with { Acl = LargeAcl });
         Assert.Equal(
             ZnodeError.InvalidAcl,
             Write(new ZnodeSetAcl("/a", [.. LargeAcl, LargeAcl[1] with { Rights = ZnodeRights.Write }])).Error
@@ -202,7 +208,7 @@ public class ZnodeTests
     // History.
 
     [Fact]
-    public void Earlier_revisions_show_their_tree_and_their_events_until_they_are_compacted()
+    public void Past_trees_and_events_are_readable_until_compacted()
     {
         ImmutableArray<ZnodeOp>[] writes =
         [
@@ -213,24 +219,24 @@ public class ZnodeTests
             [new ZnodeDelete("/a/b")],
             [new ZnodeDelete("/a")],
         ];
-        var shown = new Dictionary<long, string> { [Tree.Revision] = Show(Tree) };
+        var descriptions = new Dictionary<long, string> { [Tree.Revision] = Describe(Tree) };
         foreach (var ops in writes)
         {
-            shown.Add(Write(ops).Revision, Show(Tree));
+            descriptions.Add(Write(ops).Revision, Describe(Tree));
         }
 
         var events = ZnodeEvent.After(0, _machine.View);
         Assert.Equal(18, events.Count);
 
-        foreach (var compacted in shown.Keys.Order())
+        foreach (var compacted in descriptions.Keys.Order())
         {
             _machine.Run(new CompactCommand(compacted));
             _machine.Tick(0);
             var view = _machine.View;
             var gone = new ZnodeTree(_machine.View, compacted - 1);
-            foreach (var revision in shown.Keys.Where(r => r >= compacted))
+            foreach (var revision in descriptions.Keys.Where(r => r >= compacted))
             {
-                Assert.Equal(shown[revision], Show(new ZnodeTree(view, revision)));
+                Assert.Equal(descriptions[revision], Describe(new ZnodeTree(view, revision)));
             }
 
             Assert.Equal(events.Where(e => e.Revision > compacted), ZnodeEvent.After(compacted, view));
@@ -248,10 +254,10 @@ public class ZnodeTests
     }
 
     [Fact]
-    public void An_event_has_the_acl_of_its_znode_though_the_same_multi_replaces_that_znode()
+    public void An_event_keeps_its_acl_when_the_same_multi_recreates_the_znode()
     {
-        Must(Create("/p"), Create("/p/c"));
-        Must(
+        AssertWrite(Create("/p"), Create("/p/c"));
+        AssertWrite(
             new ZnodeDelete("/p/c"),
             new ZnodeDelete("/p"),
             Create("/p") with
@@ -277,17 +283,17 @@ public class ZnodeTests
     private static ZnodeCreate Create(string path, string data = "", CreateMode mode = CreateMode.Persistent) =>
         new(path, Bytes.Of(data), ZnodeAcl.Open, mode);
 
-    private static string Show(ZnodeTree tree, string path = "") =>
+    private static string Describe(ZnodeTree tree, string path = "") =>
         $"{path} {(tree.Find(path)!.Data is { } data ? Bytes.Text(data) : "null")} {tree.Find(path)!.Stat} "
         + $"{tree.CountDescendants(path)}\n"
-        + string.Concat(tree.Children(path).Select(name => Show(tree, $"{path}/{Bytes.Text(name)}")));
+        + string.Concat(tree.Children(path).Select(name => Describe(tree, $"{path}/{Bytes.Text(name)}")));
 
     private ZnodeWriteResult Write(params ImmutableArray<ZnodeOp> ops) =>
         (ZnodeWriteResult)_machine.Run(new ZnodeWriteCommand(_session, [], ops, EnforcesQuota: true));
 
-    private void Must(params ImmutableArray<ZnodeOp> ops) => Assert.Equal(ZnodeError.None, Write(ops).Error);
+    private void AssertWrite(params ImmutableArray<ZnodeOp> ops) => Assert.Equal(ZnodeError.None, Write(ops).Error);
 
-    private KvErrorCode Refusal(KvCommand command) => Assert.IsType<RefusedResult>(_machine.Run(command)).Code;
+    private KvErrorCode ErrorOf(KvCommand command) => Assert.IsType<RefusedResult>(_machine.Run(command)).Code;
 
     private string Data(string path) => Bytes.Text(Tree.Find(path)!.Data!.Value);
 }

@@ -10,7 +10,7 @@ public sealed class DataDirectoryTests : IDisposable
     public void Dispose() => Directory.Delete(_path, recursive: true);
 
     [Fact]
-    public void A_second_owner_is_refused_until_the_first_lets_go()
+    public void A_second_owner_is_rejected_until_the_first_releases_the_directory()
     {
         using (var first = DataDirectory.Open(_path))
         {
@@ -24,7 +24,7 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Of_two_nodes_that_found_the_directory_empty_only_one_gets_it()
+    public void Only_one_of_two_nodes_can_claim_an_empty_directory()
     {
         using var late = DataDirectory.Open(_path);
         using (var early = DataDirectory.Open(_path))
@@ -36,7 +36,7 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_node_does_not_start_on_a_journal_that_does_not_say_whose_it_is_and_leaves_it_as_it_is()
+    public void A_journal_without_an_identity_file_fails_startup_and_stays_unchanged()
     {
         var file = Path.Combine(
             Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName,
@@ -54,15 +54,15 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task Its_size_can_be_asked_for_while_files_come_and_go()
+    public async Task The_size_can_be_read_while_files_are_created_and_deleted()
     {
         using var directory = DataDirectory.Open(_path);
         var journal = Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName;
         File.WriteAllText(Path.Combine(journal, "stays"), "12345");
-        using var enough = new CancellationTokenSource();
+        using var cancellation = new CancellationTokenSource();
         var churn = Task.Run(() =>
         {
-            while (!enough.IsCancellationRequested)
+            while (!cancellation.IsCancellationRequested)
             {
                 for (var i = 0; i < 50; i++)
                 {
@@ -84,13 +84,13 @@ public sealed class DataDirectoryTests : IDisposable
         }
         finally
         {
-            await enough.CancelAsync();
+            await cancellation.CancelAsync();
             await churn;
         }
     }
 
     [Fact]
-    public void A_path_below_a_file_is_named()
+    public void The_error_for_a_path_under_a_file_includes_the_path()
     {
         var file = Path.Combine(_path, "file");
         File.WriteAllText(file, "");

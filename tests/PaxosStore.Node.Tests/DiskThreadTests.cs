@@ -11,7 +11,7 @@ public sealed class DiskThreadTests
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
 
     [Fact]
-    public async Task Everything_runs_in_order_and_off_the_pool()
+    public async Task Work_runs_in_order_outside_the_thread_pool()
     {
         const int Runs = 20_000;
         var executor = new DiskThread("test", Limit);
@@ -47,17 +47,17 @@ public sealed class DiskThreadTests
     }
 
     [Fact]
-    public async Task An_idle_thread_ends_and_another_takes_over()
+    public async Task An_idle_thread_exits_and_is_replaced_on_demand()
     {
         var executor = new DiskThread("test", TimeSpan.FromMilliseconds(1));
         var first = await ThreadOf(executor);
-        Assert.True(first.Join(Limit), "the thread goes on without anything to run");
+        Assert.True(first.Join(Limit), "the idle thread did not exit");
         Assert.NotSame(first, await ThreadOf(executor));
     }
 
     /// <summary>Work arrives at the moment when the thread is about to end.</summary>
     [Fact]
-    public async Task Nothing_is_lost_while_threads_come_and_go()
+    public async Task No_work_is_lost_while_threads_are_replaced()
     {
         var executor = new DiskThread("test", TimeSpan.Zero);
         await Task.WhenAll(
@@ -77,8 +77,8 @@ public sealed class DiskThreadTests
 
     private static Task<Thread> ThreadOf(DiskThread executor)
     {
-        var told = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
-        executor.Execute(new ActionRunnable(() => told.SetResult(Thread.CurrentThread)));
-        return told.Task.WaitAsync(Limit);
+        var completion = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
+        executor.Execute(new ActionRunnable(() => completion.SetResult(Thread.CurrentThread)));
+        return completion.Task.WaitAsync(Limit);
     }
 }

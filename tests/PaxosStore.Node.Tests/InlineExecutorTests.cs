@@ -25,17 +25,17 @@ public sealed class InlineExecutorTests()
     [Fact]
     public async Task An_actor_runs_on_the_thread_that_sends_to_it()
     {
-        var actor = Sys.ActorOf(Props.Create(() => new WhichThread()).WithDispatcher("inline"));
+        var actor = Sys.ActorOf(Props.Create(() => new ThreadIdActor()).WithDispatcher("inline"));
         await actor.Ask<int>("is there", Limit);
-        var told = new TaskCompletionSource<int>();
-        var here = Environment.CurrentManagedThreadId;
-        actor.Tell(told);
-        Assert.True(told.Task.IsCompletedSuccessfully, "it has not run yet when Tell returns");
-        Assert.Equal(here, await told.Task);
+        var completion = new TaskCompletionSource<int>();
+        var senderThreadId = Environment.CurrentManagedThreadId;
+        actor.Tell(completion);
+        Assert.True(completion.Task.IsCompletedSuccessfully, "the actor did not run before Tell returned");
+        Assert.Equal(senderThreadId, await completion.Task);
     }
 
     [Fact]
-    public async Task Messages_of_many_threads_are_handled_one_at_a_time_and_in_order_for_each()
+    public async Task Concurrent_messages_are_handled_one_at_a_time_in_order_per_sender()
     {
         const int Threads = 4,
             Each = 20_000;
@@ -59,7 +59,7 @@ public sealed class InlineExecutorTests()
 
     /// <summary>Each message sends the next one. Without a bound, all of them would run on one stack.</summary>
     [Fact]
-    public async Task Actors_that_send_to_each_other_do_not_pile_up_on_the_stack()
+    public async Task Chained_messages_do_not_overflow_the_stack()
     {
         var done = new TaskCompletionSource<int>();
         var actors = Enumerable
@@ -76,7 +76,7 @@ public sealed class InlineExecutorTests()
     }
 
     [Fact]
-    public async Task What_is_too_deep_runs_on_a_stack_of_its_own()
+    public async Task Work_beyond_the_nesting_limit_runs_on_a_new_stack()
     {
         var executor = new InlineExecutor("test");
         using var depthHere = new ThreadLocal<int>();
@@ -103,12 +103,12 @@ public sealed class InlineExecutorTests()
             );
     }
 
-    private sealed class WhichThread : ReceiveActor
+    private sealed class ThreadIdActor : ReceiveActor
     {
-        public WhichThread()
+        public ThreadIdActor()
         {
             Receive<string>(_ => Sender.Tell(0));
-            Receive<TaskCompletionSource<int>>(told => told.SetResult(Environment.CurrentManagedThreadId));
+            Receive<TaskCompletionSource<int>>(completion => completion.SetResult(Environment.CurrentManagedThreadId));
         }
     }
 

@@ -8,7 +8,7 @@ public sealed class NodeSettingsTests
     private const string Three = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
 
     [Fact]
-    public void The_defaults_make_a_node_of_its_own()
+    public void The_defaults_configure_a_single_node_cluster()
     {
         var settings = NodeSettings.FromConfig(Config.Empty);
         Assert.Equal("default", settings.Name);
@@ -18,7 +18,7 @@ public sealed class NodeSettingsTests
     }
 
     [Fact]
-    public void All_members_agree_on_who_they_are()
+    public void All_members_derive_the_same_cluster_and_member_ids()
     {
         var a = Read(Member("a", 1));
         var b = Read(Member("b", 2));
@@ -37,7 +37,7 @@ public sealed class NodeSettingsTests
     [InlineData("election-timeout = 250ms", "at least 5 times heartbeat-interval")]
     [InlineData("listen-peer-urls = \"http://127.0.0.1:1,http://127.0.0.1:2\"", "exactly one URL is supported, not 2")]
     [InlineData("listen-client-urls = \"here\"", "listen-client-urls: 'here' lacks its scheme")]
-    public void What_is_wrong_is_named(string setting, string message) =>
+    public void An_invalid_setting_gives_a_descriptive_error(string setting, string message) =>
         Assert.Contains(
             message,
             Assert.Throws<NodeStartupException>(() => Read(setting)).Message,
@@ -45,7 +45,7 @@ public sealed class NodeSettingsTests
         );
 
     [Fact]
-    public void Urls_come_as_a_list_or_with_commas()
+    public void Urls_can_be_a_list_or_a_comma_separated_string()
     {
         var list = Read("listen-client-urls = [\"http://127.0.0.1:1\", \"http://127.0.0.1:2\"]").ListenClientUrls;
         Assert.Equal(list, Read("listen-client-urls = \"http://127.0.0.1:1, http://127.0.0.1:2\"").ListenClientUrls);

@@ -21,7 +21,7 @@ public sealed class AutoCompactionTests
 
     [Theory]
     [MemberData(nameof(Settings))]
-    public void Both_options_are_read_as_etcd_reads_them(string mode, string retention, Retention expected) =>
+    public void Both_options_are_parsed_as_in_etcd(string mode, string retention, Retention expected) =>
         Assert.Equal(expected, AutoCompaction.Parse(mode, retention));
 
     [Theory]
@@ -34,6 +34,6 @@ public sealed class AutoCompactionTests
     [InlineData("periodic", "99999999999999999999")]
     [InlineData("revision", "30m")]
     [InlineData("revision", "-5")]
-    public void What_can_not_be_read_is_refused(string mode, string retention) =>
+    public void An_invalid_mode_or_retention_is_rejected(string mode, string retention) =>
         Assert.Throws<FormatException>(() => AutoCompaction.Parse(mode, retention));
 }

@@ -27,7 +27,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         services.Configure<CommonOptions>(options => options.BcryptCost = 4);
         services.AddCommon();
         _services = services.BuildServiceProvider();
-        KvCommand[] people =
+        KvCommand[] setup =
         [
             new UserAddCommand("root", null),
             new RoleAddCommand("root"),
@@ -36,10 +36,10 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
             new RoleGrantCommand("a-only", new Permission(Access.ReadWrite, KeyRange.SingleKey("a"u8.ToArray()))),
             new UserAddCommand("ann", await HashAsync("secret")),
             new UserRoleCommand("ann", "a-only", Grant: true),
-            new UserAddCommand("unspoken", null),
+            new UserAddCommand("passwordless", null),
             new AuthSwitchCommand(Enable: true),
         ];
-        foreach (var command in people)
+        foreach (var command in setup)
         {
             await AsNodeAsync(command);
         }
@@ -50,49 +50,50 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public async Task All_kinds_of_credentials_stand_for_their_user()
+    public async Task Tokens_passwords_and_certificates_identify_the_user()
     {
         var token = (await Guarded.SignInAsync(new Login("ann", "secret"), default)).Token;
         foreach (
-            var shown in (Credentials[])[new(token), new(Login: new Login("ann", "secret")), new(CertifiedUser: "ann")]
+            var credentials in (Credentials[])
+                [new(token), new(Login: new Login("ann", "secret")), new(CertifiedUser: "ann")]
         )
         {
-            Assert.Equal(KvErrorCode.None, await PutAsync(Short(shown), "a"));
-            Assert.Equal(KvErrorCode.PermissionDenied, await PutAsync(Short(shown), "b"));
+            Assert.Equal(KvErrorCode.None, await PutAsync(StoreFor(credentials), "a"));
+            Assert.Equal(KvErrorCode.PermissionDenied, await PutAsync(StoreFor(credentials), "b"));
         }
     }
 
     [Fact]
-    public async Task Wrong_credentials_are_told_from_none()
+    public async Task Invalid_and_missing_credentials_give_different_errors()
     {
         Credentials[] wrong =
         [
             new("nonsense"),
             new(Login: new Login("ann", "guess")),
             new(Login: new Login("nobody", "secret")),
-            new(Login: new Login("unspoken", "")),
+            new(Login: new Login("passwordless", "")),
             new(Login: new Login("", "")),
             // The token takes precedence, so a valid certificate does not override an invalid token.
             new("nonsense", CertifiedUser: "ann"),
         ];
-        foreach (var shown in wrong)
+        foreach (var credentials in wrong)
         {
-            Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(Short(shown), "a"));
+            Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(StoreFor(credentials), "a"));
         }
 
-        Assert.Equal(KvErrorCode.UserEmpty, await PutAsync(Short(new Credentials()), "a"));
+        Assert.Equal(KvErrorCode.UserEmpty, await PutAsync(StoreFor(new Credentials()), "a"));
     }
 
     [Fact]
-    public async Task A_long_call_outlasts_the_password_it_was_opened_with_but_not_its_users_rights()
+    public async Task A_long_running_call_survives_a_password_change_but_not_a_revoked_role()
     {
-        var shown = new Credentials(Login: new Login("ann", "secret"));
-        var connection = Guarded.For(() => shown, isLong: true, connection: null, default);
+        var credentials = new Credentials(Login: new Login("ann", "secret"));
+        var connection = Guarded.For(() => credentials, isLong: true, connection: null, default);
         await connection.AdmitAsync(AccessRule.ByContent);
         await AsNodeAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
 
         Assert.Equal(KvErrorCode.None, await PutAsync(connection, "a"));
-        Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(Short(shown), "a"));
+        Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(StoreFor(credentials), "a"));
 
         await AsNodeAsync(new UserRoleCommand("ann", "a-only", Grant: false));
         Assert.Equal(KvErrorCode.PermissionDenied, await PutAsync(connection, "a"));
@@ -104,17 +105,22 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     [InlineData(AccessRule.User, KvErrorCode.UserEmpty, KvErrorCode.None)]
     [InlineData(AccessRule.Root, KvErrorCode.UserEmpty, KvErrorCode.PermissionDenied)]
     [InlineData(AccessRule.LocalRoot, KvErrorCode.UserEmpty, KvErrorCode.PermissionDenied)]
-    internal async Task A_rule_lets_in_whom_it_names(AccessRule rule, KvErrorCode stranger, KvErrorCode user)
+    internal async Task Each_access_rule_admits_the_expected_callers(
+        AccessRule rule,
+        KvErrorCode anonymous,
+        KvErrorCode user
+    )
     {
-        Assert.Equal(stranger, await CodeAsync(() => Short(new Credentials()).AdmitAsync(rule)));
-        Assert.Equal(user, await CodeAsync(() => Short(new Credentials(CertifiedUser: "ann")).AdmitAsync(rule)));
+        Assert.Equal(anonymous, await CodeAsync(() => StoreFor(new Credentials()).AdmitAsync(rule)));
+        Assert.Equal(user, await CodeAsync(() => StoreFor(new Credentials(CertifiedUser: "ann")).AdmitAsync(rule)));
         Assert.Equal(
             KvErrorCode.None,
-            await CodeAsync(() => Short(new Credentials(CertifiedUser: "root")).AdmitAsync(rule))
+            await CodeAsync(() => StoreFor(new Credentials(CertifiedUser: "root")).AdmitAsync(rule))
         );
     }
 
-    private CallerStore Short(Credentials shown) => Guarded.For(() => shown, isLong: false, connection: null, default);
+    private CallerStore StoreFor(Credentials credentials) =>
+        Guarded.For(() => credentials, isLong: false, connection: null, default);
 
     private Task<string> HashAsync(string password) =>
         _services.GetRequiredService<Passwords>().HashAsync(password, default);

@@ -20,18 +20,18 @@ public sealed class SharedPortTests
     [Theory]
     [InlineData(21)]
     [InlineData(22)]
-    public async Task Connections_are_told_apart_however_their_bytes_are_cut(int seed)
+    public async Task The_protocol_is_detected_in_fragmented_input(int seed)
     {
         await using var api = await ApiHost.StartAsync();
         var random = new Random(seed);
         for (var round = 0; round < 60; round++)
         {
             var http2 = random.Next(2) == 0;
-            var begin = http2
+            var initialBytes = http2
                 ? Preface + "\0\0\0\u0004\0\0\0\0\0"
                 : "POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
             using var socket = await ConnectAsync(api.Port);
-            foreach (var piece in Cut(Encoding.Latin1.GetBytes(begin), random))
+            foreach (var piece in SplitRandomly(Encoding.Latin1.GetBytes(initialBytes), random))
             {
                 await socket.SendAsync(piece);
             }
@@ -55,7 +55,7 @@ public sealed class SharedPortTests
     [InlineData("PRI * HTTP/2.1\r\n\r\nSM\r\n\r\n")]
     [InlineData("\u0016\u0003\u0001\u0002\0\u0001\0\u0001")]
     [InlineData("\0\0\0\0\0\0\0\0\0\0\0\0")]
-    public async Task What_is_neither_is_refused_in_http_1(string bytes)
+    public async Task An_unknown_protocol_gets_an_http1_error(string bytes)
     {
         await using var api = await ApiHost.StartAsync();
         using var socket = await ConnectAsync(api.Port);
@@ -65,7 +65,7 @@ public sealed class SharedPortTests
     }
 
     [Fact]
-    public async Task Random_beginnings_are_answered_or_closed()
+    public async Task Random_initial_bytes_get_a_response_or_close_the_connection()
     {
         await using var api = await ApiHost.StartAsync();
         var random = new Random(23);
@@ -100,7 +100,7 @@ public sealed class SharedPortTests
     [Theory]
     [InlineData("")]
     [InlineData("PRI * HTTP/2.0\r\n")]
-    public async Task A_connection_that_does_not_say_what_it_is_is_cut_after_a_while(string begin)
+    public async Task A_connection_is_closed_when_protocol_detection_times_out(string initialBytes)
     {
         var time = new ManualTime();
         var sockets = new SocketTransportFactory(
@@ -111,15 +111,15 @@ public sealed class SharedPortTests
             await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
             time
         );
-        using var silent = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
-        await silent.SendAsync(Encoding.Latin1.GetBytes(begin));
+        using var idle = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
+        await idle.SendAsync(Encoding.Latin1.GetBytes(initialBytes));
 
         // Connections are accepted in order: once the second one is routed, the router has accepted the first.
-        using var spoken = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
-        await spoken.SendAsync("GET"u8.ToArray());
+        using var active = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
+        await active.SendAsync("GET"u8.ToArray());
         await using var connection = await router.Http1.AcceptAsync()
-            ?? throw new InvalidOperationException("Nothing came.");
-        var end = FirstBytesAsync(silent);
+            ?? throw new InvalidOperationException("No connection.");
+        var end = FirstBytesAsync(idle);
         time.Advance(ProtocolRouter.DetectionTimeout / 2);
         Assert.False(end.IsCompleted);
         time.Advance(ProtocolRouter.DetectionTimeout);
@@ -127,19 +127,19 @@ public sealed class SharedPortTests
     }
 
     [Fact]
-    public async Task Connections_that_have_not_spoken_do_not_hold_up_a_stop()
+    public async Task Idle_connections_do_not_delay_shutdown()
     {
         var api = await ApiHost.StartAsync();
-        using var silent = await ConnectAsync(api.Port);
-        var spoken = new JsonApi(api.Endpoint);
-        await spoken.GetAsync("/version");
+        using var idle = await ConnectAsync(api.Port);
+        var active = new JsonApi(api.Endpoint);
+        await active.GetAsync("/version");
         await api.StopAsync().WaitAsync(TimeSpan.FromSeconds(5));
-        Assert.Empty(await FirstBytesAsync(silent));
+        Assert.Empty(await FirstBytesAsync(idle));
         await api.DisposeAsync();
     }
 
     [Fact]
-    public async Task Nothing_of_a_connection_is_lost_or_copied_by_looking_at_it()
+    public async Task Protocol_detection_does_not_consume_or_duplicate_bytes()
     {
         var sockets = new SocketTransportFactory(
             Options.Create(new SocketTransportOptions()),
@@ -155,13 +155,13 @@ public sealed class SharedPortTests
         await socket.SendAsync(Encoding.Latin1.GetBytes(Preface[10..] + "more"));
 
         await using var connection = await router.Http2.AcceptAsync()
-            ?? throw new InvalidOperationException("Nothing came.");
+            ?? throw new InvalidOperationException("No connection.");
         var read = await connection.Transport.Input.ReadAsync();
         Assert.Equal(Preface + "more", Encoding.Latin1.GetString(read.Buffer));
         connection.Transport.Input.AdvanceTo(read.Buffer.End);
     }
 
-    private static IEnumerable<ArraySegment<byte>> Cut(byte[] bytes, Random random)
+    private static IEnumerable<ArraySegment<byte>> SplitRandomly(byte[] bytes, Random random)
     {
         for (var at = 0; at < bytes.Length; )
         {

@@ -10,7 +10,7 @@ public class AuthDifferentialTests(ITestOutputHelper output)
     [InlineData(20261101, 800, false)]
     [InlineData(20261102, 800, false)]
     [InlineData(20261103, 400, true)]
-    public async Task Judges_callers_as_a_real_etcd_does(int seed, int operations, bool overJson)
+    public async Task Authorization_matches_etcd(int seed, int operations, bool overJson)
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);

@@ -12,11 +12,11 @@ namespace PaxosStore.Api.Tests.Etcd;
 /// </summary>
 public sealed class AuthorityTests : IAsyncLifetime
 {
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Theory]
     [InlineData(":2379")]
@@ -40,29 +40,29 @@ public sealed class AuthorityTests : IAsyncLifetime
     [InlineData("bücher.example")]
     [InlineData("a\r\nb")]
     [InlineData("a\0b")]
-    public async Task Whatever_a_client_writes_there_is_served(string name)
+    public async Task Any_authority_or_host_header_is_accepted(string name)
     {
         Assert.Equal("a message", await CallAsync("http", (":authority", name)));
         Assert.Equal("a message", await CallAsync("http", ("host", name)));
         Assert.Equal("a message", await CallAsync("http", (":authority", name), ("host", "other.example")));
         Assert.Equal("a message", await CallAsync("http", (":authority", "other.example:2379"), ("host", name)));
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(_api.Log.Lines);
     }
 
     [Fact]
-    public async Task A_call_without_any_name_is_served() => Assert.Equal("a message", await CallAsync("http"));
+    public async Task A_call_without_an_authority_is_accepted() => Assert.Equal("a message", await CallAsync("http"));
 
     [Theory]
     [InlineData(301)]
     [InlineData(40_000)]
     [InlineData(200_000)]
-    public async Task Its_length_does_not_matter(int length) =>
+    public async Task A_very_long_authority_is_accepted(int length) =>
         Assert.Equal("a message", await CallAsync("http", (":authority", new string('a', length))));
 
     [Theory]
     [InlineData("https")]
     [InlineData("unix")]
-    public async Task The_scheme_may_be_that_of_a_proxys_client(string scheme) =>
+    public async Task A_scheme_forwarded_by_a_proxy_is_accepted(string scheme) =>
         Assert.Equal("a message", await CallAsync(scheme, (":authority", ":2379")));
 
     [Theory]
@@ -70,7 +70,7 @@ public sealed class AuthorityTests : IAsyncLifetime
     [InlineData("GET /version HTTP/1.1\r\nHost: user@host\r\n")]
     [InlineData("GET /version HTTP/1.1\r\nHost:\r\n")]
     [InlineData("GET http://one.example/version HTTP/1.1\r\nHost: other.example\r\n")]
-    public async Task The_same_holds_for_http_1(string head)
+    public async Task Any_host_header_is_accepted_over_http1(string head)
     {
         using var socket = await ConnectAsync();
         await using var stream = new NetworkStream(socket);
@@ -115,7 +115,7 @@ public sealed class AuthorityTests : IAsyncLifetime
     private async Task<Socket> ConnectAsync()
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, api.Port);
+        await socket.ConnectAsync(IPAddress.Loopback, _api.Port);
         return socket;
     }
 

@@ -11,16 +11,16 @@ public sealed class ClusterContractTests : IAsyncLifetime
 {
     private const string Peer = "http://127.0.0.1:2390";
 
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    private Cluster.ClusterClient Members => api.Client.Cluster;
+    private Cluster.ClusterClient Members => _api.Client.Cluster;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public async Task The_list_comes_from_the_node_under_a_header_without_a_revision()
+    public async Task MemberList_returns_the_members_and_a_header_without_a_revision()
     {
         var list = await Members.MemberListAsync(new MemberListRequest { Linearizable = true });
         Assert.Equal((0L, 7ul), (list.Header.Revision, list.Header.RaftTerm));
@@ -31,7 +31,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_member_is_added_without_a_vote_and_listed(bool learner)
+    public async Task A_new_member_is_listed_as_a_learner(bool learner)
     {
         var reply = await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer }, IsLearner = learner });
         Assert.Equal((0L, 7ul), (reply.Header.Revision, reply.Header.RaftTerm));
@@ -45,7 +45,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_member_changes_its_address_gets_its_vote_and_goes()
+    public async Task A_member_can_be_updated_promoted_and_removed()
     {
         var id = (await Members.MemberAddAsync(new MemberAddRequest { PeerURLs = { Peer } })).Member.ID;
         var updated = await Members.MemberUpdateAsync(
@@ -53,7 +53,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
         );
         Assert.Equal(["http://127.0.0.1:2391"], updated.Members.Single(m => m.ID == id).PeerURLs);
 
-        api.Store.Members = [.. api.Store.Members.Select(m => m.Id == id ? m with { Name = "two" } : m)];
+        _api.Store.Members = [.. _api.Store.Members.Select(m => m.Id == id ? m with { Name = "two" } : m)];
         Assert.False(
             (await Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }))
                 .Members.Single(m => m.ID == id)
@@ -76,7 +76,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
     [InlineData("unix://127.0.0.1:1")]
     [InlineData("https://127.0.0.1")]
     [InlineData(Peer, "http://127.0.0.1:2391")]
-    public async Task A_peer_url_must_be_one_that_peers_can_use(params string[] urls)
+    public async Task Invalid_peer_urls_are_rejected(params string[] urls)
     {
         const string text = "etcdserver: given member URLs are invalid";
         var update = new MemberUpdateRequest { ID = InMemoryKvStore.Self };
@@ -85,11 +85,11 @@ public sealed class ClusterContractTests : IAsyncLifetime
         add.PeerURLs.AddRange(urls);
         await ErrorAsync(StatusCode.InvalidArgument, text, Members.MemberAddAsync(add));
         await ErrorAsync(StatusCode.InvalidArgument, text, Members.MemberUpdateAsync(update));
-        Assert.Single(api.Store.Members);
+        Assert.Single(_api.Store.Members);
     }
 
     [Fact]
-    public async Task Refusals_of_the_cluster_have_etcds_words()
+    public async Task Membership_errors_match_etcd()
     {
         const string exists = "etcdserver: Peer URLs already exists";
         const string unknown = "etcdserver: member not found";
@@ -133,7 +133,7 @@ public sealed class ClusterContractTests : IAsyncLifetime
             "etcdserver: re-configuration failed due to not enough started members",
             Members.MemberRemoveAsync(new MemberRemoveRequest { ID = InMemoryKvStore.Self })
         );
-        api.Store.Fault = new KvException(KvErrorCode.ReconfigurationInProgress);
+        _api.Store.Fault = new KvException(KvErrorCode.ReconfigurationInProgress);
         await ErrorAsync(
             StatusCode.Unavailable,
             "etcdserver: another membership change is in progress, try again shortly",

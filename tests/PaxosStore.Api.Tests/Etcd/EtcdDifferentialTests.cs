@@ -11,7 +11,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [InlineData(20260102, 2500, false)]
     [InlineData(20260103, 2500, false)]
     [InlineData(20260104, 800, true)]
-    public async Task Answers_random_operations_as_a_real_etcd_does(int seed, int operations, bool overJson)
+    public async Task Responses_to_random_operations_match_etcd(int seed, int operations, bool overJson)
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
@@ -31,7 +31,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task The_comparison_sees_what_differs(bool overJson)
+    public async Task The_comparison_detects_a_deliberate_difference(bool overJson)
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
@@ -48,7 +48,7 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_reference_that_dies_is_told_with_the_request(bool overJson)
+    public async Task The_report_identifies_the_request_at_which_etcd_became_unreachable(bool overJson)
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);

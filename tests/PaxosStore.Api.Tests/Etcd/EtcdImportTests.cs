@@ -26,7 +26,7 @@ public class EtcdImportTests(ITestOutputHelper output)
     private int _duplicatePermissions;
 
     [SkippableFact]
-    public async Task A_random_database_is_imported_as_etcd_serves_it_and_reads_back()
+    public async Task An_imported_database_matches_etcd_and_survives_a_snapshot()
     {
         var isRequired = Environment.GetEnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1";
         Skip.IfNot(isRequired || File.Exists(Etcd35), $"{Etcd35} is missing; run scripts/install-test-tools.sh.");

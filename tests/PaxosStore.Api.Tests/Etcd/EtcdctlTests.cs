@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Tests.Etcd;
 public sealed class EtcdctlTests
 {
     [SkippableFact]
-    public async Task Etcdctl_serves_an_operator()
+    public async Task Administrative_commands_work()
     {
         Skip.If(RealEtcd.Find("etcdctl") is null, "No etcdctl found on the PATH.");
         await using var api = await ApiHost.StartAsync();

@@ -12,25 +12,25 @@ public sealed class KvContractTests : IAsyncLifetime
     private const string EmptyKey = "etcdserver: key is not provided";
     private const string Duplicate = "etcdserver: duplicate key given in txn request";
 
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    private KV.KVClient Kv => api.Client.Kv;
+    private KV.KVClient Kv => _api.Client.Kv;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public async Task Headers_name_the_member_and_the_revision()
+    public async Task Headers_contain_the_member_id_and_the_revision()
     {
-        var header = (await api.Client.PutAsync("k")).Header;
+        var header = (await _api.Client.PutAsync("k")).Header;
         Assert.Equal((0xC1ul, 0x22ul, 2L, 7ul), (header.ClusterId, header.MemberId, header.Revision, header.RaftTerm));
         header = (await Kv.RangeAsync(new RangeRequest { Key = Bytes("k"), Revision = 1 })).Header;
         Assert.Equal((0xC1ul, 0x22ul, 2L, 7ul), (header.ClusterId, header.MemberId, header.Revision, header.RaftTerm));
     }
 
     [Fact]
-    public async Task An_empty_key_is_refused_everywhere()
+    public async Task An_empty_key_is_rejected_everywhere()
     {
         await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.RangeAsync(new RangeRequest()));
         await ErrorAsync(StatusCode.InvalidArgument, EmptyKey, Kv.PutAsync(new PutRequest()));
@@ -48,7 +48,7 @@ public sealed class KvContractTests : IAsyncLifetime
     [InlineData(3, 0)]
     [InlineData(-1, 0)]
     [InlineData(0, 5)]
-    public async Task An_unknown_sort_is_refused(int order, int target)
+    public async Task An_unknown_sort_is_rejected(int order, int target)
     {
         var request = new RangeRequest
         {
@@ -60,7 +60,7 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ignore_value_and_ignore_lease_exclude_what_they_ignore()
+    public async Task IgnoreValue_rejects_a_value_and_IgnoreLease_rejects_a_lease()
     {
         var put = new PutRequest
         {
@@ -81,13 +81,13 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Unknown_leases_compacted_and_future_revisions_are_named()
+    public async Task Unknown_leases_and_unavailable_revisions_return_etcd_errors()
     {
         var put = new PutRequest { Key = Bytes("k"), Lease = 5 };
         await ErrorAsync(StatusCode.NotFound, "etcdserver: requested lease not found", Kv.PutAsync(put));
         for (var i = 0; i < 4; i++)
         {
-            await api.Client.PutAsync("k");
+            await _api.Client.PutAsync("k");
         }
 
         await Kv.CompactAsync(new CompactionRequest { Revision = 4 });
@@ -110,7 +110,7 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_has_room_for_128_operations_over_its_levels()
+    public async Task The_limit_of_128_operations_includes_nested_transactions()
     {
         const string text = "etcdserver: too many operations in txn request";
         RequestOp[] ops = [.. Enumerable.Range(0, 128).Select(i => Put("k" + i))];
@@ -125,7 +125,7 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task No_key_is_written_twice_by_one_branch()
+    public async Task A_transaction_branch_cannot_write_a_key_twice()
     {
         TxnRequest[] refused =
         [
@@ -157,9 +157,9 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Replies_inside_a_transaction_carry_the_revision_as_it_ran()
+    public async Task Each_response_in_a_transaction_has_the_revision_at_which_it_ran()
     {
-        await api.Client.PutAsync("a");
+        await _api.Client.PutAsync("a");
         var reply = await Kv.TxnAsync(Txn([Range("a"), Put("b"), Range("b"), Nested([Range("b")])]));
         Assert.Equal(3, reply.Header.Revision);
         Assert.Equal(2, reply.Responses[0].ResponseRange.Header.Revision);
@@ -170,7 +170,7 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Too_large_a_write_is_refused_and_a_far_too_large_message_too()
+    public async Task Oversized_writes_and_oversized_grpc_messages_are_rejected()
     {
         var put = new PutRequest { Key = Bytes("k"), Value = ByteString.CopyFrom(new byte[1_572_864]) };
         await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: request is too large", Kv.PutAsync(put));
@@ -183,12 +183,12 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Replies_larger_than_four_megabytes_pass()
+    public async Task Responses_can_exceed_four_megabytes()
     {
         var value = new string('x', 1_000_000);
         for (var i = 0; i < 6; i++)
         {
-            await api.Client.PutAsync("big" + i, value);
+            await _api.Client.PutAsync("big" + i, value);
         }
 
         var reply = await Kv.RangeAsync(new RangeRequest { Key = Bytes("big"), RangeEnd = Bytes("bih") });

@@ -8,16 +8,16 @@ namespace PaxosStore.Api.Tests.Etcd;
 
 public sealed class LeaseContractTests : IAsyncLifetime
 {
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    private Lease.LeaseClient Leases => api.Client.Lease;
+    private Lease.LeaseClient Leases => _api.Client.Lease;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public async Task Grants_keep_to_floor_and_ceiling()
+    public async Task Grants_enforce_the_minimum_and_maximum_ttl()
     {
         Assert.Equal(2, (await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = -3 })).TTL);
         Assert.Equal(
@@ -46,9 +46,9 @@ public sealed class LeaseContractTests : IAsyncLifetime
     public async Task A_lease_expires_with_its_keys_in_one_revision()
     {
         await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 2 });
-        await api.Client.PutAsync("a", lease: 1);
-        await api.Client.PutAsync("b", lease: 1);
-        using var watch = api.Client.Watch.Watch();
+        await _api.Client.PutAsync("a", lease: 1);
+        await _api.Client.PutAsync("b", lease: 1);
+        using var watch = _api.Client.Watch.Watch();
         var create = new WatchCreateRequest
         {
             Key = Bytes("a"),
@@ -64,7 +64,7 @@ public sealed class LeaseContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Keep_alives_are_answered_in_order_and_end_with_the_clients_last_word()
+    public async Task Keep_alives_are_answered_in_order_until_the_client_closes_the_stream()
     {
         await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 10 });
         await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 20 });
@@ -85,11 +85,11 @@ public sealed class LeaseContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Time_to_live_names_the_keys()
+    public async Task TimeToLive_lists_the_attached_keys()
     {
         await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 100 });
-        await api.Client.PutAsync("b", lease: 1);
-        await api.Client.PutAsync("a", lease: 1);
+        await _api.Client.PutAsync("b", lease: 1);
+        await _api.Client.PutAsync("a", lease: 1);
         var reply = await Leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1, Keys = true });
         Assert.Equal((100L, new[] { Bytes("a"), Bytes("b") }), (reply.GrantedTTL, reply.Keys.ToArray()), (x, y) =>
             x.Item1 == y.Item1 && x.Item2.SequenceEqual(y.Item2)
@@ -99,14 +99,14 @@ public sealed class LeaseContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Health_is_serving()
+    public async Task The_health_check_reports_Serving()
     {
-        var reply = await api.Client.Health.CheckAsync(new HealthCheckRequest());
+        var reply = await _api.Client.Health.CheckAsync(new HealthCheckRequest());
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, reply.Status);
         await ErrorAsync(
             StatusCode.NotFound,
             "unknown service",
-            api.Client.Health.CheckAsync(new HealthCheckRequest { Service = "x" })
+            _api.Client.Health.CheckAsync(new HealthCheckRequest { Service = "x" })
         );
     }
 }

@@ -14,14 +14,14 @@ public sealed class LockElectionTests : IAsyncLifetime
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [SkippableTheory, InlineData(false), InlineData(true)]
-    public Task A_lock_is_handed_on_in_the_order_of_asking(bool real) => OnAsync(real, async client =>
+    public Task Waiters_acquire_a_lock_in_request_order(bool useEtcd) => RunAsync(useEtcd, async client =>
         {
             await GrantAsync(client, 1, 2, 3);
             var first = await LockAsync(client, 1);
@@ -42,7 +42,7 @@ public sealed class LockElectionTests : IAsyncLifetime
         });
 
     [SkippableTheory, InlineData(false), InlineData(true)]
-    public Task A_lock_without_a_lease_gets_one_of_a_minute(bool real) => OnAsync(real, async client =>
+    public Task A_lock_without_a_lease_gets_a_60_second_lease(bool useEtcd) => RunAsync(useEtcd, async client =>
         {
             var held = await LockAsync(client, 0);
             var lease = Assert.Single((await client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases).ID;
@@ -54,33 +54,36 @@ public sealed class LockElectionTests : IAsyncLifetime
         });
 
     [SkippableTheory, InlineData(false), InlineData(true)]
-    public Task A_cancelled_wait_leaves_the_queue(bool real) => OnAsync(real, async client =>
+    public Task A_canceled_wait_leaves_the_queue(bool useEtcd) => RunAsync(useEtcd, async client =>
         {
             await GrantAsync(client, 1, 2);
             await LockAsync(client, 1);
-            using var enough = new CancellationTokenSource();
+            using var cancellation = new CancellationTokenSource();
             var waiting = client
-                .Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: enough.Token)
+                .Lock.LockAsync(
+                    new LockRequest { Name = Bytes("lock"), Lease = 2 },
+                    cancellationToken: cancellation.Token
+                )
                 .ResponseAsync;
             await WaitForKeysAsync(client, "lock/", 2);
-            await enough.CancelAsync();
+            await cancellation.CancelAsync();
             Assert.Equal(StatusCode.Cancelled, (await Assert.ThrowsAsync<RpcException>(() => waiting)).StatusCode);
             await WaitForKeysAsync(client, "lock/", 1);
         });
 
     [Fact]
-    public async Task A_cancelled_second_wait_leaves_the_first_its_place()
+    public async Task Canceling_a_duplicate_wait_keeps_the_original_in_the_queue()
     {
-        var client = api.Client;
+        var client = _api.Client;
         await GrantAsync(client, 1, 2);
         var held = await LockAsync(client, 1);
         var first = LockAsync(client, 2);
         await WaitForKeysAsync(client, "lock/", 2);
-        using var enough = new CancellationTokenSource();
+        using var cancellation = new CancellationTokenSource();
         var second = client
-            .Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: enough.Token)
+            .Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 }, cancellationToken: cancellation.Token)
             .ResponseAsync;
-        await enough.CancelAsync();
+        await cancellation.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => second);
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
         Assert.Equal("lock/2", (await first.WaitAsync(MaxWait)).Key.ToStringUtf8());
@@ -90,9 +93,9 @@ public sealed class LockElectionTests : IAsyncLifetime
     /// Regression test for etcd #11408: etcd 3.4 grants the lock to a waiter whose lease has expired.
     /// </summary>
     [Fact]
-    public async Task A_waiter_whose_lease_has_ended_is_told_so()
+    public async Task A_lock_call_fails_when_its_lease_is_revoked()
     {
-        var client = api.Client;
+        var client = _api.Client;
         await GrantAsync(client, 1, 2);
         var held = await LockAsync(client, 1);
         var waiting = LockAsync(client, 2);
@@ -103,7 +106,7 @@ public sealed class LockElectionTests : IAsyncLifetime
     }
 
     [SkippableTheory, InlineData(false), InlineData(true)]
-    public Task An_election_passes_to_the_next_candidate(bool real) => OnAsync(real, async client =>
+    public Task An_election_passes_to_the_next_candidate(bool useEtcd) => RunAsync(useEtcd, async client =>
         {
             await GrantAsync(client, 1, 2);
             var name = new LeaderRequest { Name = Bytes("vote") };
@@ -134,9 +137,9 @@ public sealed class LockElectionTests : IAsyncLifetime
         });
 
     [Fact]
-    public async Task A_candidate_whose_lease_has_ended_is_told_so()
+    public async Task A_campaign_fails_when_its_lease_is_revoked()
     {
-        var client = api.Client;
+        var client = _api.Client;
         await GrantAsync(client, 1, 2);
         await CampaignAsync(client, 1, "one");
         var waiting = CampaignAsync(client, 2, "two");
@@ -150,9 +153,9 @@ public sealed class LockElectionTests : IAsyncLifetime
     /// lease immediately.
     /// </summary>
     [Fact]
-    public async Task A_refused_call_leaves_no_lease_behind()
+    public async Task A_rejected_call_does_not_leak_a_lease()
     {
-        api.Store.BeforeCommand = command =>
+        _api.Store.BeforeCommand = command =>
         {
             if (command is WriteCommand)
             {
@@ -160,19 +163,19 @@ public sealed class LockElectionTests : IAsyncLifetime
             }
         };
         await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
-            LockAsync(api.Client, 0)
+            LockAsync(_api.Client, 0)
         );
         await ErrorAsync(StatusCode.Unknown, "etcdserver: mvcc: database space exceeded", () =>
-            CampaignAsync(api.Client, 0, "one")
+            CampaignAsync(_api.Client, 0, "one")
         );
-        Assert.Empty((await api.Client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);
+        Assert.Empty((await _api.Client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);
     }
 
-    private async Task OnAsync(bool real, Func<EtcdClient, Task> scenario)
+    private async Task RunAsync(bool useEtcd, Func<EtcdClient, Task> scenario)
     {
-        if (!real)
+        if (!useEtcd)
         {
-            await scenario(api.Client);
+            await scenario(_api.Client);
             return;
         }
 

@@ -15,19 +15,19 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";
     private const string Corrupt = "etcdserver: corrupt cluster";
 
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    private Maintenance.MaintenanceClient Maintenance => api.Client.Maintenance;
+    private Maintenance.MaintenanceClient Maintenance => _api.Client.Maintenance;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public async Task Status_comes_from_the_node()
+    public async Task Status_reports_the_state_of_the_node()
     {
-        api.Store.QuotaBytes = 1 << 20;
-        api.Store.StorageBytesInUse = 50_000;
+        _api.Store.QuotaBytes = 1 << 20;
+        _api.Store.StorageBytesInUse = 50_000;
         var status = await Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal(
             ("3.5.21", 50_000L, 50_000L, 0x22ul, 7ul),
@@ -38,10 +38,10 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_empty_store_has_a_size_and_no_quota_is_less_than_nothing()
+    public async Task An_empty_store_reports_one_page_and_an_unlimited_quota_is_negative()
     {
-        api.Store.QuotaBytes = 0;
-        api.Store.StorageBytesInUse = 0;
+        _api.Store.QuotaBytes = 0;
+        _api.Store.StorageBytesInUse = 0;
         var status = await Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal((4096L, 4096L, -1L), (status.DbSize, status.DbSizeInUse, status.DbSizeQuota));
     }
@@ -73,7 +73,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [InlineData(AlarmAction.Activate, (AlarmType)5)]
     [InlineData(AlarmAction.Deactivate, (AlarmType)5)]
     [InlineData((AlarmAction)3, AlarmType.Nospace)]
-    public async Task An_alarm_that_is_none_is_refused(AlarmAction action, AlarmType alarm) =>
+    public async Task An_unknown_alarm_type_or_action_is_rejected(AlarmAction action, AlarmType alarm) =>
         await ErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: unknown alarm",
@@ -81,32 +81,32 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         );
 
     [Fact]
-    public async Task Without_space_nothing_is_added_and_all_else_goes_on()
+    public async Task The_NoSpace_alarm_rejects_only_requests_that_add_data()
     {
-        await api.Client.PutAsync("a");
+        await _api.Client.PutAsync("a");
         await AlarmAsync(AlarmAction.Activate, AlarmType.Nospace, 77);
-        var kv = api.Client.Kv;
+        var kv = _api.Client.Kv;
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
         await ErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Range("a")], [Put("a")])));
         await ErrorAsync(
             StatusCode.ResourceExhausted,
             NoSpace,
-            api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
+            _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
         );
         Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Bytes("a") })).Count);
         await kv.TxnAsync(Txn([Range("a")]));
         await kv.TxnAsync(Txn([Delete("a")]));
         await kv.CompactAsync(new CompactionRequest { Revision = 2 });
         await AlarmAsync(AlarmAction.Deactivate, AlarmType.Nospace, 77);
-        await api.Client.PutAsync("a");
+        await _api.Client.PutAsync("a");
     }
 
     [Fact]
-    public async Task A_corrupt_cluster_serves_only_what_nobody_takes_for_the_truth()
+    public async Task The_Corrupt_alarm_rejects_writes_and_linearizable_reads()
     {
-        await api.Client.PutAsync("a");
+        await _api.Client.PutAsync("a");
         await AlarmAsync(AlarmAction.Activate, AlarmType.Corrupt, 77);
-        var kv = api.Client.Kv;
+        var kv = _api.Client.Kv;
         await ErrorAsync(StatusCode.DataLoss, Corrupt, kv.PutAsync(new PutRequest { Key = Bytes("a") }));
         await ErrorAsync(
             StatusCode.DataLoss,
@@ -119,18 +119,18 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         await ErrorAsync(
             StatusCode.DataLoss,
             Corrupt,
-            api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
+            _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
         );
         Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Bytes("a"), Serializable = true })).Count);
         Assert.True((await kv.TxnAsync(Txn([Range("a", serializable: true)]))).Succeeded);
-        await api.Client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true });
+        await _api.Client.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true });
         await Maintenance.HashKVAsync(new HashKVRequest());
     }
 
     [Fact]
-    public async Task Health_tells_of_alarms_unless_asked_not_to()
+    public async Task The_health_endpoint_reports_alarms_unless_they_are_excluded()
     {
-        using var http = new HttpClient { BaseAddress = new Uri(api.Endpoint) };
+        using var http = new HttpClient { BaseAddress = new Uri(_api.Endpoint) };
         await AlarmAsync(AlarmAction.Activate, AlarmType.Nospace, 77);
         var reply = await http.GetAsync("/health");
         Assert.Equal("""{"health":"false","reason":"ALARM NOSPACE"}""", await reply.Content.ReadAsStringAsync());
@@ -139,12 +139,12 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Hashes_tell_states_apart()
+    public async Task Different_states_have_different_hashes()
     {
-        await api.Client.PutAsync("a");
+        await _api.Client.PutAsync("a");
         var first = await Maintenance.HashKVAsync(new HashKVRequest());
         var whole = await Maintenance.HashAsync(new HashRequest());
-        await api.Client.PutAsync("a", "other");
+        await _api.Client.PutAsync("a", "other");
         var second = await Maintenance.HashKVAsync(new HashKVRequest());
         Assert.Equal((2L, 3L, -1L), (first.HashRevision, second.HashRevision, second.CompactRevision));
         Assert.NotEqual(first.Hash, second.Hash);
@@ -155,7 +155,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
             "etcdserver: mvcc: required revision is a future revision",
             Maintenance.HashKVAsync(new HashKVRequest { Revision = 4 })
         );
-        await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 3 });
+        await _api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 3 });
         await ErrorAsync(
             StatusCode.OutOfRange,
             "etcdserver: mvcc: required revision has been compacted",
@@ -164,16 +164,16 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_leader_is_moved_by_the_leader_to_a_voter()
+    public async Task MoveLeader_must_run_on_the_leader_and_target_a_voter()
     {
         await ErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: bad leader transferee",
             Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 })
         );
-        api.Store.Members = [.. api.Store.Members, new MemberInfo(5, "five", ["http://127.0.0.1:1"], [], false)];
+        _api.Store.Members = [.. _api.Store.Members, new MemberInfo(5, "five", ["http://127.0.0.1:1"], [], false)];
         Assert.Null((await Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = 5 })).Header);
-        Assert.Equal(5ul, api.Store.LeaderId);
+        Assert.Equal(5ul, _api.Store.LeaderId);
         await ErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: not leader",
@@ -185,7 +185,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     public async Task Defragmentation_reaches_the_node()
     {
         Assert.Null((await Maintenance.DefragmentAsync(new DefragmentRequest())).Header);
-        Assert.Equal(1, api.Store.Defragmentations);
+        Assert.Equal(1, _api.Store.Defragmentations);
     }
 
     [Theory]
@@ -213,7 +213,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
         StatusCode.FailedPrecondition,
         "no inflight downgrade job"
     )]
-    public async Task No_version_is_a_target_of_a_downgrade(
+    public async Task Downgrade_requests_are_rejected(
         DowngradeRequest.Types.DowngradeAction action,
         string version,
         StatusCode code,
@@ -230,7 +230,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     [InlineData(1_400_000)]
     public async Task A_snapshot_announces_its_length_and_ends_with_its_hash(int valueBytes)
     {
-        await api.Client.Kv.PutAsync(
+        await _api.Client.Kv.PutAsync(
             new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(valueBytes)) }
         );
         using var call = Maintenance.Snapshot(new SnapshotRequest());

@@ -12,7 +12,7 @@ public sealed class OperatorDifferentialTests
 {
     // Two requests are omitted because they crash etcd 3.4: a member update with an invalid URL, and an unknown alarm
     // action.
-    private static readonly (string Name, Func<EtcdClient, Task<object>> Ask)[] Members =
+    private static readonly (string Name, Func<EtcdClient, Task<object>> Send)[] Members =
     [
         ("add nothing", c => AddAsync(c)),
         ("add no url", c => AddAsync(c, "foo")),
@@ -29,18 +29,18 @@ public sealed class OperatorDifferentialTests
         ("promote voter", async c =>
             await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = (await FirstAsync(c)).ID })
         ),
-        ("promote nobody", async c => await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 })),
-        ("update nobody", async c =>
+        ("promote unknown member", async c => await c.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = 5 })),
+        ("update unknown member", async c =>
             await c.Cluster.MemberUpdateAsync(new MemberUpdateRequest { ID = 5, PeerURLs = { "http://127.0.0.1:46" } })
         ),
         ("update to a taken url", async c => await UpdateAsync(c, (await FirstAsync(c)).PeerURLs[0])),
-        ("lead, learner", async c => await MoveAsync(c, (await LearnerAsync(c)).ID)),
-        ("lead, nobody", c => MoveAsync(c, 5)),
-        ("lead, leader", async c => await MoveAsync(c, (await FirstAsync(c)).ID)),
+        ("move leader to learner", async c => await MoveAsync(c, (await LearnerAsync(c)).ID)),
+        ("move leader to unknown member", c => MoveAsync(c, 5)),
+        ("move leader to leader", async c => await MoveAsync(c, (await FirstAsync(c)).ID)),
         ("remove the only voter", async c =>
             await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = (await FirstAsync(c)).ID })
         ),
-        ("remove nobody", async c => await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 })),
+        ("remove unknown member", async c => await c.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = 5 })),
         // Keep this after the learner cases: etcd 3.4 clears the learner flag when a member's URL changes.
         ("update", c => UpdateAsync(c, "http://127.0.0.1:46")),
         ("remove", async c =>
@@ -49,13 +49,13 @@ public sealed class OperatorDifferentialTests
                 .Count
         ),
         ("list", async c =>
-            (await c.Cluster.MemberListAsync(new MemberListRequest())) is var list
-                ? (list.Members.Count, list.Header.Revision)
-                : default
-        ),
+        {
+            var list = await c.Cluster.MemberListAsync(new MemberListRequest());
+            return (list.Members.Count, list.Header.Revision);
+        }),
     ];
 
-    private static readonly (string Name, Func<EtcdClient, Task<object>> Ask)[] Storage =
+    private static readonly (string Name, Func<EtcdClient, Task<object>> Send)[] Storage =
     [
         ("put", async c => (await c.PutAsync("a")).Header.Revision),
         ("raise", c => AlarmAsync(c, AlarmAction.Activate, AlarmType.Nospace, 77)),
@@ -65,7 +65,7 @@ public sealed class OperatorDifferentialTests
         ("list another kind", c => AlarmAsync(c, AlarmAction.Get, AlarmType.Corrupt)),
         ("status", async c => string.Join('|', (await c.Maintenance.StatusAsync(new StatusRequest())).Errors)),
         ("full: put", async c => await c.PutAsync("a")),
-        ("full: put with a lease that is none", async c => await c.PutAsync("a", lease: 5)),
+        ("full: put with an unknown lease", async c => await c.PutAsync("a", lease: 5)),
         ("full: grant", async c => await c.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })),
         ("full: revoke", async c => await c.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 9 })),
         ("full: put in the other branch", async c => await c.Kv.TxnAsync(Txn([Range("a")], [Put("a")]))),
@@ -78,7 +78,7 @@ public sealed class OperatorDifferentialTests
         ("corrupt: compact", async c => await c.Kv.CompactAsync(new CompactionRequest { Revision = 3 })),
         ("corrupt: grant", async c => await c.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })),
         ("corrupt: revoke", async c => await c.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 9 })),
-        ("corrupt: own read", async c =>
+        ("corrupt: serializable read", async c =>
             (await c.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), Serializable = true })).Count
         ),
         ("disarm no kind", c => AlarmAsync(c, AlarmAction.Deactivate, AlarmType.None, 77)),
@@ -90,37 +90,37 @@ public sealed class OperatorDifferentialTests
         ("hash of the past", async c => await c.Maintenance.HashKVAsync(new HashKVRequest { Revision = 1 })),
         ("hash of the future", async c => await c.Maintenance.HashKVAsync(new HashKVRequest { Revision = 99 })),
         ("hash", async c =>
-            (await c.Maintenance.HashKVAsync(new HashKVRequest())) is var hash
-                ? (hash.CompactRevision, hash.Header.Revision)
-                : default
-        ),
+        {
+            var hash = await c.Maintenance.HashKVAsync(new HashKVRequest());
+            return (hash.CompactRevision, hash.Header.Revision);
+        }),
         ("defragment", async c => (await c.Maintenance.DefragmentAsync(new DefragmentRequest())).Header is null),
         ("snapshot", SnapshotAsync),
     ];
 
     [SkippableFact]
-    public Task Members_come_and_go_as_with_etcd() => CompareAsync(Members);
+    public Task Membership_responses_match_etcd() => CompareAsync(Members);
 
     [SkippableFact]
-    public Task Storage_is_kept_as_with_etcd() => CompareAsync(Storage);
+    public Task Maintenance_responses_match_etcd() => CompareAsync(Storage);
 
-    private static async Task CompareAsync((string Name, Func<EtcdClient, Task<object>> Ask)[] requests)
+    private static async Task CompareAsync((string Name, Func<EtcdClient, Task<object>> Send)[] requests)
     {
         Skip.If(RealEtcd.Missing() is not null, RealEtcd.Missing());
         await using var etcd = await RealEtcd.StartAsync();
         await using var api = await ApiHost.StartAsync();
         using var real = new EtcdClient(etcd.Endpoint);
-        foreach (var (name, ask) in requests)
+        foreach (var (name, send) in requests)
         {
-            Assert.Equal($"{name}: {await AnswerAsync(ask, real)}", $"{name}: {await AnswerAsync(ask, api.Client)}");
+            Assert.Equal($"{name}: {await AnswerAsync(send, real)}", $"{name}: {await AnswerAsync(send, api.Client)}");
         }
     }
 
-    private static async Task<string> AnswerAsync(Func<EtcdClient, Task<object>> ask, EtcdClient client)
+    private static async Task<string> AnswerAsync(Func<EtcdClient, Task<object>> send, EtcdClient client)
     {
         try
         {
-            return (await ask(client).WaitAsync(TimeSpan.FromSeconds(20))).ToString() ?? "";
+            return (await send(client).WaitAsync(TimeSpan.FromSeconds(20))).ToString() ?? "";
         }
         catch (TimeoutException)
         {

@@ -14,7 +14,7 @@ public sealed class QuotaAndLearnerTests
     private const string NotForLearner = "etcdserver: rpc not supported for learner";
 
     [Fact]
-    public async Task A_full_store_raises_an_alarm_that_ends_when_there_is_room_again()
+    public async Task A_full_store_raises_an_alarm_that_clears_when_space_is_freed()
     {
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 10_000;
@@ -60,7 +60,7 @@ public sealed class QuotaAndLearnerTests
     }
 
     [Fact]
-    public async Task Only_what_adds_data_counts_against_the_quota()
+    public async Task The_quota_applies_only_to_requests_that_add_data()
     {
         await using var api = await ApiHost.StartAsync();
         await api.Client.PutAsync("k");
@@ -74,7 +74,7 @@ public sealed class QuotaAndLearnerTests
     }
 
     [Fact]
-    public async Task A_nested_transaction_that_only_reads_takes_no_slot()
+    public async Task A_read_only_nested_transaction_bypasses_the_log()
     {
         await using var api = await ApiHost.StartAsync();
         var slot = api.Store.View.AppliedSlot;
@@ -99,10 +99,7 @@ public sealed class QuotaAndLearnerTests
     [Theory]
     [InlineData("3.5.21", StatusCode.Unavailable)]
     [InlineData("3.6.1", StatusCode.FailedPrecondition)]
-    public async Task A_member_without_a_vote_serves_its_status_its_own_reads_and_its_state(
-        string version,
-        StatusCode code
-    )
+    public async Task A_learner_serves_only_status_serializable_reads_and_snapshots(string version, StatusCode code)
     {
         await using var api = await ApiHost.StartAsync(options => options.ReportedVersion = version);
         api.Store.IsNonVoting = true;

@@ -14,7 +14,7 @@ namespace PaxosStore.Api.Tests.Etcd;
 public sealed class ResetStreamTests
 {
     [Fact]
-    public async Task Counts_as_the_clients_going_and_not_as_a_fault()
+    public async Task A_client_reset_is_treated_as_a_cancellation()
     {
         await using var api = await ApiHost.StartAsync();
         var interceptor = api.Services.GetRequiredService<CallInterceptor>();
@@ -36,7 +36,7 @@ public sealed class ResetStreamTests
     }
 
     [Fact]
-    public async Task Does_not_hide_what_fails_on_a_disk()
+    public async Task A_disk_error_is_still_logged_as_a_server_error()
     {
         await using var api = await ApiHost.StartAsync();
         var interceptor = api.Services.GetRequiredService<CallInterceptor>();

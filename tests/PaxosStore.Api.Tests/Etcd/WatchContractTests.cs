@@ -10,27 +10,27 @@ namespace PaxosStore.Api.Tests.Etcd;
 
 public sealed class WatchContractTests : IAsyncLifetime
 {
-    private ApiHost api = null!;
-    private AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = null!;
+    private ApiHost _api = null!;
+    private AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _stream = null!;
 
     public async Task InitializeAsync()
     {
-        api = await ApiHost.StartAsync(o =>
+        _api = await ApiHost.StartAsync(o =>
         {
             o.WatchProgressInterval = TimeSpan.FromMilliseconds(300);
             o.MaxRequestBytes = 100_000;
         });
-        stream = api.Client.Watch.Watch();
+        _stream = _api.Client.Watch.Watch();
     }
 
     public async Task DisposeAsync()
     {
-        stream.Dispose();
-        await api.DisposeAsync();
+        _stream.Dispose();
+        await _api.DisposeAsync();
     }
 
     [Fact]
-    public async Task The_created_reply_comes_first_and_names_the_revision_to_resume_from()
+    public async Task The_created_response_comes_first_and_has_the_current_revision()
     {
         await PutAsync("k", 3);
         await CreateAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
@@ -50,9 +50,9 @@ public sealed class WatchContractTests : IAsyncLifetime
         var put = Assert.Single((await NextAsync()).Events);
         Assert.Equal((Event.Types.EventType.Put, 2L, 1L), (put.Type, put.Kv.CreateRevision, put.Kv.Version));
         Assert.Null(put.PrevKv);
-        await api.Client.PutAsync("k", "w");
+        await _api.Client.PutAsync("k", "w");
         Assert.Equal(Bytes("v"), (await NextAsync()).Events[0].PrevKv.Value);
-        await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
+        await _api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
         var delete = (await NextAsync()).Events[0];
         Assert.Equal(new KeyValue { Key = Bytes("k"), ModRevision = 4 }, delete.Kv);
         Assert.Equal((Event.Types.EventType.Delete, Bytes("w")), (delete.Type, delete.PrevKv.Value));
@@ -65,12 +65,12 @@ public sealed class WatchContractTests : IAsyncLifetime
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), Filters = { CreateFilter.Nodelete } });
         await PutAsync("k", 1);
         Assert.Equal(1, (await NextAsync()).WatchId);
-        await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
+        await _api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
         Assert.Equal(0, (await NextAsync()).WatchId);
     }
 
     [Fact]
-    public async Task Refused_watchers_are_created_and_canceled_at_once()
+    public async Task An_invalid_watch_gets_one_response_with_Created_and_Canceled_set()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), WatchId = 7 });
         (WatchCreateRequest Request, string Reason)[] refused =
@@ -102,10 +102,10 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_compacted_start_is_created_then_canceled_with_the_oldest_revision()
+    public async Task A_watch_from_a_compacted_revision_is_created_and_then_canceled()
     {
         await PutAsync("k", 5);
-        await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 4 });
+        await _api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 4 });
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 3 });
         var canceled = await NextAsync();
         Assert.Equal(
@@ -119,10 +119,10 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_number_of_a_watcher_lost_to_a_compaction_is_taken_until_it_is_canceled()
+    public async Task A_compacted_watch_keeps_its_id_until_the_client_cancels_it()
     {
         await PutAsync("k", 5);
-        await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 4 });
+        await _api.Client.Kv.CompactAsync(new CompactionRequest { Revision = 4 });
         await CreatedAsync(
             new WatchCreateRequest
             {
@@ -138,7 +138,7 @@ public sealed class WatchContractTests : IAsyncLifetime
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a"), WatchId = 1 });
         Assert.Contains("duplicate watch ID", (await NextAsync()).CancelReason, StringComparison.Ordinal);
 
-        await stream.RequestStream.WriteAsync(
+        await _stream.RequestStream.WriteAsync(
             new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } }
         );
         var canceled = await NextAsync();
@@ -147,13 +147,13 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Cancel_answers_for_known_ids_only_and_numbers_are_not_given_twice()
+    public async Task Cancel_ignores_unknown_ids_and_ids_are_not_reused()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("a") });
-        await stream.RequestStream.WriteAsync(
+        await _stream.RequestStream.WriteAsync(
             new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 9 } }
         );
-        await stream.RequestStream.WriteAsync(
+        await _stream.RequestStream.WriteAsync(
             new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } }
         );
         var canceled = await NextAsync();
@@ -166,14 +166,14 @@ public sealed class WatchContractTests : IAsyncLifetime
     public async Task A_half_closed_stream_stays_open()
     {
         await CreateAsync(new WatchCreateRequest { Key = Bytes("k") });
-        await stream.RequestStream.CompleteAsync();
+        await _stream.RequestStream.CompleteAsync();
         Assert.True((await NextAsync()).Created);
         await PutAsync("k", 1);
         Assert.Single((await NextAsync()).Events);
     }
 
     [Fact]
-    public async Task Large_revisions_are_split_only_for_those_who_ask()
+    public async Task Large_responses_are_fragmented_on_request()
     {
         await CreatedAsync(
             new WatchCreateRequest
@@ -184,10 +184,10 @@ public sealed class WatchContractTests : IAsyncLifetime
             }
         );
         var value = new string('x', 40_000);
-        await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 100 });
+        await _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 100 });
         for (var i = 0; i < 6; i++)
         {
-            await api.Client.PutAsync("k" + i, value, lease: 1);
+            await _api.Client.PutAsync("k" + i, value, lease: 1);
         }
 
         for (var n = 0; n < 6; )
@@ -215,7 +215,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Manual_progress_speaks_for_all_watchers_after_their_events()
+    public async Task A_progress_response_follows_the_events_of_all_watchers()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("a") });
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("b") });
@@ -223,7 +223,7 @@ public sealed class WatchContractTests : IAsyncLifetime
         {
             await PutAsync("a", 1);
             await PutAsync("other", 1);
-            await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+            await _stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             var seen = 0L;
             while (true)
             {
@@ -241,7 +241,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Watchers_of_the_future_get_neither_events_nor_progress_before_it_comes()
+    public async Task A_watcher_gets_no_events_or_progress_before_its_start_revision()
     {
         await CreatedAsync(
             new WatchCreateRequest
@@ -252,7 +252,7 @@ public sealed class WatchContractTests : IAsyncLifetime
             }
         );
         await PutAsync("k", 2);
-        await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        await _stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         var next = NextAsync();
         Assert.NotSame(next, await Task.WhenAny(next, Task.Delay(700)));
         await PutAsync("k", 3);
@@ -266,7 +266,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Idle_watchers_that_asked_are_told_the_revision_now_and_then()
+    public async Task Idle_watchers_get_periodic_progress_notifications_on_request()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("quiet"), ProgressNotify = true });
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("silent") });
@@ -286,10 +286,10 @@ public sealed class WatchContractTests : IAsyncLifetime
     [Theory]
     [InlineData(0)]
     [InlineData(2)]
-    public async Task Watchers_that_asked_can_resume_after_a_compaction(long start)
+    public async Task Progress_notifications_let_a_watcher_resume_after_a_compaction(long start)
     {
-        await using var patient = await ApiHost.StartAsync();
-        using var quiet = patient.Client.Watch.Watch();
+        await using var host = await ApiHost.StartAsync();
+        using var quiet = host.Client.Watch.Watch();
         await quiet.RequestStream.WriteAsync(
             new WatchRequest
             {
@@ -304,33 +304,33 @@ public sealed class WatchContractTests : IAsyncLifetime
         Assert.True(await quiet.ResponseStream.MoveNext(default));
         for (var i = 0; i < 20; i++)
         {
-            await patient.Client.PutAsync("busy");
+            await host.Client.PutAsync("busy");
         }
 
-        await patient.Client.Kv.CompactAsync(new CompactionRequest { Revision = 21 });
+        await host.Client.Kv.CompactAsync(new CompactionRequest { Revision = 21 });
         Assert.True(await quiet.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));
-        var told = quiet.ResponseStream.Current;
-        Assert.Equal((0L, 21L, 0), (told.WatchId, told.Header.Revision, told.Events.Count));
+        var progress = quiet.ResponseStream.Current;
+        Assert.Equal((0L, 21L, 0), (progress.WatchId, progress.Header.Revision, progress.Events.Count));
 
-        using var again = patient.Client.Watch.Watch();
-        await again.RequestStream.WriteAsync(
+        using var resumed = host.Client.Watch.Watch();
+        await resumed.RequestStream.WriteAsync(
             new WatchRequest
             {
                 CreateRequest = new WatchCreateRequest
                 {
                     Key = Bytes("quiet"),
-                    StartRevision = told.Header.Revision + 1,
+                    StartRevision = progress.Header.Revision + 1,
                 },
             }
         );
-        Assert.True(await again.ResponseStream.MoveNext(default));
-        await patient.Client.PutAsync("quiet");
-        Assert.True(await again.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));
-        Assert.Equal(22, Assert.Single(again.ResponseStream.Current.Events).Kv.ModRevision);
+        Assert.True(await resumed.ResponseStream.MoveNext(default));
+        await host.Client.PutAsync("quiet");
+        Assert.True(await resumed.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));
+        Assert.Equal(22, Assert.Single(resumed.ResponseStream.Current.Events).Kv.ModRevision);
     }
 
     [Fact]
-    public async Task Thousands_of_watchers_share_a_stream_and_only_the_concerned_one_speaks()
+    public async Task Only_the_matching_watcher_gets_an_event_among_thousands_on_one_stream()
     {
         const int watchers = 5000;
         var creating = Task.Run(async () =>
@@ -354,13 +354,13 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_does_not_read_loses_nothing()
+    public async Task A_slow_client_loses_no_events()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k") });
         var value = new string('x', 50_000);
         for (var i = 0; i < 400; i++)
         {
-            await api.Client.PutAsync("k", value);
+            await _api.Client.PutAsync("k", value);
         }
 
         var seen = new List<long>();
@@ -373,7 +373,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     private Task CreateAsync(WatchCreateRequest request) =>
-        stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
+        _stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
 
     private async Task<WatchResponse> CreatedAsync(WatchCreateRequest request)
     {
@@ -385,15 +385,15 @@ public sealed class WatchContractTests : IAsyncLifetime
 
     private async Task<WatchResponse> NextAsync()
     {
-        Assert.True(await stream.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(10)));
-        return stream.ResponseStream.Current;
+        Assert.True(await _stream.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(10)));
+        return _stream.ResponseStream.Current;
     }
 
     private async Task PutAsync(string key, int times)
     {
         for (var i = 0; i < times; i++)
         {
-            await api.Client.PutAsync(key);
+            await _api.Client.PutAsync(key);
         }
     }
 }

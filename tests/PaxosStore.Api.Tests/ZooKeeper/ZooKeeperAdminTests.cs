@@ -14,15 +14,15 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
 {
     private const string Version = @"3\.\d+\.\d+-.+, built on \d{4}-\d\d-\d\d \d\d:\d\d UTC\n";
     private const string Address = @" /127\.0\.0\.1:\d+\[1\]\(queued=\d,recved=\d+,sent=\d+";
-    private const string Figures =
+    private const string Statistics =
         @"Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: 1\nOutstanding: \d\nZxid: 0xZXID\n"
         + @"Mode: (standalone|leader)\nNode count: 6\n\z";
 
     [Theory]
     [InlineData("ruok", @"^imok\z")]
     [InlineData("isro", @"^rw\z")]
-    [InlineData("srvr", $"^Zookeeper version: {Version}{Figures}")]
-    [InlineData("stat", $@"^Zookeeper version: {Version}Clients:\n{Address}\)\n\n{Figures}")]
+    [InlineData("srvr", $"^Zookeeper version: {Version}{Statistics}")]
+    [InlineData("stat", $@"^Zookeeper version: {Version}Clients:\n{Address}\)\n\n{Statistics}")]
     [InlineData("cons", $@"^{Address},sid=0xSID,lop=\w+,est=\d+,to=40000,.*maxlat=\d+\)\n\n\z")]
     [InlineData("mntr", $@"^zk_version\t{Version}(zk_\w+\t\S+\n)+\z")]
     [InlineData("mntr", @"\nzk_ephemerals_count\t1\n")]
@@ -36,9 +36,9 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     [InlineData("crst", @"^Connection stats reset\.\n\z")]
     [InlineData("srst", @"^Server stats reset\.\n\z")]
     [InlineData("nope", @"^\z")]
-    public async Task A_word_is_answered_in_zookeepers_form(string word, string pattern)
+    public async Task Four_letter_words_use_the_ZooKeeper_output_format(string word, string pattern)
     {
-        var client = await OwnerAsync();
+        var client = await ConnectWithEphemeralAsync();
         Assert.Matches(
             pattern.Replace("SID", $"{client.Session.Id:x}").Replace("ZXID", $"{client.LastZxid:x}"),
             await ZkClient.WordAsync(Host.Port, word)
@@ -46,7 +46,7 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_word_is_answered_behind_a_newline_and_a_half_close_as_netcat_sends_them()
+    public async Task A_four_letter_word_works_with_the_newline_and_half_close_of_netcat()
     {
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, Host.Port);
@@ -57,7 +57,7 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_member_without_a_leader_answers_words_and_closes_idle_connections()
+    public async Task A_member_without_a_leader_answers_four_letter_words_and_closes_idle_connections()
     {
         var idle = await ConnectAsync();
         Store.LeaderId = 0;
@@ -84,9 +84,11 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     [InlineData("dump", """{"session_id_to_ephemeral_paths":{"SID":["/e"]}}""")]
     [InlineData("configuration", """{"tick_time":2000,"min_session_timeout":4000,"max_session_timeout":40000}""")]
     [InlineData("leader", """{"is_leader":true}""")]
-    public async Task A_page_has_zookeepers_fields(string name, string fields)
+    public async Task Admin_commands_return_the_ZooKeeper_fields(string name, string fields)
     {
-        var expected = JsonNode.Parse(fields.Replace("SID", $"{(await OwnerAsync()).Session.Id}"))!.AsObject();
+        var expected = JsonNode
+            .Parse(fields.Replace("SID", $"{(await ConnectWithEphemeralAsync()).Session.Id}"))!
+            .AsObject();
         var page = JsonNode.Parse(await GetAsync($"/commands/{name}"))!.AsObject();
         Assert.All(expected, field =>
             Assert.True(page.ContainsKey(field.Key) && JsonNode.DeepEquals(field.Value, page[field.Key]), $"{page}")
@@ -94,9 +96,9 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task Every_listed_page_answers_without_an_error()
+    public async Task Every_listed_admin_command_succeeds()
     {
-        await OwnerAsync();
+        await ConnectWithEphemeralAsync();
         var links = (await GetAsync("/commands"))
             .Split('"')
             .Where(part => part.StartsWith("/commands/", StringComparison.Ordinal))
@@ -109,7 +111,7 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
         }
     }
 
-    private async Task<ZkClient> OwnerAsync()
+    private async Task<ZkClient> ConnectWithEphemeralAsync()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/e", mode: ZkMode.Ephemeral), Exists("/e", watch: true));

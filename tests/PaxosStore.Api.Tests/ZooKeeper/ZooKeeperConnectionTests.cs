@@ -11,7 +11,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [InlineData(0, Ok)]
     [InlineData(1, ConnectionLoss)]
     [InlineData(4_000_000, ConnectionLoss)]
-    public async Task A_request_above_the_limit_gets_an_error_and_the_connection_lives(int excess, ZkError error)
+    public async Task An_oversized_request_fails_without_closing_the_connection(int excess, ZkError error)
     {
         var client = await ConnectAsync();
         var data = new string('x', 1_048_575 - 8 - SetData("/k", "").Body.Length + excess);
@@ -38,7 +38,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [InlineData("000000080000000000000000")]
     [InlineData("0000001c0000000000000000000000000000271000000000000000007fffffff")]
     [InlineData("474554202f20485454502f312e310d0a0d0a")]
-    public async Task Garbage_in_place_of_a_connect_is_closed_without_a_reply(string hex)
+    public async Task An_invalid_handshake_closes_the_connection_without_a_reply(string hex)
     {
         using var client = await ZkClient.DialAsync(Host.Port);
         await client.SendBytesAsync(Convert.FromHexString(hex));
@@ -48,7 +48,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [Fact]
     public async Task Every_damaged_body_gets_a_reply_with_its_xid()
     {
-        ZkRequest[] models =
+        ZkRequest[] templates =
         [
             Create("/a"),
             CreateTtl("/a/b", 600_000),
@@ -71,8 +71,8 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
         var random = new Random(1);
         for (var xid = 1; xid <= 3_000; xid++)
         {
-            var model = models[xid % models.Length];
-            byte[] body = [.. model.Body];
+            var template = templates[xid % templates.Length];
+            byte[] body = [.. template.Body];
             if (random.Next(4) == 0)
             {
                 body = body[..random.Next(body.Length)];
@@ -88,7 +88,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
                     .CopyTo(body, random.Next(body.Length - 3));
             }
 
-            await client.SendBytesAsync([.. ZkWire.Encode(8 + body.Length, xid, model.Op), .. body]);
+            await client.SendBytesAsync([.. ZkWire.Encode(8 + body.Length, xid, template.Op), .. body]);
 
             var frame = await client.ReceiveFrameAsync();
             while (frame is [0xff, ..])
@@ -98,7 +98,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
 
             Assert.True(
                 frame.AsSpan().StartsWith(ZkWire.Encode(xid)),
-                $"{model.Op} {Convert.ToHexString(body)} got no reply."
+                $"{template.Op} {Convert.ToHexString(body)} got no reply."
             );
         }
     }
@@ -106,7 +106,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [Theory]
     [InlineData(1)]
     [InlineData(1_000)]
-    public async Task Requests_may_follow_the_connect_at_once_in_pieces_of_any_size(int size)
+    public async Task Requests_can_be_pipelined_after_the_handshake_in_fragments_of_any_size(int size)
     {
         using var client = await ZkClient.DialAsync(Host.Port);
         byte[] bytes = [.. ZkWire.Frame(0, 0L, 40_000, 0L, null), .. ZkWire.Frame(7, ZkOp.Create, Create("/a"))];
@@ -120,7 +120,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task An_auth_is_answered_in_its_turn_and_counts_only_for_what_follows()
+    public async Task An_auth_request_is_answered_in_order_and_affects_only_later_requests()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", acl: [ZkAcl.Digest("ann:1")]));
@@ -133,7 +133,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_pipelined_read_sees_the_writes_before_it_and_none_behind_it()
+    public async Task A_pipelined_read_sees_earlier_writes_but_not_later_writes()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", "0"));
@@ -155,7 +155,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     /// a reply would be lost or duplicated.
     /// </summary>
     [Fact]
-    public async Task Events_and_replies_are_one_stream_in_zxid_order_while_others_write()
+    public async Task Events_and_replies_arrive_in_zxid_order_under_concurrent_writes()
     {
         const int rounds = 300;
         ZkClient[] clients = [await ConnectAsync(), await ConnectAsync(), await ConnectAsync(await AddHostAsync())];
@@ -206,10 +206,10 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_watcher_that_falls_far_behind_is_closed_and_holds_nobody_up()
+    public async Task A_slow_watcher_is_disconnected_without_blocking_writers()
     {
-        var patient = await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1));
-        var slow = await ConnectAsync(patient);
+        var longTimeoutHost = await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1));
+        var slow = await ConnectAsync(longTimeoutHost);
         var writer = await ConnectAsync();
         var path = "/" + new string('p', 200_000);
         await slow.DoAsync(Create(path), AddWatch("/", recursive: true));
@@ -222,18 +222,18 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     [Fact]
     public async Task A_client_that_never_reads_its_replies_is_closed_and_loses_its_session()
     {
-        var deaf = await ConnectAsync(timeoutMs: 4_000);
+        var stalled = await ConnectAsync(timeoutMs: 4_000);
         var watcher = await ConnectAsync();
-        await deaf.DoAsync(Create("/e", new string('x', 1_000_000), ZkMode.Ephemeral));
+        await stalled.DoAsync(Create("/e", new string('x', 1_000_000), ZkMode.Ephemeral));
         await watcher.DoAsync(Exists("/e", watch: true));
-        await deaf.SendAsync(Enumerable.Repeat(GetData("/e"), 1_000));
+        await stalled.SendAsync(Enumerable.Repeat(GetData("/e"), 1_000));
         Assert.Equal(Deleted("/e"), await watcher.ReceiveAsync());
         await UntilAsync(async () => await MonitorAsync("zk_num_alive_connections") == 1);
         Assert.InRange(await MonitorAsync("zk_packets_sent"), 1, 100);
     }
 
     [Fact]
-    public async Task A_client_that_asks_for_much_at_once_gets_all_of_it()
+    public async Task Many_large_pipelined_reads_all_succeed()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", new string('x', 1_000_000)));
@@ -243,7 +243,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_reconfig_gets_a_code_that_old_clients_know() =>
+    public async Task Reconfig_returns_Unimplemented() =>
         Assert.Equal(
             [Unimplemented, Ok],
             await PipelineAsync(

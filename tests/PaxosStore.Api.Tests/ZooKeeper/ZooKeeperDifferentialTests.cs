@@ -12,10 +12,10 @@ namespace PaxosStore.Api.Tests.ZooKeeper;
 public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKeeperTest
 {
     [SkippableFact]
-    public async Task Random_requests_are_answered_as_by_zookeeper()
+    public async Task Responses_to_random_requests_match_ZooKeeper()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
-        var wanted = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "5000");
+        var requestCount = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_REQUESTS") ?? "5000");
         var seed = int.Parse(Environment.GetEnvironmentVariable("PAXOSSTORE_ZOOKEEPER_SEED") ?? "1");
         var super = ZkAcl.Digest(ZooKeeperRun.Super).Id;
         await using var real = await RealZooKeeper.StartAsync(
@@ -24,16 +24,20 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
             "znode.container.checkIntervalMs=86400000",
             $"zookeeper.DigestAuthenticationProvider.superDigest={super}"
         );
-        var host = await AddHostAsync(options => (options.EnforceQuota, options.SuperDigest) = (true, super));
+        var host = await AddHostAsync(options =>
+        {
+            options.EnforceQuota = true;
+            options.SuperDigest = super;
+        });
 
         var seen = new List<ZkMessage>();
         var differences = new List<string>();
-        for (var requests = 0; requests < wanted && differences.Count < 5; seed++)
+        for (var requests = 0; requests < requestCount && differences.Count < 5; seed++)
         {
             using var run = new ZooKeeperRun(real.Port, host.Port, seed);
-            if (await run.CompareAsync() is { } story)
+            if (await run.CompareAsync() is { } trace)
             {
-                differences.Add($"PAXOSSTORE_ZOOKEEPER_SEED={seed}:\n{story}");
+                differences.Add($"PAXOSSTORE_ZOOKEEPER_SEED={seed}:\n{trace}");
             }
 
             requests += run.Requests;
@@ -42,24 +46,24 @@ public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKe
 
         Assert.True(differences.Count == 0, string.Join("\n\n", differences));
         var errors = seen.OfType<ZkReply>().CountBy(reply => reply.Error).ToDictionary();
-        var events = seen.OfType<ZkEvent>().CountBy(happened => happened.Type).ToDictionary();
+        var events = seen.OfType<ZkEvent>().CountBy(watchEvent => watchEvent.Type).ToDictionary();
         output.WriteLine(
             $"{errors.Values.Sum()} requests without a difference: {string.Join(' ', errors)}; events: "
                 + $"{string.Join(' ', events)}"
         );
         Assert.True(
             errors.Count >= 12 && events.Count == 4,
-            "The requests were too few or too tame to meet most errors and all events."
+            "The requests did not cover enough error codes and event types."
         );
     }
 
     [SkippableFact]
-    public async Task A_silent_session_expires_as_on_zookeeper()
+    public async Task An_idle_session_expires_as_in_ZooKeeper()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
         await using var real = await RealZooKeeper.StartAsync();
-        var stories = await Task.WhenAll(ExpireAsync(real.Port), ExpireAsync(Host.Port));
-        Assert.Equal(stories[0], stories[1]);
+        var traces = await Task.WhenAll(ExpireAsync(real.Port), ExpireAsync(Host.Port));
+        Assert.Equal(traces[0], traces[1]);
     }
 
     private static async Task<List<object?>> ExpireAsync(int port)

@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Tests.ZooKeeper;
 public sealed class ZooKeeperFaultTests : ZooKeeperTest
 {
     [Fact]
-    public async Task A_parent_notices_the_delete_of_a_child_but_not_its_setData_ClickHouse_115457()
+    public async Task The_parent_stat_changes_on_a_child_delete_but_not_on_setData_ClickHouse_115457()
     {
         var client = await ConnectAsync();
         var before = (await client.DoAsync(Create("/p"), Create("/p/c"), Exists("/p"))).Stat!;
@@ -40,7 +40,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_resume_gets_the_old_session_or_none_ClickHouse_116690()
+    public async Task Resuming_never_creates_a_new_session_ClickHouse_116690()
     {
         var first = await ConnectAsync();
         await first.DoAsync(Create("/e", mode: ZkMode.Ephemeral));
@@ -56,7 +56,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_session_that_only_reads_on_a_follower_lives_on_ClickHouse_111102()
+    public async Task Reads_on_a_follower_keep_a_session_alive_ClickHouse_111102()
     {
         Store.LeaderId = InMemoryKvStore.Self + 1;
         var reader = await ConnectAsync(timeoutMs: 6_000);
@@ -70,7 +70,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task An_event_never_comes_before_the_reply_that_arms_its_watch_ClickHouse_18217()
+    public async Task An_event_never_precedes_the_reply_that_sets_its_watch_ClickHouse_18217()
     {
         var writer = await ConnectAsync();
         var reader = await ConnectAsync();
@@ -93,7 +93,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_failed_multi_fires_no_watch_and_uses_none_up_ClickHouse_79247()
+    public async Task A_failed_multi_neither_triggers_nor_removes_watches_ClickHouse_79247()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/p"), GetData("/p", watch: true), GetChildren("/p", watch: true));
@@ -123,7 +123,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task SetWatches_reports_what_was_missed_and_arms_the_rest_ClickHouse_48141()
+    public async Task SetWatches_reports_missed_events_and_restores_the_other_watches_ClickHouse_48141()
     {
         var lost = await ConnectAsync();
         var writer = await ConnectAsync();
@@ -156,7 +156,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_connect_ends_at_once_when_the_leader_changes_under_it_ClickHouse_114401()
+    public async Task A_handshake_fails_immediately_when_the_leader_changes_ClickHouse_114401()
     {
         Store.BeforeCommand = _ => throw new KvException(KvErrorCode.LeaderChanged, KvOutcome.Unknown);
         using var client = await ZkClient.DialAsync(Host.Port);
@@ -180,7 +180,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
         );
 
     [Fact]
-    public async Task A_ttl_does_not_garble_what_follows_it_RaftKeeper_399()
+    public async Task A_ttl_field_does_not_corrupt_later_requests_RaftKeeper_399()
     {
         var client = await ConnectAsync();
         Assert.Equal(
@@ -200,7 +200,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     [InlineData(-10)]
     [InlineData(500)]
     [InlineData(int.MinValue)]
-    public async Task An_unknown_opcode_is_answered_in_its_turn_RaftKeeper_399(int op) =>
+    public async Task An_unknown_opcode_is_answered_in_order_RaftKeeper_399(int op) =>
         Assert.Equal(
             [Ok, Unimplemented, Ok],
             await PipelineAsync(await ConnectAsync(), Create("/a"), new ZkRequest((ZkOp)op, "/a"), Exists("/a"))
@@ -230,7 +230,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task Kafkas_multi_creates_and_sets_one_path_zetcd_98()
+    public async Task A_multi_can_create_and_set_the_same_path_as_Kafka_does_zetcd_98()
     {
         var client = await ConnectAsync();
         var reply = await client.DoAsync(
@@ -245,7 +245,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_client_that_has_seen_a_higher_zxid_is_not_refused_for_ever_kazoo_42()
+    public async Task A_client_with_a_higher_zxid_gets_a_session_expired_reply_kazoo_42()
     {
         var old = new ZkSession(0x0100_0015_19b2_0000, new byte[16], 10_000);
         Assert.Equal(0, (await ConnectAsync(resume: old, lastZxid: 1L << 32)).Session.Id);

@@ -13,7 +13,7 @@ public sealed class ZooKeeperGoldenTests : ZooKeeperTest
     public Task The_store_sends_the_recorded_bytes() => ReplayAsync(Host.Port);
 
     [SkippableFact]
-    public async Task The_recorded_bytes_are_those_of_zookeeper()
+    public async Task ZooKeeper_sends_the_recorded_bytes()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
         await using var real = await RealZooKeeper.StartAsync();

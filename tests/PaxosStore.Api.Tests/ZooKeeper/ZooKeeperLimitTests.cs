@@ -10,7 +10,7 @@ namespace PaxosStore.Api.Tests.ZooKeeper;
 public sealed class ZooKeeperLimitTests : ZooKeeperTest
 {
     [Fact]
-    public async Task A_multi_does_not_copy_a_long_acl_without_end()
+    public async Task A_multi_that_copies_a_large_acl_too_often_is_rejected()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/a", acl: [ZkAcl.World(), ZkAcl.Digest(new string('u', 8_000) + ":p")]));
@@ -20,7 +20,7 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_multi_does_not_count_the_tree_again_and_again()
+    public async Task A_multi_that_recomputes_quota_usage_too_often_is_rejected()
     {
         const string stats = "/zookeeper/quota/zookeeper_stats";
         var reply = await (await ConnectAsync()).AskAsync(
@@ -30,7 +30,7 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_multiRead_does_not_repeat_a_large_node_without_end()
+    public async Task A_multiRead_with_an_oversized_response_is_rejected()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/a", new string('x', 1_000_000)));
@@ -52,7 +52,7 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_setWatches_above_the_size_limit_arms_its_watches()
+    public async Task SetWatches_is_exempt_from_the_request_size_limit()
     {
         var client = await ConnectAsync();
         string[] paths = [.. Enumerable.Range(0, 2_000).Select(i => $"/{i}".PadRight(1_000, 'x'))];
@@ -61,6 +61,6 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
-    public void Invalid_text_does_not_grow_on_its_way_into_the_log() =>
+    public void Decoding_invalid_utf8_does_not_increase_its_size() =>
         Assert.Equal(3, Encoding.UTF8.GetByteCount(new JuteReader(Convert.FromHexString("000000032FFFFF")).Text()));
 }

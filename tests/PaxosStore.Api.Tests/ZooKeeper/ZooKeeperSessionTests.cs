@@ -13,7 +13,7 @@ namespace PaxosStore.Api.Tests.ZooKeeper;
 public sealed class ZooKeeperSessionTests : ZooKeeperTest
 {
     [Fact]
-    public async Task A_wrong_password_leaves_the_sessions_connection_alone()
+    public async Task Resuming_with_a_wrong_password_does_not_affect_the_existing_connection()
     {
         var victim = await ConnectAsync();
         Assert.Equal(
@@ -28,7 +28,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task The_old_connection_of_a_moved_session_changes_nothing(bool closes)
+    public async Task The_old_connection_of_a_moved_session_cannot_write(bool closes)
     {
         var old = await ConnectAsync();
         await old.DoAsync(Create("/e", mode: ZkMode.Ephemeral));
@@ -40,7 +40,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     [Theory]
     [InlineData(true, Ok)]
     [InlineData(false, AuthFailed)]
-    public async Task Requests_behind_a_closeSession_or_a_failed_auth_are_dropped(bool closes, ZkError error)
+    public async Task Requests_after_closeSession_or_a_failed_auth_are_dropped(bool closes, ZkError error)
     {
         var last = closes ? CloseSession() : Auth("x", "nothing");
         Assert.Equal(
@@ -54,7 +54,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     [InlineData(KvErrorCode.NoLeader)]
     [InlineData(KvErrorCode.Overloaded)]
     [InlineData(KvErrorCode.Timeout)]
-    public async Task A_store_that_cannot_decide_closes_connections_and_ends_no_session(KvErrorCode code)
+    public async Task An_unavailable_store_closes_connections_but_keeps_sessions(KvErrorCode code)
     {
         var writer = await ConnectAsync();
         var syncer = await ConnectAsync();
@@ -72,7 +72,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task No_write_happens_behind_one_that_was_lost()
+    public async Task Writes_pipelined_after_a_lost_write_are_not_applied()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/p"));
@@ -100,7 +100,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     /// After a ping reply, a client assumes that it holds its locks for two thirds of the session timeout.
     /// </summary>
     [Fact]
-    public async Task A_member_that_cannot_renew_a_session_stops_answering_long_before_it_expires()
+    public async Task A_member_that_cannot_renew_a_session_stops_answering_pings_before_expiry()
     {
         var owner = await ConnectAsync(timeoutMs: 4_500);
         await owner.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
@@ -121,7 +121,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_full_store_refuses_new_data_but_lets_clients_connect_read_and_delete()
+    public async Task A_full_store_rejects_new_data_but_lets_clients_connect_read_and_delete()
     {
         await (await ConnectAsync()).DoAsync(Create("/a"), Create("/b"));
         Store.QuotaBytes = 1;
@@ -139,7 +139,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task Clients_of_etcd_neither_see_nor_touch_sessions_and_znodes()
+    public async Task Etcd_clients_cannot_access_sessions_or_znodes()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/e", mode: ZkMode.Ephemeral), CreateTtl("/t", 600_000));

@@ -63,9 +63,9 @@ public abstract class ZooKeeperTest : IAsyncLifetime
     protected static async Task<string> ChildrenAsync(ZkClient client, string path) =>
         string.Join(' ', (await client.DoAsync(ZkRequest.GetChildren(path))).Names!.Order(StringComparer.Ordinal));
 
-    protected static async Task UntilAsync(Func<Task<bool>> holds)
+    protected static async Task UntilAsync(Func<Task<bool>> condition)
     {
-        for (var since = Stopwatch.StartNew(); !await holds(); await Task.Delay(20))
+        for (var since = Stopwatch.StartNew(); !await condition(); await Task.Delay(20))
         {
             Assert.True(since.Elapsed < TimeSpan.FromSeconds(30), "The condition did not come true within 30 s.");
         }

@@ -24,9 +24,9 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     [Theory]
     [InlineData(ZkOp.CreateContainer)]
     [InlineData(ZkOp.Create)]
-    public async Task A_container_goes_away_only_when_it_has_had_children_and_has_none(ZkOp op)
+    public async Task A_container_is_deleted_only_after_its_last_child_is_deleted(ZkOp op)
     {
-        var client = await ConnectForHoursAsync();
+        var client = await ConnectWithLongTimeoutAsync();
         foreach (var path in new[] { "/unused", "/emptied", "/refilled" })
         {
             await client.DoAsync(new ZkRequest(op, path, "", Open, ZkMode.Container));
@@ -39,16 +39,16 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
             Create("/emptied/a"),
             Delete("/emptied/a")
         );
-        await PassAsync(client, minutes: 2, "/emptied");
+        await AssertDeletedAfterAsync(client, minutes: 2, "/emptied");
         Assert.Equal("refilled unused zookeeper", await ChildrenAsync(client, "/"));
         await client.DoAsync(Delete("/refilled/b"));
-        await PassAsync(client, minutes: 2, "/refilled");
+        await AssertDeletedAfterAsync(client, minutes: 2, "/refilled");
     }
 
     [Fact]
-    public async Task A_ttl_node_goes_away_only_when_its_data_is_old_and_it_has_no_children()
+    public async Task A_ttl_node_expires_only_when_it_is_unmodified_and_has_no_children()
     {
-        var client = await ConnectForHoursAsync();
+        var client = await ConnectWithLongTimeoutAsync();
         foreach (var path in new[] { "/parent", "/renewed", "/replaced", "/old" })
         {
             await client.DoAsync(CreateTtl(path, 600_000));
@@ -60,12 +60,12 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
             Create("/replaced"),
             CreateTtl("/short", 300_000)
         );
-        await PassAsync(client, minutes: 7, "/short");
+        await AssertDeletedAfterAsync(client, minutes: 7, "/short");
         await client.DoAsync(SetData("/renewed", ""), SetAcl("/old", Open));
-        await PassAsync(client, minutes: 5, "/old");
+        await AssertDeletedAfterAsync(client, minutes: 5, "/old");
         await client.DoAsync(Delete("/parent/c"));
-        await PassAsync(client, minutes: 2, "/parent");
-        await PassAsync(client, minutes: 5, "/renewed");
+        await AssertDeletedAfterAsync(client, minutes: 2, "/parent");
+        await AssertDeletedAfterAsync(client, minutes: 5, "/renewed");
         Assert.Equal("replaced zookeeper", await ChildrenAsync(client, "/"));
     }
 
@@ -107,7 +107,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task An_auth_comes_behind_the_events_of_earlier_changes()
+    public async Task An_auth_reply_follows_the_events_of_earlier_changes()
     {
         var watcher = await ConnectAsync();
         var writer = await ConnectAsync();
@@ -148,7 +148,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         );
 
     [Fact]
-    public async Task A_new_acl_holds_for_the_write_that_is_pipelined_behind_it() =>
+    public async Task A_new_acl_applies_to_the_next_pipelined_write() =>
         Assert.Equal(
             [Ok, Ok, NoAuth],
             await PipelineAsync(
@@ -160,7 +160,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         );
 
     [Fact]
-    public async Task A_quota_refuses_only_where_it_is_enforced_and_counts_writes_under_way()
+    public async Task A_quota_includes_pending_writes_and_rejects_only_when_enforced()
     {
         var client = await ConnectAsync(await AddHostAsync(options => options.EnforceQuota = true));
         await client.DoAsync([.. QuotaOfTwoNodes, Create(Stats)]);
@@ -176,7 +176,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_quota_that_is_set_within_a_multi_counts_all_of_that_multi()
+    public async Task A_quota_set_in_a_multi_counts_all_operations_of_that_multi()
     {
         var reply = await (await ConnectAsync()).DoAsync(
             Multi([.. QuotaOfTwoNodes, Create(Stats, "count=0,bytes=0"), Create("/q/a", "xy")]),
@@ -186,7 +186,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     }
 
     [Fact]
-    public async Task A_session_ends_although_it_owns_the_node_that_counts_its_other_nodes()
+    public async Task A_session_that_owns_a_quota_stats_node_can_be_closed()
     {
         await (await ConnectAsync()).DoAsync([
             .. QuotaOfTwoNodes,
@@ -201,7 +201,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     /// Each setData copies the ACL into a new record, and one multi can contain 40,000 setData operations.
     /// </summary>
     [Fact]
-    public async Task An_acl_has_room_for_a_hundred_users_but_not_for_a_megabyte()
+    public async Task An_acl_can_list_a_hundred_users_but_cannot_be_a_megabyte()
     {
         ZkAcl[] users = [.. Enumerable.Range(0, 100).Select(i => ZkAcl.Digest($"service-account-{i}:secret"))];
         ZkAcl[] huge = [ZkAcl.World(), ZkAcl.Digest(new string('u', 1_000_000) + ":secret")];
@@ -215,7 +215,7 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
     /// Each setACL copies the data into a new record, and the store checks its quota only between commands.
     /// </summary>
     [Fact]
-    public async Task Pipelined_setACLs_do_not_multiply_a_large_node_within_one_command()
+    public async Task Pipelined_setACL_requests_on_a_large_node_are_split_into_several_commands()
     {
         var client = await ConnectAsync();
         await client.DoAsync(Create("/k", new string('x', 1_000_000)));
@@ -227,14 +227,14 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         Assert.InRange(commands, 10, int.MaxValue);
     }
 
-    private async Task<ZkClient> ConnectForHoursAsync() =>
+    private async Task<ZkClient> ConnectWithLongTimeoutAsync() =>
         await ConnectAsync(await AddHostAsync(options => options.TickTime = TimeSpan.FromHours(1)));
 
     /// <summary>Advances log time and asserts that the znode, which must exist, is deleted.</summary>
-    private async Task PassAsync(ZkClient client, int minutes, string goes)
+    private async Task AssertDeletedAfterAsync(ZkClient client, int minutes, string path)
     {
-        await client.DoAsync(Exists(goes, watch: true));
+        await client.DoAsync(Exists(path, watch: true));
         Store.TimeJump += TimeSpan.FromMinutes(minutes);
-        Assert.Equal(Deleted(goes), await client.ReceiveAsync());
+        Assert.Equal(Deleted(path), await client.ReceiveAsync());
     }
 }

@@ -56,13 +56,13 @@ internal sealed class Machine
     public IReadOnlyList<AppliedCommand> Repeat(int requests)
     {
         var first = Math.Max(1, _number - requests + 1);
-        var again = new List<ReadOnlyMemory<byte>>();
+        var retries = new List<ReadOnlyMemory<byte>>();
         for (var number = first; number <= _number; number++)
         {
-            again.Add(CommandCodec.Encode(Client, number, 0, new LeaseGrantCommand(0, 1)));
+            retries.Add(CommandCodec.Encode(Client, number, 0, new LeaseGrantCommand(0, 1)));
         }
 
-        return Apply([.. again]);
+        return Apply([.. retries]);
     }
 
     public IReadOnlyList<AppliedCommand> Apply(params ReadOnlyMemory<byte>[] commands) =>
@@ -101,12 +101,12 @@ internal static class Bytes
         return [.. bytes];
     }
 
-    public static KvStateMachine Restore(ReadOnlySpan<byte> snapshot, int pieces = 4096)
+    public static KvStateMachine Restore(ReadOnlySpan<byte> snapshot, int chunkBytes = 4096)
     {
         using var reader = new KvSnapshotReader();
-        for (; !snapshot.IsEmpty; snapshot = snapshot[Math.Min(pieces, snapshot.Length)..])
+        for (; !snapshot.IsEmpty; snapshot = snapshot[Math.Min(chunkBytes, snapshot.Length)..])
         {
-            reader.Add(snapshot[..Math.Min(pieces, snapshot.Length)]);
+            reader.Add(snapshot[..Math.Min(chunkBytes, snapshot.Length)]);
         }
 
         return reader.Complete();
@@ -134,5 +134,5 @@ internal static class Bytes
     public static string Hex(KvResult result) => Convert.ToHexString(ByteCodec.Encode(result.Write));
 
     public static string Hex(IReadOnlyList<KvEvent> events) =>
-        Convert.ToHexString(ByteCodec.Encode(w => w.List([.. events], static (to, happened) => happened.Write(to))));
+        Convert.ToHexString(ByteCodec.Encode(w => w.List([.. events], static (to, change) => change.Write(to))));
 }

@@ -54,11 +54,11 @@ internal sealed class NaiveModel
 
     private static string KeyOf(KeySpace space, ReadOnlyMemory<byte> key) => (char)space + Bytes.Text(key);
 
-    private static bool Lies(string key, KeyRange range) =>
+    private static bool IsInRange(string key, KeyRange range) =>
         key[0] == (char)range.Space && range.Contains(Bytes.Of(key[1..]).Span);
 
     private static List<KeyValue> In(KeyRange range, SortedDictionary<string, KeyValue> live) =>
-        [.. live.Where(kv => Lies(kv.Key, range)).Select(kv => kv.Value)];
+        [.. live.Where(kv => IsInRange(kv.Key, range)).Select(kv => kv.Value)];
 
     private List<KeyValue> In(KeyRange range, long revision) => In(range, At(revision));
 
@@ -134,10 +134,10 @@ internal sealed class NaiveModel
     /// <summary>Runs one write at one revision. Throws if the store must refuse it.</summary>
     public KvOpResult Write(KvOp op)
     {
-        var pre = At(Revision);
+        var initial = At(Revision);
         var ops = new List<KvOp>();
         var outcomes = new Queue<bool>();
-        Take(op, pre, ops, outcomes);
+        Take(op, initial, ops, outcomes);
         foreach (var put in ops.OfType<PutOp>())
         {
             Check(put, leaseFirst: op is not TxnOp);
@@ -157,7 +157,7 @@ internal sealed class NaiveModel
         return result;
     }
 
-    private static void Take(KvOp op, SortedDictionary<string, KeyValue> pre, List<KvOp> ops, Queue<bool> outcomes)
+    private static void Take(KvOp op, SortedDictionary<string, KeyValue> initial, List<KvOp> ops, Queue<bool> outcomes)
     {
         ops.Add(op);
         if (op is not TxnOp txn)
@@ -165,17 +165,17 @@ internal sealed class NaiveModel
             return;
         }
 
-        var holds = txn.Compare.All(c => Holds(c, pre));
+        var holds = txn.Compare.All(c => Holds(c, initial));
         outcomes.Enqueue(holds);
         foreach (var inner in holds ? txn.Success : txn.Failure)
         {
-            Take(inner, pre, ops, outcomes);
+            Take(inner, initial, ops, outcomes);
         }
     }
 
-    private static bool Holds(Comparison c, SortedDictionary<string, KeyValue> pre)
+    private static bool Holds(Comparison c, SortedDictionary<string, KeyValue> initial)
     {
-        var kvs = In(c.Range, pre);
+        var kvs = In(c.Range, initial);
         if (kvs.Count == 0 && c.Target == CompareTarget.Value)
         {
             return false;
@@ -213,15 +213,14 @@ internal sealed class NaiveModel
             case PutOp put:
                 var key = KeyOf(put.Space, put.Key);
                 At(at).TryGetValue(key, out var previous);
-                var value = put.IgnoreValue
-                    ? (previous is null ? "" : Bytes.Text(previous.Value))
-                    : Bytes.Text(put.Value);
+                var previousValue = previous is null ? "" : Bytes.Text(previous.Value);
+                var value = put.IgnoreValue ? previousValue : Bytes.Text(put.Value);
                 _changes.Add(new Change(at, key, value, put.IgnoreLease ? previous?.Lease ?? 0 : put.Lease));
                 return new PutResult(put.PreviousKv ? previous : null);
             case DeleteRangeOp delete:
-                var gone = In(delete.Range, at);
-                gone.ForEach(kv => _changes.Add(new Change(at, KeyOf(delete.Range.Space, kv.Key), null, 0)));
-                return new DeleteRangeResult(gone.Count, delete.PreviousKvs ? [.. gone] : []);
+                var deleted = In(delete.Range, at);
+                deleted.ForEach(kv => _changes.Add(new Change(at, KeyOf(delete.Range.Space, kv.Key), null, 0)));
+                return new DeleteRangeResult(deleted.Count, delete.PreviousKvs ? [.. deleted] : []);
             case RangeOp range:
                 return Range(range, at - 1);
             default:
@@ -310,7 +309,7 @@ internal sealed class NaiveModel
                 .Select((change, index) => (change, index))
                 .Where(c =>
                     c.change.Revision >= start
-                    && Lies(c.change.Key, spec.Range)
+                    && IsInRange(c.change.Key, spec.Range)
                     && (c.change.Value is null ? spec.IncludeDeletes : spec.IncludePuts)
                 )
                 .Select(c => ToEvent(c.change, c.index)),
@@ -329,9 +328,8 @@ internal sealed class NaiveModel
         }
 
         var upTo = _changes[..(index + 1)];
-        var births =
-            upTo.FindLastIndex(c => c.Key == change.Key && c.Value is null) is var dead && dead < 0 ? 0 : dead + 1;
-        var generation = upTo.Skip(births).Where(c => c.Key == change.Key).ToList();
+        var lastDelete = upTo.FindLastIndex(c => c.Key == change.Key && c.Value is null);
+        var generation = upTo.Skip(lastDelete + 1).Where(c => c.Key == change.Key).ToList();
         var key = Bytes.Of(change.Key[1..]);
         var value = Bytes.Of(change.Value);
         return new KvEvent(

@@ -5,7 +5,7 @@ namespace PaxosStore.Kv.Tests;
 internal static class TreeChecks
 {
     /// <summary>Checks the key order, balance and aggregates of every tree node.</summary>
-    public static void AssertSound(KeyNode? root) => Check(root, null, null);
+    public static void AssertValid(KeyNode? root) => Check(root, null, null);
 
     private static (int Height, long Live, long Newest) Check(KeyNode? node, byte[]? above, byte[]? below)
     {

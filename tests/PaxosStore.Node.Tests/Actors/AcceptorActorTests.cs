@@ -15,7 +15,7 @@ namespace PaxosStore.Node.Tests.Actors;
 /// The acceptor sends a vote only after it is durable. It batches votes into one write, and sends none after a write
 /// fails.
 /// </summary>
-public sealed class AcceptorActorTests : PatientTestKit
+public sealed class AcceptorActorTests : LongTimeoutTestKit
 {
     private static readonly Ballot Ballot = new(5, TestNode.Context().Self);
 
@@ -26,7 +26,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     private readonly TestProbe _learner;
     private int _written;
     private Replica? _replica;
-    private bool _room = true;
+    private bool _hasDiskSpace = true;
 
     public AcceptorActorTests()
         : base(JournalControl.Config)
@@ -40,7 +40,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     }
 
     [Fact]
-    public void Votes_that_arrive_during_a_write_share_the_next_one()
+    public void Votes_that_arrive_during_a_write_are_batched_into_the_next_write()
     {
         var acceptor = Start();
         var disk = new TaskCompletionSource();
@@ -55,7 +55,7 @@ public sealed class AcceptorActorTests : PatientTestKit
             Message<LocallyAccepted>(_learner);
         }
 
-        AwaitAssert(() => Assert.Equal(_written + 1, _journal.Begun.Count));
+        AwaitAssert(() => Assert.Equal(_written + 1, _journal.StartedWrites.Count));
         Assert.Empty(VotesSoFar());
 
         disk.SetResult();
@@ -64,12 +64,15 @@ public sealed class AcceptorActorTests : PatientTestKit
             Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
         }
 
-        var writes = _journal.Begun.Skip(_written).Select(b => b.Records.OfType<AcceptRecord>().Count()).ToArray();
+        var writes = _journal
+            .StartedWrites.Skip(_written)
+            .Select(b => b.Records.OfType<AcceptRecord>().Count())
+            .ToArray();
         Assert.Equal([1, 5], writes);
     }
 
     [Fact]
-    public void A_promise_leaves_after_it_is_written_and_a_refusal_at_once()
+    public void A_promise_waits_for_the_disk_but_a_rejection_is_sent_immediately()
     {
         var acceptor = Start();
         var disk = new TaskCompletionSource();
@@ -85,7 +88,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_write_that_fails_or_is_rejected_stops_the_node_and_no_vote_leaves(bool rejected)
+    public void A_failed_journal_write_stops_the_node_without_sending_a_vote(bool rejected)
     {
         var acceptor = Start();
         var broken = new InvalidOperationException("disk on fire");
@@ -108,7 +111,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     }
 
     [Fact]
-    public async Task What_was_promised_and_accepted_is_there_after_a_restart()
+    public async Task Promises_and_votes_survive_a_restart()
     {
         var acceptor = Start();
         acceptor.Tell(Accept(1));
@@ -130,7 +133,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_journal_of_which_an_event_is_not_read_is_damaged(long lost)
+    public async Task A_journal_with_a_missing_event_is_reported_as_damaged(long lost)
     {
         var acceptor = Start();
         for (var slot = 1; slot <= 5; slot++)
@@ -144,7 +147,7 @@ public sealed class AcceptorActorTests : PatientTestKit
         ExpectTerminated(acceptor);
         _journal.Lose(lost);
 
-        var identity = new DirectoryIdentity(_node.Identity, "solo", Beginning)
+        var identity = new DirectoryIdentity(_node.Identity, "solo", InitialBase)
         {
             Extent = new JournalExtent { LastWrite = 1 },
         };
@@ -154,13 +157,13 @@ public sealed class AcceptorActorTests : PatientTestKit
     }
 
     [Fact]
-    public void Messages_of_strangers_are_dropped()
+    public void Messages_from_other_clusters_and_unknown_nodes_are_dropped()
     {
         var acceptor = Start();
         var prepare = new Prepare(Ballot, Slot.Zero);
         acceptor.Tell(new PeerMessage(_node.ClusterId + 1, _node.Self, prepare));
         acceptor.Tell(
-            new PeerMessage(_node.ClusterId, new NodeId(99), new Installed(Beginning with { Through = new Slot(9) }))
+            new PeerMessage(_node.ClusterId, new NodeId(99), new Installed(InitialBase with { Through = new Slot(9) }))
         );
         acceptor.Tell(TestNode.From(_node, new Prepare(new Ballot(3, Ballot.Node), Slot.Zero)));
         var promise = Message<Promise>(_proposer);
@@ -171,7 +174,7 @@ public sealed class AcceptorActorTests : PatientTestKit
     /// The process does not stop immediately. A client served in the meantime would see an empty store.
     /// </summary>
     [Fact]
-    public void A_node_that_learns_of_its_loss_takes_part_in_nothing_more()
+    public void A_node_that_detects_its_data_loss_stops_participating()
     {
         var acceptor = Start();
         acceptor.Tell(new PeerMessage(_node.ClusterId, new NodeId(99), new Probe(1)));
@@ -180,14 +183,14 @@ public sealed class AcceptorActorTests : PatientTestKit
         acceptor.Tell(new Identify(1), _parent);
         _parent.ExpectMsg<ActorIdentity>();
         Assert.False(_learner.HasMessages);
-        Assert.Equal(_written, _journal.Begun.Count);
+        Assert.Equal(_written, _journal.StartedWrites.Count);
     }
 
     /// <summary>
     /// The check <c>vote</c> of <c>/readyz</c> warns operators not to stop another member before this one votes.
     /// </summary>
     [Fact]
-    public void A_node_lacks_its_vote_until_its_admission_is_on_disk()
+    public void A_node_does_not_vote_until_its_admission_is_durable()
     {
         var state = new KvStateMachine();
         var store = new PaxosKvStore(_node, state, new NodeProgress(state.View), () => 0);
@@ -206,10 +209,10 @@ public sealed class AcceptorActorTests : PatientTestKit
 
     /// <summary>While this node's disk is full, the remaining majority continues and keeps sending it values.</summary>
     [Fact]
-    public void What_waits_for_a_full_disk_has_a_bound_and_is_made_up_for_when_it_has_room()
+    public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {
         var acceptor = Start();
-        Volatile.Write(ref _room, false);
+        Volatile.Write(ref _hasDiskSpace, false);
         var large = new byte[1 << 20];
         var bound = _node.Settings.Paxos.BacklogBytes;
         var sent = (bound / large.Length) + 20;
@@ -238,7 +241,7 @@ public sealed class AcceptorActorTests : PatientTestKit
         Assert.True(_replica!.DiskIsBehind);
         Assert.Empty(VotesSoFar());
 
-        Volatile.Write(ref _room, true);
+        Volatile.Write(ref _hasDiskSpace, true);
         for (var slot = 1; slot <= taken; slot++)
         {
             Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
@@ -258,25 +261,25 @@ public sealed class AcceptorActorTests : PatientTestKit
     private IActorRef Start()
     {
         var acceptor = Create();
-        _replica = Replica([], foundsAlone: true);
+        _replica = Replica([], isSoleFounder: true);
         acceptor.Tell(new StartAcceptor(_replica));
         _parent.ExpectMsg<AcceptorStarted>();
         AwaitAssert(() =>
             Assert.Contains(_journal.Events, e => ((JournalBatch)e.Payload).Records.Contains(new AdmittedRecord()))
         );
-        Assert.Equal(_node.Identity.ToRecord("solo"), _journal.Begun[0].Records[0]);
+        Assert.Equal(_node.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
         _written = _journal.Events.Count;
         return acceptor;
     }
 
-    private LogBase Beginning => LogBase.Initial(NodeIdentity.FirstConfiguration(_node.Settings));
+    private LogBase InitialBase => LogBase.Initial(NodeIdentity.FirstConfiguration(_node.Settings));
 
-    private Replica Replica(IReadOnlyList<JournalWrite> journal, bool foundsAlone = false) =>
+    private Replica Replica(IReadOnlyList<JournalWrite> journal, bool isSoleFounder = false) =>
         new(
-            new ReplicaStart(_node.Self, Beginning, _node.Identity.Incarnation)
+            new ReplicaStart(_node.Self, InitialBase, _node.Identity.Incarnation)
             {
                 Journal = journal,
-                IsSoleFounder = foundsAlone,
+                IsSoleFounder = isSoleFounder,
             },
             _node.Settings.Paxos
         );
@@ -286,7 +289,9 @@ public sealed class AcceptorActorTests : PatientTestKit
         var node = _node;
         var parent = _parent.Ref;
         return Sys.ActorOf(
-            Props.Create(() => new AcceptorActor(node, parent, _ => Volatile.Read(ref _room), NullLogger.Instance))
+            Props.Create(() =>
+                new AcceptorActor(node, parent, _ => Volatile.Read(ref _hasDiskSpace), NullLogger.Instance)
+            )
         );
     }
 

@@ -16,7 +16,7 @@ public class ApplyWatchdogTests
     );
 
     [Fact]
-    public void A_batch_is_stuck_from_one_minute_until_it_ends()
+    public void A_batch_is_reported_as_stuck_after_one_minute_until_it_completes()
     {
         var watchdog = new ApplyWatchdog();
         watchdog.Begin(Batch, TimeSpan.FromSeconds(10));
@@ -28,7 +28,7 @@ public class ApplyWatchdogTests
     }
 
     [Fact]
-    public void An_unknown_command_names_its_slot_and_the_next_step()
+    public void The_error_for_an_unknown_command_includes_the_slot_and_the_next_step()
     {
         var failure = Assert.Throws<ApplyFailedException>(() =>
             ApplyFailedException.Guard(new KvStateMachine(), Batch)

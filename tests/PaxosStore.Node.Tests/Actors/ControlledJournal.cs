@@ -12,7 +12,7 @@ internal sealed class JournalControl
 {
     private readonly Lock _gate = new();
     private readonly List<IPersistentRepresentation> _events = [];
-    private readonly List<JournalBatch> _begun = [];
+    private readonly List<JournalBatch> _startedWrites = [];
 
     /// <summary>Gets or sets the instance for the running test. Tests in this assembly run sequentially.</summary>
     public static JournalControl Current { get; set; } = new();
@@ -30,13 +30,13 @@ internal sealed class JournalControl
     public Exception? Unreadable { get; set; }
 
     /// <summary>Gets the batches whose writes have started.</summary>
-    public IReadOnlyList<JournalBatch> Begun
+    public IReadOnlyList<JournalBatch> StartedWrites
     {
         get
         {
             lock (_gate)
             {
-                return [.. _begun];
+                return [.. _startedWrites];
             }
         }
     }
@@ -70,7 +70,7 @@ internal sealed class JournalControl
     {
         lock (_gate)
         {
-            _begun.Add(batch);
+            _startedWrites.Add(batch);
         }
     }
 

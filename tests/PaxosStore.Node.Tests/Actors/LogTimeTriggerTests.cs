@@ -9,7 +9,7 @@ namespace PaxosStore.Node.Tests.Actors;
 public sealed class LogTimeTriggerTests
 {
     private readonly KvStateMachine _state = new();
-    private readonly LogTimeTrigger _pace = new();
+    private readonly LogTimeTrigger _trigger = new();
     private long _slot;
 
     public LogTimeTriggerTests()
@@ -26,10 +26,10 @@ public sealed class LogTimeTriggerTests
         _state.Apply(new LogBatch(++_slot, 1, Seconds(logTime), 0, [.. encoded]));
     }
 
-    private bool IsDueAt(double logTime) => _pace.IsDue(Seconds(logTime), _state.View);
+    private bool IsDueAt(double logTime) => _trigger.IsDue(Seconds(logTime), _state.View);
 
     [Fact]
-    public void Log_time_is_written_down_each_second_while_there_are_leases()
+    public void Log_time_advances_every_second_while_leases_exist()
     {
         Assert.False(IsDueAt(0.9));
         Assert.True(IsDueAt(1));
@@ -38,7 +38,7 @@ public sealed class LogTimeTriggerTests
     }
 
     [Fact]
-    public void A_lease_that_lapses_moves_it_on_at_once()
+    public void A_lease_deadline_advances_log_time_immediately()
     {
         Apply(1.5);
         Assert.False(IsDueAt(1.9));
@@ -52,7 +52,7 @@ public sealed class LogTimeTriggerTests
     /// <c>--whole</c>, seed 1000021973).
     /// </summary>
     [Fact]
-    public void A_leader_that_lags_behind_its_own_log_adds_no_more_than_one_batch_a_second()
+    public void A_lagging_leader_proposes_at_most_one_batch_per_second()
     {
         Apply(1.5);
         Assert.True(IsDueAt(2));
@@ -62,7 +62,7 @@ public sealed class LogTimeTriggerTests
     }
 
     [Fact]
-    public void The_next_lease_does_not_wait_once_the_batch_before_is_applied()
+    public void The_rate_limit_resets_when_the_previous_batch_is_applied()
     {
         Apply(0.1, new LeaseGrantCommand(9, 2));
         Apply(1.5);
@@ -73,11 +73,11 @@ public sealed class LogTimeTriggerTests
     }
 
     [Fact]
-    public void Who_leads_again_owes_nothing_for_what_was_said_before()
+    public void The_rate_limit_resets_when_leadership_is_lost()
     {
         Apply(1.5);
         Assert.True(IsDueAt(2.5));
-        Assert.False(_pace.IsDue(null, _state.View));
+        Assert.False(_trigger.IsDue(null, _state.View));
         Assert.True(IsDueAt(2.2));
     }
 }

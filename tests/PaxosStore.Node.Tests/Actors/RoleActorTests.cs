@@ -14,7 +14,7 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Tests.Actors;
 
 /// <summary>Tests the learner and proposer actors, and that a failure in any role stops the node.</summary>
-public sealed class RoleActorTests : PatientTestKit
+public sealed class RoleActorTests : LongTimeoutTestKit
 {
     private readonly DataDirectory _directory = DataDirectory.Open(
         Directory.CreateTempSubdirectory("paxosstore-roles-").FullName
@@ -31,7 +31,7 @@ public sealed class RoleActorTests : PatientTestKit
     }
 
     [Fact]
-    public void The_learner_applies_what_is_chosen_and_tells_facade_and_acceptor()
+    public void The_learner_applies_chosen_values_and_notifies_the_facade_and_acceptor()
     {
         var node = _node;
         var progress = _progress;
@@ -50,7 +50,7 @@ public sealed class RoleActorTests : PatientTestKit
     }
 
     [Fact]
-    public void The_learner_begins_with_what_the_journal_holds()
+    public void The_learner_replays_the_journal_at_startup()
     {
         var facade = CreateTestProbe();
         Learner(facade, [new LearnRecord(new Slot(1), TestNode.Value()), new ChosenRecord(new Slot(1))]);
@@ -58,7 +58,7 @@ public sealed class RoleActorTests : PatientTestKit
     }
 
     [Fact]
-    public void The_proposer_of_a_single_node_prepares_leads_and_tells_the_facade()
+    public void A_single_proposer_becomes_leader_and_notifies_the_facade()
     {
         var acceptor = CreateTestProbe();
         var facade = CreateTestProbe();
@@ -69,7 +69,7 @@ public sealed class RoleActorTests : PatientTestKit
 
     /// <summary>The heartbeat interval is ten minutes, so no regular tick can flush the batch.</summary>
     [Fact]
-    public void The_proposer_wakes_for_commands_that_waited_for_others_in_vain()
+    public void The_proposer_flushes_a_partial_batch_without_waiting_for_a_tick()
     {
         var node = TestNode.Context("heartbeat-interval = 10m, election-timeout = 50m");
         var acceptor = CreateTestProbe();
@@ -158,13 +158,13 @@ public sealed class RoleActorTests : PatientTestKit
     [Fact]
     public async Task A_journal_that_cannot_be_replayed_is_damaged()
     {
-        Stored(new JournalBatch([_node.Identity.ToRecord("solo")]));
+        StoreBatch(new JournalBatch([_node.Identity.ToRecord("solo")]));
         JournalControl.Current.Unreadable = new JournalCorruptException("a journal record fails its checksum");
         var journal = await JournalReader.ReadAsync(Sys, _node.Identity);
         Assert.Equal("a journal record fails its checksum", journal.Damage);
     }
 
-    private void Stored(JournalBatch batch) =>
+    private void StoreBatch(JournalBatch batch) =>
         JournalControl.Current.Store(
             new Akka.Persistence.Persistent(batch, 1, $"acceptor-{_node.Self}", null, false, null, "w", 0)
         );
@@ -187,10 +187,10 @@ public sealed class RoleActorTests : PatientTestKit
         var replica = Replica(_node, journal);
         var state = _state;
         var progress = _progress;
-        var nobody = CreateTestProbe().Ref;
+        var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
-                new LearnerActor(node, replica, 0, state, progress, facade, nobody, nobody, NullLogger.Instance)
+                new LearnerActor(node, replica, 0, state, progress, facade, unused, unused, NullLogger.Instance)
             )
         );
     }
@@ -223,7 +223,7 @@ public sealed class RoleActorTests : PatientTestKit
             NullLogger.Instance
         );
         _directory.Claim();
-        var parts = new NodeServices(
+        var services = new NodeServices(
             _state,
             _progress,
             store,
@@ -233,6 +233,6 @@ public sealed class RoleActorTests : PatientTestKit
             r => reason.TrySetResult(r),
             CancellationToken.None
         );
-        return Sys.ActorOf(Props.Create(() => new NodeSupervisor(node, parts)), AkkaNames.RootActor);
+        return Sys.ActorOf(Props.Create(() => new NodeSupervisor(node, services)), AkkaNames.RootActor);
     }
 }

@@ -9,7 +9,7 @@ public sealed class SnapshotTriggerTests
     private const long MiB = 1 << 20;
 
     [Fact]
-    public void A_small_state_waits_for_sixteen_mebibytes()
+    public void A_small_state_triggers_after_16_MiB_of_log()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         trigger.Applied(16 * MiB - 1);
@@ -19,7 +19,7 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
-    public void A_snapshot_that_a_peer_fetches_puts_off_the_next_one_but_not_for_ever()
+    public void A_snapshot_transfer_delays_the_next_snapshot_up_to_a_limit()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1, bytes: 100 * MiB);
         trigger.Serving(new SnapshotRequest(Slot.Zero, new Slot(7), 1));
@@ -35,7 +35,7 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
-    public void A_large_one_waits_for_half_its_weight()
+    public void A_large_state_triggers_when_the_log_reaches_half_its_size()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         trigger.Applied(49 * MiB);
@@ -45,7 +45,7 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
-    public void Many_slots_need_only_an_eighth()
+    public void The_slot_limit_lowers_the_threshold_to_an_eighth_of_the_state()
     {
         var trigger = new SnapshotTrigger(maxSlots: 10, bytes: 0);
         for (var i = 0; i < 9; i++)
@@ -60,7 +60,7 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
-    public void The_last_snapshots_size_counts_when_the_state_has_shrunk_since()
+    public void The_last_snapshot_size_applies_if_the_state_has_shrunk()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 100 * MiB);
         trigger.Applied(20 * MiB);
@@ -68,7 +68,7 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
-    public void One_at_a_time_and_what_comes_meanwhile_counts_for_the_next()
+    public void Writes_during_a_snapshot_count_toward_the_next_snapshot()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         trigger.Applied(17 * MiB);
@@ -84,7 +84,7 @@ public sealed class SnapshotTriggerTests
     /// quorum.
     /// </summary>
     [Fact]
-    public void Voters_write_in_turn_and_one_without_a_vote_like_the_first()
+    public void Voters_stagger_their_snapshots_and_non_voters_have_no_offset()
     {
         var members = new Configuration([new(7), new(3), new(5)], [new(1)]);
         Assert.Equal(

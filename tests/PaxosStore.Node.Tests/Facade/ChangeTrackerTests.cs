@@ -18,7 +18,7 @@ public sealed class ChangeTrackerTests
     );
 
     [Fact]
-    public async Task A_change_goes_to_the_leader_and_is_done_when_it_is_applied()
+    public async Task A_change_is_sent_to_the_leader_and_completes_when_applied()
     {
         var change = Add(77);
         Assert.Empty(_changes.Outbox);
@@ -30,7 +30,7 @@ public sealed class ChangeTrackerTests
     }
 
     [Fact]
-    public void It_is_asked_again_after_a_while_and_of_a_new_leader_at_once()
+    public void A_change_is_resent_after_the_retry_interval_or_a_leader_change()
     {
         Add(77);
         _changes.LeaderChanged(One, Seconds(1));
@@ -46,7 +46,7 @@ public sealed class ChangeTrackerTests
     [InlineData(Rejection.NotNext, ChangeOutcome.Superseded)]
     [InlineData(Rejection.NotCaughtUp, ChangeOutcome.NotCaughtUp)]
     [InlineData(Rejection.TooFewAlive, ChangeOutcome.TooFewAlive)]
-    internal async Task A_refusal_ends_it(Rejection rejection, ChangeOutcome outcome)
+    internal async Task A_rejection_completes_the_change(Rejection rejection, ChangeOutcome outcome)
     {
         var change = Add(77);
         _changes.LeaderChanged(One, Seconds(1));
@@ -55,7 +55,7 @@ public sealed class ChangeTrackerTests
     }
 
     [Fact]
-    public void A_refusal_of_an_earlier_attempt_says_nothing()
+    public void A_rejection_of_an_earlier_attempt_is_ignored()
     {
         var change = Add(77);
         _changes.LeaderChanged(One, Seconds(1));
@@ -69,7 +69,7 @@ public sealed class ChangeTrackerTests
     [Theory]
     [InlineData(Rejection.NotCaughtUp)]
     [InlineData(Rejection.TooFewAlive)]
-    internal void No_refusal_of_a_repeated_request_ends_it(Rejection rejection)
+    internal void A_rejection_of_a_retry_does_not_complete_the_change(Rejection rejection)
     {
         var change = Add(77);
         _changes.LeaderChanged(One, Seconds(1));
@@ -79,7 +79,7 @@ public sealed class ChangeTrackerTests
     }
 
     [Fact]
-    public async Task Who_does_not_lead_has_done_nothing_and_the_refusal_of_the_leader_ends_it()
+    public async Task A_rejection_from_the_leader_is_final_after_a_NotLeader_reply()
     {
         var change = Add(77);
         _changes.LeaderChanged(One, Seconds(1));
@@ -93,7 +93,7 @@ public sealed class ChangeTrackerTests
     /// If request numbers restarted at 1, a late rejection from before a restart could fail a new change.
     /// </summary>
     [Fact]
-    public void A_refusal_meant_for_the_process_before_says_nothing()
+    public void A_rejection_from_before_a_restart_is_ignored()
     {
         var before = new ChangeTracker(Seconds(7), Seconds(1), firstNumber: 5);
         var lost = new PendingChange(First.With(First.Members, 76));
@@ -109,7 +109,7 @@ public sealed class ChangeTrackerTests
     /// A slow leader can reject the retry of a change that succeeded. That rejection must not fail the change.
     /// </summary>
     [Fact]
-    public async Task A_repeated_request_is_not_overtaken_by_itself()
+    public async Task A_retried_change_is_not_superseded_by_itself()
     {
         var change = Add(77);
         _changes.LeaderChanged(One, Seconds(1));
@@ -121,7 +121,7 @@ public sealed class ChangeTrackerTests
     }
 
     [Fact]
-    public async Task Another_successor_of_the_same_configuration_overtakes_it_and_a_void_one_does_not()
+    public async Task A_competing_change_supersedes_a_pending_change_unless_it_is_void()
     {
         var change = Add(77);
         _changes.Decided(new ConfigurationDecided(First.With(First.Members, change: 5), Void: true));
@@ -139,7 +139,7 @@ public sealed class ChangeTrackerTests
     /// complete as superseded without waiting for its timeout.
     /// </summary>
     [Fact]
-    public async Task What_came_before_it_was_asked_for_overtakes_it_too()
+    public async Task A_change_based_on_a_stale_configuration_is_superseded()
     {
         var other = First.With(First.Members, change: 5);
         _changes.Decided(new ConfigurationDecided(other, Void: false));
@@ -150,33 +150,33 @@ public sealed class ChangeTrackerTests
     }
 
     [Fact]
-    public async Task A_snapshot_that_holds_its_outcome_ends_it()
+    public async Task A_change_completes_when_a_snapshot_contains_its_outcome()
     {
         var done = Add(77);
-        var overtaken = Add(78);
+        var superseded = Add(78);
         _changes.Tick(Seconds(1), done.Next);
         Assert.Equal(ChangeOutcome.Done, await done.Completion.Task.WaitAsync(Seconds(5)));
-        Assert.Equal(ChangeOutcome.Superseded, await overtaken.Completion.Task.WaitAsync(Seconds(5)));
+        Assert.Equal(ChangeOutcome.Superseded, await superseded.Completion.Task.WaitAsync(Seconds(5)));
     }
 
     [Fact]
-    public async Task Out_of_time_or_stopped_its_outcome_is_unknown()
+    public async Task The_outcome_is_unknown_after_a_timeout_or_shutdown()
     {
         var late = Add(77);
         _changes.Tick(Seconds(7), First);
         Assert.Equal(
             (KvErrorCode.Timeout, KvOutcome.Unknown),
-            Told(await Assert.ThrowsAsync<KvException>(() => late.Completion.Task))
+            CodeAndOutcome(await Assert.ThrowsAsync<KvException>(() => late.Completion.Task))
         );
         var stopped = Add(78);
         _changes.Stop();
         Assert.Equal(
             (KvErrorCode.Stopped, KvOutcome.Unknown),
-            Told(await Assert.ThrowsAsync<KvException>(() => stopped.Completion.Task))
+            CodeAndOutcome(await Assert.ThrowsAsync<KvException>(() => stopped.Completion.Task))
         );
     }
 
-    private static (KvErrorCode, KvOutcome) Told(KvException e) => (e.Code, e.Outcome);
+    private static (KvErrorCode, KvOutcome) CodeAndOutcome(KvException e) => (e.Code, e.Outcome);
 
     private static TimeSpan Seconds(double seconds) => TimeSpan.FromSeconds(seconds);
 

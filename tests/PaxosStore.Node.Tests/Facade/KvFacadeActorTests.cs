@@ -16,7 +16,7 @@ using static PaxosStore.Testing.Commands;
 namespace PaxosStore.Node.Tests.Facade;
 
 /// <summary>Tests reads and writes through the facade actor, with a test probe as the proposer.</summary>
-public sealed class KvFacadeActorTests : PatientTestKit
+public sealed class KvFacadeActorTests : LongTimeoutTestKit
 {
     private readonly NodeContext _node = TestNode.Context("request-timeout = 2s");
     private readonly KvStateMachine _state = new();
@@ -40,7 +40,7 @@ public sealed class KvFacadeActorTests : PatientTestKit
     }
 
     [Fact]
-    public async Task A_write_is_agreed_on_and_answered()
+    public async Task A_write_completes_after_it_is_chosen()
     {
         var write = ExecuteAsync(Put("key", "value"));
         ChooseNext();
@@ -49,7 +49,7 @@ public sealed class KvFacadeActorTests : PatientTestKit
     }
 
     [Fact]
-    public async Task A_refused_write_says_why()
+    public async Task A_rejected_write_returns_its_error_code()
     {
         var write = ExecuteAsync(new LeaseRevokeCommand(99));
         ChooseNext();
@@ -58,7 +58,7 @@ public sealed class KvFacadeActorTests : PatientTestKit
     }
 
     [Fact]
-    public async Task A_bare_write_among_the_records_of_an_API_never_reaches_the_log()
+    public async Task A_raw_write_to_an_internal_key_space_never_reaches_the_log()
     {
         var put = new PutOp("b/"u8.ToArray(), default) { Space = KeySpace.Znodes };
         var write = ExecuteAsync(new SequenceCommand([new WriteCommand(new TxnOp([], [], [put]))]));
@@ -66,7 +66,7 @@ public sealed class KvFacadeActorTests : PatientTestKit
     }
 
     [Fact]
-    public async Task A_write_without_an_answer_from_the_leader_is_unknown()
+    public async Task An_unanswered_write_has_an_unknown_outcome()
     {
         var write = ExecuteAsync(Put("key", "value"));
         ChooseNext();

@@ -10,184 +10,184 @@ namespace PaxosStore.Node.Tests.Facade;
 /// <summary>Every request completes exactly once with the correct outcome, and is applied at most once.</summary>
 public sealed class RequestTrackerTests
 {
-    private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
-    private readonly TrackerBench _bench = new();
+    private static readonly TimeSpan OneMillisecond = TimeSpan.FromMilliseconds(1);
+    private readonly TrackerHarness _harness = new();
 
     [Fact]
-    public void The_first_write_opens_a_session_and_then_goes_out()
+    public void The_first_write_waits_for_a_session_to_open()
     {
-        var write = _bench.Write("key");
-        Assert.Empty(_bench.Sent());
-        _bench.Tracker.LeaderChanged(TrackerBench.Leader, _bench.Now);
-        var opening = _bench.OneProposal();
+        var write = _harness.Write("key");
+        Assert.Empty(_harness.TakeSent());
+        _harness.Tracker.LeaderChanged(TrackerHarness.Leader, _harness.Now);
+        var opening = _harness.ExpectProposal();
         Assert.IsType<OpenClientSessionCommand>(CommandCodec.Decode(Assert.Single(opening.Commands)).Command);
-        _bench.Choose(opening);
+        _harness.Choose(opening);
         Assert.False(write.Completion.Task.IsCompleted);
 
-        var proposal = _bench.OneProposal();
-        _bench.Choose(proposal);
-        Assert.IsType<WriteResult>(Completed(write));
-        Assert.Equal(0, _bench.Tracker.PendingWrites);
+        var proposal = _harness.ExpectProposal();
+        _harness.Choose(proposal);
+        Assert.IsType<WriteResult>(AssertCompleted(write));
+        Assert.Equal(0, _harness.Tracker.PendingWrites);
     }
 
     [Fact]
-    public void What_gathers_while_two_messages_are_out_shares_the_third()
+    public void Writes_are_batched_while_two_proposals_are_in_flight()
     {
-        _bench.Opened();
-        _bench.Write("a");
-        var first = _bench.OneProposal();
-        _bench.Write("b");
-        var second = _bench.OneProposal();
-        PendingWrite[] waiting = [_bench.Write("c"), _bench.Write("d"), _bench.Write("e")];
-        Assert.Empty(_bench.Sent());
-        _bench.Choose(first);
-        var third = _bench.OneProposal();
+        _harness.OpenSession();
+        _harness.Write("a");
+        var first = _harness.ExpectProposal();
+        _harness.Write("b");
+        var second = _harness.ExpectProposal();
+        PendingWrite[] waiting = [_harness.Write("c"), _harness.Write("d"), _harness.Write("e")];
+        Assert.Empty(_harness.TakeSent());
+        _harness.Choose(first);
+        var third = _harness.ExpectProposal();
         Assert.Equal(3, third.Commands.Length);
-        _bench.Choose(second, third);
-        Assert.All(waiting, w => Completed(w));
+        _harness.Choose(second, third);
+        Assert.All(waiting, w => AssertCompleted(w));
     }
 
     [Fact]
-    public void A_new_leader_gets_what_is_open_again_and_it_happens_once()
+    public void Pending_writes_are_resent_to_a_new_leader_and_applied_once()
     {
-        _bench.Opened();
-        var write = _bench.Write("key");
-        var toOld = _bench.OneProposal();
-        _bench.Tracker.LeaderChanged(TrackerBench.Other, _bench.Now);
-        var toNew = _bench.OneProposal();
+        _harness.OpenSession();
+        var write = _harness.Write("key");
+        var toOld = _harness.ExpectProposal();
+        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        var toNew = _harness.ExpectProposal();
         Assert.True(toOld.Commands[0].Span.SequenceEqual(toNew.Commands[0].Span));
-        _bench.Choose(toOld);
-        _bench.Choose(toNew);
-        Completed(write);
-        Assert.Equal(1, _bench.View.Range(Commands.Range("key")).Kvs[0].Version);
+        _harness.Choose(toOld);
+        _harness.Choose(toNew);
+        AssertCompleted(write);
+        Assert.Equal(1, _harness.View.Range(Commands.Range("key")).Kvs[0].Version);
     }
 
     [Fact]
-    public void A_lost_message_is_said_again_after_an_election_timeout()
+    public void A_lost_proposal_is_resent_after_an_election_timeout()
     {
-        _bench.Opened();
-        var write = _bench.Write("key");
-        var lost = _bench.OneProposal();
-        _bench.Tick(TrackerBench.ElectionTimeout - Moment);
-        Assert.Empty(_bench.Sent());
-        _bench.Tick(Moment);
-        var again = _bench.OneProposal();
+        _harness.OpenSession();
+        var write = _harness.Write("key");
+        var lost = _harness.ExpectProposal();
+        _harness.Tick(TrackerHarness.ElectionTimeout - OneMillisecond);
+        Assert.Empty(_harness.TakeSent());
+        _harness.Tick(OneMillisecond);
+        var again = _harness.ExpectProposal();
         Assert.NotEqual(lost.Batch, again.Batch);
-        _bench.Choose(again);
-        Completed(write);
+        _harness.Choose(again);
+        AssertCompleted(write);
     }
 
     [Fact]
-    public void What_is_not_answered_while_others_go_on_is_given_twice_as_long()
+    public void The_retry_interval_doubles_while_the_log_makes_progress()
     {
-        _bench.Opened();
-        _bench.Write("key");
-        _bench.OneProposal();
+        _harness.OpenSession();
+        _harness.Write("key");
+        _harness.ExpectProposal();
         for (var half = 0; half < 3; half++)
         {
-            _bench.Tick(TrackerBench.ElectionTimeout / 2);
-            Assert.Empty(_bench.Sent());
-            _bench.LogTimePasses(Moment);
+            _harness.Tick(TrackerHarness.ElectionTimeout / 2);
+            Assert.Empty(_harness.TakeSent());
+            _harness.AdvanceLogTime(OneMillisecond);
         }
 
-        _bench.Tick(TrackerBench.ElectionTimeout / 2);
-        _bench.OneProposal();
+        _harness.Tick(TrackerHarness.ElectionTimeout / 2);
+        _harness.ExpectProposal();
     }
 
     [Fact]
-    public void Each_repeat_waits_twice_as_long_until_another_leads()
+    public void Retries_back_off_exponentially_until_the_leader_changes()
     {
-        _bench.Opened();
-        _bench.Write("key");
-        _bench.OneProposal();
-        Repeated(after: 1);
-        Repeated(after: 2);
-        Repeated(after: 4);
-        _bench.Tracker.LeaderChanged(TrackerBench.Other, _bench.Now);
-        _bench.OneProposal();
-        Repeated(after: 1);
+        _harness.OpenSession();
+        _harness.Write("key");
+        _harness.ExpectProposal();
+        AssertResent(after: 1);
+        AssertResent(after: 2);
+        AssertResent(after: 4);
+        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.ExpectProposal();
+        AssertResent(after: 1);
 
-        void Repeated(int after)
+        void AssertResent(int after)
         {
-            _bench.Tick((TrackerBench.ElectionTimeout * after) - Moment);
-            Assert.Empty(_bench.Sent());
-            _bench.Tick(Moment);
-            _bench.OneProposal();
+            _harness.Tick((TrackerHarness.ElectionTimeout * after) - OneMillisecond);
+            Assert.Empty(_harness.TakeSent());
+            _harness.Tick(OneMillisecond);
+            _harness.ExpectProposal();
         }
     }
 
     [Fact]
-    public void An_older_message_is_said_again_at_once_when_a_newer_one_is_answered()
+    public void An_older_proposal_is_resent_immediately_when_a_newer_one_completes()
     {
-        _bench.Opened();
-        var lost = _bench.Write("lost");
-        _bench.OneProposal();
-        _bench.Write("next");
-        _bench.Choose(_bench.OneProposal());
-        _bench.Choose(_bench.OneProposal());
-        Completed(lost);
+        _harness.OpenSession();
+        var lost = _harness.Write("lost");
+        _harness.ExpectProposal();
+        _harness.Write("next");
+        _harness.Choose(_harness.ExpectProposal());
+        _harness.Choose(_harness.ExpectProposal());
+        AssertCompleted(lost);
     }
 
     [Fact]
-    public void An_overloaded_leader_refuses_and_only_a_first_attempt_surely_did_not_happen()
+    public void An_overload_rejection_has_a_definite_outcome_only_on_the_first_attempt()
     {
-        _bench.Opened();
-        var once = _bench.Write("once");
-        _bench.Tracker.Step(new ProposeRejected(_bench.OneProposal().Batch, Rejection.Overloaded), _bench.Now);
-        Fails(once.Completion.Task, KvErrorCode.Overloaded, KvOutcome.DidNotHappen);
+        _harness.OpenSession();
+        var once = _harness.Write("once");
+        _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.Overloaded), _harness.Now);
+        AssertFailed(once.Completion.Task, KvErrorCode.Overloaded, KvOutcome.DidNotHappen);
 
-        _bench.Tracker.LeaderChanged(TrackerBench.Leader, _bench.Now);
-        var twice = _bench.Write("twice");
-        _bench.OneProposal();
-        _bench.Tracker.LeaderChanged(TrackerBench.Other, _bench.Now);
-        _bench.Tracker.Step(new ProposeRejected(_bench.OneProposal().Batch, Rejection.Overloaded), _bench.Now);
-        Fails(twice.Completion.Task, KvErrorCode.Overloaded, KvOutcome.Unknown);
-        Assert.Equal(0, _bench.Tracker.PendingWrites);
+        _harness.Tracker.LeaderChanged(TrackerHarness.Leader, _harness.Now);
+        var twice = _harness.Write("twice");
+        _harness.ExpectProposal();
+        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.Overloaded), _harness.Now);
+        AssertFailed(twice.Completion.Task, KvErrorCode.Overloaded, KvOutcome.Unknown);
+        Assert.Equal(0, _harness.Tracker.PendingWrites);
     }
 
     [Fact]
-    public void A_write_that_never_left_did_not_happen_and_one_that_did_is_unknown()
+    public void A_timeout_has_an_unknown_outcome_only_if_the_write_was_sent()
     {
-        var unsent = _bench.Write("unsent");
-        _bench.Tick(TrackerBench.RequestTimeout);
-        Fails(unsent.Completion.Task, KvErrorCode.Timeout, KvOutcome.DidNotHappen);
+        var unsent = _harness.Write("unsent");
+        _harness.Tick(TrackerHarness.RequestTimeout);
+        AssertFailed(unsent.Completion.Task, KvErrorCode.Timeout, KvOutcome.DidNotHappen);
 
-        _bench.Opened();
-        var sent = _bench.Write("sent");
-        _bench.OneProposal();
-        _bench.Tick(TrackerBench.RequestTimeout);
-        Fails(sent.Completion.Task, KvErrorCode.Timeout, KvOutcome.Unknown);
-        Assert.Equal(0, _bench.Tracker.PendingWrites);
+        _harness.OpenSession();
+        var sent = _harness.Write("sent");
+        _harness.ExpectProposal();
+        _harness.Tick(TrackerHarness.RequestTimeout);
+        AssertFailed(sent.Completion.Task, KvErrorCode.Timeout, KvOutcome.Unknown);
+        Assert.Equal(0, _harness.Tracker.PendingWrites);
     }
 
     [Fact]
-    public void A_write_given_up_is_not_applied_by_a_copy_that_comes_late()
+    public void A_late_copy_of_a_timed_out_write_is_not_applied()
     {
-        _bench.Opened();
-        _bench.Write("key", "late");
-        var late = _bench.OneProposal();
-        _bench.Tick(TrackerBench.RequestTimeout);
-        _bench.Sent();
-        _bench.Write("other");
-        _bench.Choose(_bench.OneProposal());
-        _bench.Choose(late);
-        Assert.Empty(_bench.View.Range(Commands.Range("key")).Kvs);
+        _harness.OpenSession();
+        _harness.Write("key", "late");
+        var late = _harness.ExpectProposal();
+        _harness.Tick(TrackerHarness.RequestTimeout);
+        _harness.TakeSent();
+        _harness.Write("other");
+        _harness.Choose(_harness.ExpectProposal());
+        _harness.Choose(late);
+        Assert.Empty(_harness.View.Range(Commands.Range("key")).Kvs);
     }
 
     [Fact]
-    public void A_cancelled_write_leaves_the_session()
+    public void A_canceled_write_is_acknowledged_and_not_resent()
     {
-        _bench.Opened();
-        var cancelled = _bench.Write("cancelled");
-        _bench.OneProposal();
+        _harness.OpenSession();
+        var cancelled = _harness.Write("cancelled");
+        _harness.ExpectProposal();
         cancelled.Completion.TrySetCanceled();
-        _bench.Tracker.LeaderChanged(TrackerBench.Other, _bench.Now);
-        Assert.Empty(_bench.Sent());
-        _bench.Tick(TrackerBench.RequestTimeout);
-        Assert.Equal(0, _bench.Tracker.PendingWrites);
+        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        Assert.Empty(_harness.TakeSent());
+        _harness.Tick(TrackerHarness.RequestTimeout);
+        Assert.Equal(0, _harness.Tracker.PendingWrites);
 
-        _bench.Write("next");
-        var next = CommandCodec.Decode(_bench.OneProposal().Commands[0]);
+        _harness.Write("next");
+        var next = CommandCodec.Decode(_harness.ExpectProposal().Commands[0]);
         Assert.Equal(next.RequestNumber, next.AcknowledgedBelow);
     }
 
@@ -195,168 +195,168 @@ public sealed class RequestTrackerTests
     /// The client session discards acknowledged results, so the tracker must not acknowledge a pending write.
     /// </summary>
     [Fact]
-    public void A_write_that_waits_is_not_acknowledged_by_those_after_it()
+    public void Later_writes_do_not_acknowledge_a_pending_write()
     {
-        _bench.Opened();
-        _bench.Write("first");
-        var first = CommandCodec.Decode(_bench.OneProposal().Commands[0]);
+        _harness.OpenSession();
+        _harness.Write("first");
+        var first = CommandCodec.Decode(_harness.ExpectProposal().Commands[0]);
         for (var later = 0; later < 3; later++)
         {
-            _bench.Write("later");
-            var proposal = _bench.OneProposal();
+            _harness.Write("later");
+            var proposal = _harness.ExpectProposal();
             Assert.Equal(first.RequestNumber, CommandCodec.Decode(proposal.Commands[0]).AcknowledgedBelow);
-            _bench.Choose(proposal);
-            _bench.Sent();
+            _harness.Choose(proposal);
+            _harness.TakeSent();
         }
     }
 
     [Fact]
-    public void An_expired_session_is_replaced_and_its_writes_go_out_under_the_new_one()
+    public void An_expired_session_is_replaced_and_its_writes_are_resent()
     {
-        _bench.Opened();
-        var write = _bench.Write("key");
-        var old = _bench.OneProposal();
-        _bench.LogTimePasses(TimeSpan.FromHours(2));
-        _bench.Choose(old);
-        var opening = _bench.OneProposal();
+        _harness.OpenSession();
+        var write = _harness.Write("key");
+        var old = _harness.ExpectProposal();
+        _harness.AdvanceLogTime(TimeSpan.FromHours(2));
+        _harness.Choose(old);
+        var opening = _harness.ExpectProposal();
         Assert.NotEqual(ClientOf(old), ClientOf(opening));
-        _bench.Choose(opening);
-        _bench.Choose(_bench.OneProposal());
-        Completed(write);
+        _harness.Choose(opening);
+        _harness.Choose(_harness.ExpectProposal());
+        AssertCompleted(write);
     }
 
     [Fact]
-    public void An_idle_session_shows_up_now_and_then_also_without_a_leader_only_once()
+    public void An_idle_session_queues_only_one_keep_alive_while_there_is_no_leader()
     {
-        _bench.Opened();
-        _bench.Tracker.LeaderChanged(null, _bench.Now);
-        _bench.Tick(TimeSpan.FromMinutes(10));
-        _bench.Tick(Moment);
-        Assert.Equal(1, _bench.Tracker.PendingWrites);
-        _bench.Tracker.LeaderChanged(TrackerBench.Leader, _bench.Now);
-        Assert.IsType<OpenClientSessionCommand>(CommandCodec.Decode(_bench.OneProposal().Commands[0]).Command);
+        _harness.OpenSession();
+        _harness.Tracker.LeaderChanged(null, _harness.Now);
+        _harness.Tick(TimeSpan.FromMinutes(10));
+        _harness.Tick(OneMillisecond);
+        Assert.Equal(1, _harness.Tracker.PendingWrites);
+        _harness.Tracker.LeaderChanged(TrackerHarness.Leader, _harness.Now);
+        Assert.IsType<OpenClientSessionCommand>(CommandCodec.Decode(_harness.ExpectProposal().Commands[0]).Command);
     }
 
     [Fact]
-    public void Who_no_longer_leads_is_not_asked_in_circles()
+    public void A_NotLeader_rejection_delays_the_retry()
     {
-        _bench.Opened();
-        var write = _bench.Write("key");
-        _bench.Tracker.Step(new ProposeRejected(_bench.OneProposal().Batch, Rejection.NotLeader), _bench.Now);
-        Assert.Empty(_bench.Sent());
-        _bench.Tick(TrackerBench.ElectionTimeout / 8);
-        _bench.Choose(_bench.OneProposal());
-        Completed(write);
+        _harness.OpenSession();
+        var write = _harness.Write("key");
+        _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.NotLeader), _harness.Now);
+        Assert.Empty(_harness.TakeSent());
+        _harness.Tick(TrackerHarness.ElectionTimeout / 8);
+        _harness.Choose(_harness.ExpectProposal());
+        AssertCompleted(write);
     }
 
     [Fact]
-    public void A_new_leader_is_asked_at_once()
+    public void A_leader_change_triggers_an_immediate_retry()
     {
-        _bench.Opened();
-        _bench.Write("key");
-        _bench.Tracker.Step(new ProposeRejected(_bench.OneProposal().Batch, Rejection.NotLeader), _bench.Now);
-        _bench.Tracker.LeaderChanged(TrackerBench.Other, _bench.Now);
-        Assert.Single(_bench.Sent());
+        _harness.OpenSession();
+        _harness.Write("key");
+        _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.NotLeader), _harness.Now);
+        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        Assert.Single(_harness.TakeSent());
     }
 
     [Fact]
     public void A_read_waits_until_its_barrier_is_applied()
     {
-        _bench.Opened();
-        var read = _bench.Read();
-        var asked = Assert.IsType<ReadBarrierRequest>(Assert.Single(_bench.Sent()));
-        _bench.Tracker.Step(new ReadBarrier(asked.Number, new Slot(_bench.View.AppliedSlot + 1)), _bench.Now);
+        _harness.OpenSession();
+        var read = _harness.Read();
+        var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(_harness.View.AppliedSlot + 1)), _harness.Now);
         Assert.False(read.Completion.Task.IsCompleted);
-        _bench.LogTimePasses(Moment);
-        Assert.Same(_bench.View, Completed(read.Completion.Task));
-        Assert.Equal(0, _bench.Tracker.PendingReads);
+        _harness.AdvanceLogTime(OneMillisecond);
+        Assert.Same(_harness.View, AssertCompleted(read.Completion.Task));
+        Assert.Equal(0, _harness.Tracker.PendingReads);
     }
 
     [Fact]
-    public void Reads_that_wait_share_a_barrier_and_a_late_one_never_uses_an_earlier()
+    public void Waiting_reads_share_a_barrier_but_later_reads_need_a_new_one()
     {
-        _bench.Opened();
-        PendingRead[] early = [_bench.Read(), _bench.Read()];
-        var first = Assert.IsType<ReadBarrierRequest>(Assert.Single(_bench.Sent()));
-        var late = _bench.Read();
-        var second = Assert.IsType<ReadBarrierRequest>(Assert.Single(_bench.Sent()));
-        _bench.Tracker.Step(new ReadBarrier(first.Number, new Slot(1)), _bench.Now);
-        Assert.All(early, r => Completed(r.Completion.Task));
+        _harness.OpenSession();
+        PendingRead[] early = [_harness.Read(), _harness.Read()];
+        var first = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        var late = _harness.Read();
+        var second = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        _harness.Tracker.Step(new ReadBarrier(first.Number, new Slot(1)), _harness.Now);
+        Assert.All(early, r => AssertCompleted(r.Completion.Task));
         Assert.False(late.Completion.Task.IsCompleted);
-        _bench.Tracker.Step(new ReadBarrier(second.Number, new Slot(1)), _bench.Now);
-        Completed(late.Completion.Task);
+        _harness.Tracker.Step(new ReadBarrier(second.Number, new Slot(1)), _harness.Now);
+        AssertCompleted(late.Completion.Task);
     }
 
     [Fact]
-    public void A_barrier_that_takes_longer_than_the_wait_before_the_next_asking_still_counts()
+    public void A_barrier_that_arrives_after_a_retry_is_still_accepted()
     {
-        _bench.Opened();
-        var read = _bench.Read();
-        var asked = Assert.IsType<ReadBarrierRequest>(Assert.Single(_bench.Sent()));
-        _bench.Tick(TrackerBench.ElectionTimeout / 2);
-        Assert.Equal(asked.Number, Assert.IsType<ReadBarrierRequest>(Assert.Single(_bench.Sent())).Number);
-        _bench.Tracker.Step(new ReadBarrier(asked.Number, new Slot(1)), _bench.Now);
-        Completed(read.Completion.Task);
-        _bench.Tracker.Step(new ReadBarrier(asked.Number, new Slot(1)), _bench.Now);
-        Assert.Equal(0, _bench.Tracker.PendingReads);
+        _harness.OpenSession();
+        var read = _harness.Read();
+        var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        _harness.Tick(TrackerHarness.ElectionTimeout / 2);
+        Assert.Equal(request.Number, Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent())).Number);
+        _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
+        AssertCompleted(read.Completion.Task);
+        _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
+        Assert.Equal(0, _harness.Tracker.PendingReads);
     }
 
     [Fact]
-    public void A_barrier_of_a_former_leader_counts_for_nothing()
+    public void A_barrier_from_a_former_leader_is_ignored()
     {
-        _bench.Opened();
-        var read = _bench.Read();
-        var asked = Assert.IsType<ReadBarrierRequest>(Assert.Single(_bench.Sent()));
-        _bench.Tracker.LeaderChanged(TrackerBench.Other, _bench.Now);
-        _bench.Tracker.Step(new ReadBarrier(asked.Number, new Slot(1)), _bench.Now);
+        _harness.OpenSession();
+        var read = _harness.Read();
+        var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
         Assert.False(read.Completion.Task.IsCompleted);
     }
 
     [Fact]
-    public void A_read_that_finds_no_barrier_times_out_or_is_refused()
+    public void A_read_without_a_barrier_times_out_or_is_rejected()
     {
-        _bench.Opened();
-        var lost = _bench.Read();
-        _bench.Sent();
-        _bench.Tick(TrackerBench.RequestTimeout);
-        Fails(lost.Completion.Task, KvErrorCode.Timeout, KvOutcome.DidNotHappen);
-        _bench.Sent();
+        _harness.OpenSession();
+        var lost = _harness.Read();
+        _harness.TakeSent();
+        _harness.Tick(TrackerHarness.RequestTimeout);
+        AssertFailed(lost.Completion.Task, KvErrorCode.Timeout, KvOutcome.DidNotHappen);
+        _harness.TakeSent();
 
-        var refused = _bench.Read();
-        var asked = _bench.Sent().OfType<ReadBarrierRequest>().Last();
-        _bench.Tracker.Step(new ReadBarrierRejected(asked.Number, Rejection.Overloaded), _bench.Now);
-        Fails(refused.Completion.Task, KvErrorCode.Overloaded, KvOutcome.DidNotHappen);
-        Assert.Equal(0, _bench.Tracker.PendingReads);
+        var refused = _harness.Read();
+        var request = _harness.TakeSent().OfType<ReadBarrierRequest>().Last();
+        _harness.Tracker.Step(new ReadBarrierRejected(request.Number, Rejection.Overloaded), _harness.Now);
+        AssertFailed(refused.Completion.Task, KvErrorCode.Overloaded, KvOutcome.DidNotHappen);
+        Assert.Equal(0, _harness.Tracker.PendingReads);
     }
 
     [Fact]
-    public void Nobody_waits_for_a_node_that_stops()
+    public void Shutdown_fails_all_pending_requests()
     {
-        _bench.Opened();
-        var sent = _bench.Write("sent");
-        var read = _bench.Read();
-        _bench.Sent();
-        var unsent = _bench.Write("unsent");
-        _bench.Tracker.Stop();
-        Fails(sent.Completion.Task, KvErrorCode.Stopped, KvOutcome.Unknown);
-        Fails(unsent.Completion.Task, KvErrorCode.Stopped, KvOutcome.DidNotHappen);
-        Fails(read.Completion.Task, KvErrorCode.Stopped, KvOutcome.DidNotHappen);
+        _harness.OpenSession();
+        var sent = _harness.Write("sent");
+        var read = _harness.Read();
+        _harness.TakeSent();
+        var unsent = _harness.Write("unsent");
+        _harness.Tracker.Stop();
+        AssertFailed(sent.Completion.Task, KvErrorCode.Stopped, KvOutcome.Unknown);
+        AssertFailed(unsent.Completion.Task, KvErrorCode.Stopped, KvOutcome.DidNotHappen);
+        AssertFailed(read.Completion.Task, KvErrorCode.Stopped, KvOutcome.DidNotHappen);
     }
 
     private static ulong ClientOf(Propose proposal) => CommandCodec.Decode(proposal.Commands[0]).ClientId;
 
-    private static KvResult Completed(PendingWrite write) => Completed(write.Completion.Task);
+    private static KvResult AssertCompleted(PendingWrite write) => AssertCompleted(write.Completion.Task);
 
-    private static T Completed<T>(Task<T> task)
+    private static T AssertCompleted<T>(Task<T> task)
     {
         Assert.True(task.IsCompletedSuccessfully);
         return task.GetAwaiter().GetResult();
     }
 
-    private static void Fails(Task task, KvErrorCode code, KvOutcome outcome)
+    private static void AssertFailed(Task task, KvErrorCode code, KvOutcome outcome)
     {
         Assert.True(task.IsFaulted);
-        var error = TrackerBench.Error(task);
+        var error = TrackerHarness.Error(task);
         Assert.Equal((code, outcome), (error.Code, error.Outcome));
     }
 }

@@ -15,7 +15,7 @@ public sealed class ChecksumLedgerTests
     private readonly ChecksumLedger _ledger = new();
 
     [Fact]
-    public void Agreement_and_silence_speak_for_the_state()
+    public void Matching_or_missing_checksums_do_not_indicate_corruption()
     {
         _ledger.AddLocal(At, 7);
         Assert.Null(FindCorruptSlot(1, Three));
@@ -26,7 +26,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void One_other_opinion_is_not_enough_and_two_are()
+    public void Corruption_requires_a_mismatch_with_both_other_voters()
     {
         _ledger.AddLocal(At, 7);
         AddPeer(2, 8);
@@ -36,7 +36,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void Whoever_has_the_majority_with_it_goes_on()
+    public void A_member_that_matches_the_majority_is_not_corrupt()
     {
         _ledger.AddLocal(At, 7);
         AddPeer(2, 8);
@@ -45,7 +45,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void When_all_differ_nobody_can_tell()
+    public void A_member_counts_as_corrupt_when_all_checksums_differ()
     {
         _ledger.AddLocal(At, 7);
         AddPeer(2, 8);
@@ -54,7 +54,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void Of_two_that_differ_both_are_in_doubt()
+    public void A_mismatch_in_a_two_member_cluster_counts_as_corruption()
     {
         _ledger.AddLocal(At, 7);
         AddPeer(2, 8);
@@ -62,7 +62,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void A_non_voting_member_is_judged_by_the_voters_and_judges_nobody()
+    public void A_non_voting_member_is_checked_but_does_not_count_toward_the_majority()
     {
         var withNonVoting = new Configuration([new NodeId(1), new NodeId(2), new NodeId(3)], [new NodeId(4)]);
         _ledger.AddLocal(At, 7);
@@ -79,7 +79,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void What_is_told_before_the_own_state_is_there_counts_when_it_is()
+    public void Early_peer_checksums_are_compared_when_the_local_checksum_arrives()
     {
         AddPeer(2, 8);
         AddPeer(3, 8);
@@ -89,7 +89,7 @@ public sealed class ChecksumLedgerTests
     }
 
     [Fact]
-    public void Slots_that_nobody_compares_and_all_but_the_newest_are_forgotten()
+    public void Checksums_for_old_or_unscheduled_slots_are_discarded()
     {
         _ledger.AddPeer(new NodeId(2), At.Next, 8);
         for (var i = 1; i <= 1000; i++)

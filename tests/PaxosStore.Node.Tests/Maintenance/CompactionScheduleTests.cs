@@ -13,7 +13,7 @@ public sealed class CompactionScheduleTests
     [InlineData(600, 60)]
     [InlineData(3600, 360)]
     [InlineData(36000, 360)]
-    public void Revisions_are_written_down_ten_times_per_retention(int retention, int interval) =>
+    public void Revisions_are_sampled_ten_times_per_retention_period(int retention, int interval) =>
         Assert.Equal(
             TimeSpan.FromSeconds(interval),
             CompactionSchedule.Interval(new Retention(TimeSpan.FromSeconds(retention)))
@@ -23,7 +23,7 @@ public sealed class CompactionScheduleTests
     [InlineData(5)]
     [InlineData(600)]
     [InlineData(36000)]
-    public void No_revision_goes_before_its_time_and_all_go_soon_after(int seconds)
+    public void Revisions_are_compacted_soon_after_the_retention_period_but_never_before(int seconds)
     {
         var retention = TimeSpan.FromSeconds(seconds);
         var rule = new Retention(retention);
@@ -55,11 +55,11 @@ public sealed class CompactionScheduleTests
     [InlineData(100, 100, 0)]
     [InlineData(100, 123, 23)]
     [InlineData(0, 123, 0)]
-    public void The_newest_revisions_stay(long kept, long revision, long target) =>
+    public void The_newest_revisions_are_retained(long kept, long revision, long target) =>
         Assert.Equal(target, _schedule.Target(new Retention(Revisions: kept), TimeSpan.Zero, revision));
 
     [Fact]
-    public void A_revision_stays_while_either_limit_covers_it()
+    public void A_revision_is_retained_while_either_limit_covers_it()
     {
         var retention = new Retention(TimeSpan.FromSeconds(10), Revisions: 100);
         Assert.Equal(0, _schedule.Target(default, TimeSpan.Zero, 500));

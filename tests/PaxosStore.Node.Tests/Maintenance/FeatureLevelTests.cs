@@ -27,7 +27,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public async Task A_member_that_is_too_old_does_not_join()
+    public async Task A_member_below_the_cluster_feature_level_cannot_join()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);

@@ -37,13 +37,13 @@ public sealed class ClusterScenarios
         });
 
     [Fact]
-    public Task An_isolated_leader_answers_no_stale_read_and_catches_up() => IsolateLeader(Direction.Both);
+    public Task An_isolated_leader_serves_no_stale_reads_and_catches_up_later() => IsolateLeader(Direction.Both);
 
     [Fact]
-    public Task A_leader_that_cannot_be_heard_is_replaced() => IsolateLeader(Direction.Send);
+    public Task A_leader_that_cannot_send_is_replaced() => IsolateLeader(Direction.Send);
 
     [Fact]
-    public Task A_leader_that_hears_nobody_is_replaced() => IsolateLeader(Direction.Receive);
+    public Task A_leader_that_cannot_receive_is_replaced() => IsolateLeader(Direction.Receive);
 
     private Task IsolateLeader(Direction direction) => TestConductor.RunAsync(_config, async n =>
         {
@@ -126,8 +126,7 @@ public sealed class ClusterScenarios
         });
 
     [Fact]
-    public Task A_minority_refuses_and_serves_again_when_a_quorum_is_back() =>
-        TestConductor.RunAsync(_config, async n =>
+    public Task A_minority_rejects_requests_until_a_quorum_is_restored() => TestConductor.RunAsync(_config, async n =>
         {
             await n.RunOn(() => n.Put("key", "old"), _first);
             await n.EnterBarrier("written");
@@ -154,7 +153,7 @@ public sealed class ClusterScenarios
         });
 
     [Fact]
-    public Task A_slow_link_slows_down_but_loses_nothing() => TestConductor.RunAsync(_config, async n =>
+    public Task A_slow_link_loses_no_writes() => TestConductor.RunAsync(_config, async n =>
         {
             var leader = await n.Conductor.LeaderAsync("start");
             var slow = OthersThan(leader).First();

@@ -11,12 +11,12 @@ namespace PaxosStore.Node.Tests.MultiNode;
 /// <summary>Tests recovery from backups, quorum loss, disk corruption and state corruption.</summary>
 public sealed class DisasterScenarios
 {
-    private const string Often = "snapshot-count = 40";
+    private const string FrequentSnapshots = "snapshot-count = 40";
 
     private static readonly string[] Three = ["a", "b", "c"];
 
     [Fact]
-    public async Task A_backup_becomes_a_new_cluster_whose_revisions_go_on()
+    public async Task A_restored_cluster_continues_at_a_higher_revision()
     {
         byte[] backup;
         long revision;
@@ -64,7 +64,7 @@ public sealed class DisasterScenarios
 
     /// <summary>Both backups have the same revision, so only the state checksums reveal the difference.</summary>
     [Fact]
-    public async Task A_node_that_was_given_another_backup_stops()
+    public async Task A_node_restored_from_a_different_backup_stops()
     {
         await using var fleet = new Fleet();
         foreach (var (name, value) in Three.Zip((string[])["same", "same", "other"]))
@@ -82,17 +82,17 @@ public sealed class DisasterScenarios
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task The_last_survivor_becomes_a_cluster_of_its_own(bool cut)
+    public async Task The_last_surviving_member_recovers_as_a_new_cluster(bool truncateLog)
     {
-        await using var fleet = await Fleet.FormAsync(Often, Three);
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
         await fleet.FillAsync("a", "k", 10);
-        if (cut)
+        if (truncateLog)
         {
-            await fleet.FillUntilCutAsync("a");
+            await fleet.FillUntilTruncatedAsync("a");
         }
 
         await fleet.PutAsync("a", "last", "1");
-        await fleet.EventuallyAsync("c has it", () => fleet.Local("c", "last") == "1");
+        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "last") == "1");
         var cluster = fleet["c"].Store.Status.ClusterId;
         var revision = fleet["c"].Store.View.Revision;
         foreach (var name in Three)
@@ -132,11 +132,11 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_member_with_a_damaged_journal_comes_back_by_itself()
+    public async Task A_member_with_a_damaged_journal_repairs_itself()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         await fleet.FillAsync("a", "k", 60);
-        await fleet.EventuallyAsync("c has it", () => fleet.Local("c", "k59") == "59");
+        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "k59") == "59");
         var id = fleet["c"].Store.Status.MemberId;
         await fleet.StopAsync("c");
         Damage(fleet, "c", "k20");
@@ -152,7 +152,7 @@ public sealed class DisasterScenarios
         await fleet.EventuallyAsync("c votes", () => !fleet["c"].Store.Status.LacksVote);
         await fleet.StopAsync("b");
         await fleet.PutAsync("a", "after", "1");
-        await fleet.EventuallyAsync("c has all", () =>
+        await fleet.EventuallyAsync("c has applied all writes", () =>
             fleet.Local("c", "after") == "1" && fleet.Local("c", "k59") == "59"
         );
 
@@ -165,7 +165,7 @@ public sealed class DisasterScenarios
 
     /// <summary>The repair also needs a response from members that joined after the damaged member.</summary>
     [Fact]
-    public async Task A_member_with_a_damaged_journal_comes_back_where_others_joined_after_it()
+    public async Task A_member_with_a_damaged_journal_repairs_itself_after_a_membership_change()
     {
         await using var fleet = await Fleet.FormAsync("", "a", "b");
         await fleet.FillAsync("a", "k", 60);
@@ -185,17 +185,17 @@ public sealed class DisasterScenarios
         await fleet.EventuallyAsync("b votes", () => !fleet["b"].Store.Status.LacksVote);
         await fleet.StopAsync("c");
         await fleet.PutAsync("a", "after", "1");
-        await fleet.EventuallyAsync("b has all", () =>
+        await fleet.EventuallyAsync("b has applied all writes", () =>
             fleet.Local("b", "after") == "1" && fleet.Local("b", "k59") == "59"
         );
     }
 
     [Fact]
-    public async Task A_member_whose_journal_lacks_a_file_comes_back_by_itself()
+    public async Task A_member_with_a_missing_journal_segment_repairs_itself()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         await fleet.FillAsync("a", "k", 100);
-        await fleet.EventuallyAsync("c has it", () => fleet.Local("c", "k99") == "99");
+        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "k99") == "99");
         await fleet.StopAsync("c");
         var files = Directory.GetFiles(fleet.JournalOf("c"), "*.log").Order(StringComparer.Ordinal).ToArray();
         Assert.True(files.Length > 2);
@@ -208,7 +208,7 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_lone_node_with_a_damaged_journal_refuses_and_names_the_way_back()
+    public async Task A_single_node_with_a_damaged_journal_fails_with_restore_instructions()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet.FillAsync("a", "k", 60);
@@ -220,10 +220,10 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_damaged_snapshot_is_made_up_for_by_the_one_before()
+    public async Task A_node_with_a_damaged_snapshot_falls_back_to_the_previous_snapshot()
     {
-        await using var fleet = await Fleet.FormAsync(Often, "a");
-        var count = await fleet.FillUntilCutAsync("a");
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        var count = await fleet.FillUntilTruncatedAsync("a");
         await fleet.StopAsync("a");
         Assert.True(Directory.GetFiles(Path.Combine(fleet.DirectoryOf("a"), "snapshots")).Length >= 2);
         DamageSnapshots(fleet, "a", newestOnly: true);
@@ -237,10 +237,10 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task When_all_snapshots_are_damaged_a_peer_has_one()
+    public async Task A_member_without_a_valid_snapshot_fetches_one_from_a_peer()
     {
-        await using var fleet = await Fleet.FormAsync(Often, Three);
-        var count = await fleet.FillUntilCutAsync("a");
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
+        var count = await fleet.FillUntilTruncatedAsync("a");
         await fleet.StopAsync("c");
         DamageSnapshots(fleet, "c", newestOnly: false);
         fleet.Start("c", Three);
@@ -254,10 +254,10 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_lone_node_whose_snapshots_are_all_damaged_refuses_and_names_the_way_back()
+    public async Task A_single_node_without_a_valid_snapshot_fails_with_restore_instructions()
     {
-        await using var fleet = await Fleet.FormAsync(Often, "a");
-        await fleet.FillUntilCutAsync("a");
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await fleet.FillUntilTruncatedAsync("a");
         await fleet.StopAsync("a");
         DamageSnapshots(fleet, "a", newestOnly: false);
         var reason = Assert.Throws<NodeStartupException>(() => fleet.Start("a", ["a"])).Message;
@@ -272,7 +272,7 @@ public sealed class DisasterScenarios
 
         // A restart applies only the slots that the journal records as chosen. Later votes write that record.
         await fleet.FillAsync("a", "w", 20);
-        await fleet.EventuallyAsync("c has it", () => fleet.Local("c", "w19") == "19");
+        await fleet.EventuallyAsync("c has applied the write", () => fleet.Local("c", "w19") == "19");
         await fleet.StopAsync("c");
         Tamper(fleet, "c", "original", "tampered");
         fleet.Start("c", Three);
@@ -291,7 +291,7 @@ public sealed class DisasterScenarios
     /// A running snapshot or backup pins compacted history. Defragmentation must wait until that memory is freed.
     /// </summary>
     [Fact]
-    public async Task Defragmentation_waits_for_what_a_backup_still_holds()
+    public async Task Defragmentation_waits_for_a_running_backup()
     {
         await using var fleet = await Fleet.FormAsync("", "one");
         for (var i = 0; i < 20; i++)

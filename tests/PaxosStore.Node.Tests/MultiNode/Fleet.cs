@@ -15,7 +15,7 @@ internal sealed class Fleet : IAsyncDisposable
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-fleet-").FullName;
     private readonly Dictionary<string, string> _urls = [];
     private readonly ConcurrentDictionary<string, PaxosNode> _nodes = new();
-    private readonly ConcurrentDictionary<string, Journalist> _logs = new();
+    private readonly ConcurrentDictionary<string, RecordingLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
     /// <param name="common">The <c>paxosstore</c> HOCON section for every node.</param>
@@ -52,7 +52,7 @@ internal sealed class Fleet : IAsyncDisposable
         _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
 
     /// <summary>Sets the node's peer URL.</summary>
-    public void Place(string name, string peerUrl) => _urls[name] = peerUrl;
+    public void SetPeerUrl(string name, string peerUrl) => _urls[name] = peerUrl;
 
     /// <summary>Assigns a new peer URL to the node and returns it.</summary>
     public string Move(string name)
@@ -93,7 +93,7 @@ internal sealed class Fleet : IAsyncDisposable
         );
         return _nodes[name] = PaxosNode.Start(
             adjust?.Invoke(settings) ?? settings,
-            _logs.GetOrAdd(name, _ => new Journalist())
+            _logs.GetOrAdd(name, _ => new RecordingLogger())
         );
     }
 
@@ -121,7 +121,7 @@ internal sealed class Fleet : IAsyncDisposable
         }
         catch (TimeoutException e)
         {
-            throw TooLong($"{name} is not ready", e);
+            throw CreateTimeout($"{name} is not ready", e);
         }
     }
 
@@ -145,7 +145,7 @@ internal sealed class Fleet : IAsyncDisposable
         {
             if (watch.Elapsed > MaxWait)
             {
-                throw TooLong($"did not come about: {what}");
+                throw CreateTimeout($"timed out waiting for: {what}");
             }
         }
     }
@@ -163,12 +163,12 @@ internal sealed class Fleet : IAsyncDisposable
         }
     }
 
-    private TimeoutException TooLong(string what, Exception? cause = null) =>
+    private TimeoutException CreateTimeout(string what, Exception? cause = null) =>
         new(
             string.Join(
                 '\n',
                 [
-                    $"{what} (after {MaxWait}); the nodes said",
+                    $"{what} (after {MaxWait}); node logs:",
                     .. _logs.Keys.SelectMany(n => LogOf(n).Select(l => $"{n}: {l}")),
                 ]
             ),
@@ -207,14 +207,14 @@ internal sealed class Fleet : IAsyncDisposable
     /// Writes <c>k0</c>, <c>k1</c>, … until every running node has truncated the beginning of its log. Returns the
     /// number of writes.
     /// </summary>
-    public async Task<int> FillUntilCutAsync(string name)
+    public async Task<int> FillUntilTruncatedAsync(string name)
     {
         var count = 0;
-        for (; !_nodes.Keys.All(IsCut); count++)
+        for (; !_nodes.Keys.All(IsTruncated); count++)
         {
             if (count == 10_000)
             {
-                throw new TimeoutException("the log is not cut");
+                throw new TimeoutException("the log was not truncated");
             }
 
             await PutAsync(name, $"k{count}", $"{count}");
@@ -251,7 +251,7 @@ internal sealed class Fleet : IAsyncDisposable
         );
 
     /// <summary>Whether the node has truncated the beginning of its journal.</summary>
-    public bool IsCut(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.log"));
+    public bool IsTruncated(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.log"));
 
     public string JournalOf(string name) => DataDirectory.JournalIn(DirectoryOf(name));
 

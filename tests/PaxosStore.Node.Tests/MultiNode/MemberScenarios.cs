@@ -8,13 +8,13 @@ namespace PaxosStore.Node.Tests.MultiNode;
 public sealed class MemberScenarios
 {
     // A snapshot every few dozen slots, so that the log is truncated often.
-    private const string Often = "snapshot-count = 40";
+    private const string FrequentSnapshots = "snapshot-count = 40";
 
     private static readonly string[] Three = ["a", "b", "c"];
 
     /// <summary>Operators change the state to 'existing' once their cluster has formed, as with etcd.</summary>
     [Fact]
-    public async Task The_word_that_a_cluster_exists_concerns_only_a_node_that_has_none()
+    public async Task The_initial_cluster_state_applies_only_to_the_first_start()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet.PutAsync("a", "k", "v");
@@ -60,17 +60,17 @@ public sealed class MemberScenarios
     [Fact]
     public async Task One_node_grows_to_three_and_shrinks_to_one_while_a_client_writes()
     {
-        await using var fleet = await Fleet.FormAsync(Often, "a");
-        using var enough = new CancellationTokenSource();
-        var writing = WriteAsync(fleet, "a", enough.Token);
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        using var cancellation = new CancellationTokenSource();
+        var writing = WriteAsync(fleet, "a", cancellation.Token);
         await fleet.JoinAsync("b", "a");
         await fleet.ReadyAsync("b");
-        await Voters(fleet, "a", 2);
-        await GoesOn(30);
+        await WaitForVotersAsync(fleet, "a", 2);
+        await WaitForWritesAsync(30);
         await fleet.JoinAsync("c", "b");
         await fleet.ReadyAsync("c");
-        await Voters(fleet, "a", 3);
-        await GoesOn(60);
+        await WaitForVotersAsync(fleet, "a", 3);
+        await WaitForWritesAsync(60);
         Assert.Equal(Three, fleet["a"].Store.Status.Members.Select(m => m.Name).Order());
 
         foreach (var name in (string[])["b", "c"])
@@ -80,9 +80,9 @@ public sealed class MemberScenarios
             await fleet.StopAsync(name);
         }
 
-        await Voters(fleet, "a", 1);
-        await GoesOn(101);
-        await enough.CancelAsync();
+        await WaitForVotersAsync(fleet, "a", 1);
+        await WaitForWritesAsync(101);
+        await cancellation.CancelAsync();
         var written = await writing;
         Assert.True(written > 100, $"only {written} writes");
         var view = await fleet["a"].Store.ReadAsync(ReadConsistency.Linearizable, fleet.End);
@@ -91,18 +91,18 @@ public sealed class MemberScenarios
             Assert.Equal($"{i}", Commands.Text(view.Range(Commands.Range($"w{i}"))));
         }
 
-        Task GoesOn(int writes) =>
+        Task WaitForWritesAsync(int writes) =>
             fleet.EventuallyAsync($"{writes} writes", () => fleet.Local("a", $"w{writes}") == $"{writes}");
     }
 
     [Fact]
-    public async Task A_newcomer_catches_up_from_a_snapshot_when_the_log_has_been_cut()
+    public async Task A_new_member_catches_up_from_a_snapshot_after_log_truncation()
     {
-        await using var fleet = await Fleet.FormAsync(Often, "a", "b");
-        var count = await fleet.FillUntilCutAsync("a");
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a", "b");
+        var count = await fleet.FillUntilTruncatedAsync("a");
         await fleet.JoinAsync("c", "a");
         await fleet.ReadyAsync("c");
-        await Voters(fleet, "c", 3);
+        await WaitForVotersAsync(fleet, "c", 3);
         Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("caught up from a snapshot", StringComparison.Ordinal));
         await fleet.PutAsync("c", "last", "1");
         await fleet.EqualDigestsAsync();
@@ -113,9 +113,9 @@ public sealed class MemberScenarios
     }
 
     [Fact]
-    public async Task A_node_that_restarts_after_snapshots_and_cuts_has_the_same_state()
+    public async Task A_restart_after_snapshots_and_log_truncation_restores_the_same_state()
     {
-        await using var fleet = await Fleet.FormAsync(Often, Three);
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
         for (var round = 0; round < 3; round++)
         {
             await fleet.FillAsync("a", $"r{round}-", 80);
@@ -125,13 +125,13 @@ public sealed class MemberScenarios
             await fleet.ReadyAsync("c");
         }
 
-        Assert.True(fleet.IsCut("c"));
+        Assert.True(fleet.IsTruncated("c"));
         Assert.Contains(fleet.LogOf("c"), l => l.StartsWith("snapshot loaded", StringComparison.Ordinal));
         await fleet.EqualDigestsAsync();
     }
 
     [Fact]
-    public async Task A_leader_that_is_removed_hands_over_and_stops()
+    public async Task A_removed_leader_transfers_leadership_and_stops()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
@@ -140,7 +140,7 @@ public sealed class MemberScenarios
         Assert.Contains("was removed from the cluster", await fleet.FailureAsync(leader), StringComparison.Ordinal);
         await fleet.StopAsync(leader);
         Assert.NotEqual(leader, await fleet.LeaderAsync());
-        await Voters(fleet, other, 2);
+        await WaitForVotersAsync(fleet, other, 2);
         await fleet.PutAsync(other, "after", "1");
 
         // After a restart, the node learns of its removal from its data directory or from the other members.
@@ -149,7 +149,7 @@ public sealed class MemberScenarios
     }
 
     [Fact]
-    public async Task Leadership_moves_to_the_member_named_and_to_no_other()
+    public async Task Leadership_moves_only_to_the_requested_member()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
@@ -167,7 +167,7 @@ public sealed class MemberScenarios
     }
 
     [Fact]
-    public async Task A_planned_stop_costs_a_writer_one_retry_at_most()
+    public async Task A_graceful_shutdown_causes_at_most_one_write_retry()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         var leader = await fleet.LeaderAsync();
@@ -217,7 +217,7 @@ public sealed class MemberScenarios
         await fleet["a"].Admin.RemoveMemberAsync(Member(fleet, "a", "c"), fleet.End);
         await fleet.JoinAsync("c", "a");
         await fleet.ReadyAsync("c");
-        await Voters(fleet, "c", 3);
+        await WaitForVotersAsync(fleet, "c", 3);
         Assert.Equal("1", fleet.Local("c", "key"));
     }
 
@@ -226,7 +226,7 @@ public sealed class MemberScenarios
     /// form a second cluster.
     /// </summary>
     [Fact]
-    public async Task A_founder_that_lost_its_directory_hears_of_it_from_members_that_came_later()
+    public async Task Newer_members_detect_that_a_founding_member_lost_its_directory()
     {
         string[] founders = ["a", "b"];
         await using var fleet = await Fleet.FormAsync("", founders);
@@ -234,7 +234,7 @@ public sealed class MemberScenarios
         {
             await fleet.JoinAsync(name, "b");
             await fleet.ReadyAsync(name);
-            await Voters(fleet, "b", name == "c" ? 3 : 4);
+            await WaitForVotersAsync(fleet, "b", name == "c" ? 3 : 4);
         }
 
         await fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "a"), fleet.End);
@@ -251,37 +251,38 @@ public sealed class MemberScenarios
     [Theory]
     [InlineData("b")]
     [InlineData("b", "c")]
-    public async Task A_lone_founder_that_lost_its_directory_does_not_go_on_beside_those_that_were_added(
-        params string[] added
-    )
+    public async Task A_sole_founding_member_that_lost_its_directory_stops_if_members_were_added(params string[] added)
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         foreach (var name in added)
         {
             await fleet.JoinAsync(name, "a");
             await fleet.ReadyAsync(name);
-            await Voters(fleet, "a", 1 + Array.IndexOf(added, name) + 1);
+            await WaitForVotersAsync(fleet, "a", 1 + Array.IndexOf(added, name) + 1);
         }
 
         var founder = Id(fleet, "a");
         await fleet.StopAsync("a");
-        await fleet.EventuallyAsync("two lead on, one can only try to", () =>
-            fleet["b"].Store.Status.LeaderId is var leader && leader != founder && (leader == 0) == (added.Length == 1)
-        );
+        await fleet.EventuallyAsync("a new leader is elected only if a quorum remains", () =>
+        {
+            var leader = fleet["b"].Store.Status.LeaderId;
+            var hasQuorum = added.Length > 1;
+            return hasQuorum ? leader != 0 && leader != founder : leader == 0;
+        });
         fleet.Wipe("a");
         fleet.Start("a", ["a"]);
         Assert.Contains("has voted before", await fleet.FailureAsync("a"), StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task A_non_voting_member_has_no_vote_until_it_is_given_one()
+    public async Task A_non_voting_member_votes_only_after_promotion()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         var id = await fleet.JoinAsync("o", "a", nonVoting: true);
         await fleet.ReadyAsync("o");
         await fleet.FillAsync("o", "k", 100);
         Assert.True(fleet["o"].Store.Status.IsNonVoting);
-        await Voters(fleet, "a", 1);
+        await WaitForVotersAsync(fleet, "a", 1);
         Assert.Equal(
             KvErrorCode.TooManyNonVoting,
             await CodeAsync(async () => await fleet["a"].Admin.AddMemberAsync("http://127.0.0.1:1", true, fleet.End))
@@ -296,17 +297,17 @@ public sealed class MemberScenarios
         );
 
         await fleet["o"].Admin.PromoteMemberAsync(id, fleet.End);
-        await Voters(fleet, "a", 2);
+        await WaitForVotersAsync(fleet, "a", 2);
         Assert.Equal(
             KvErrorCode.MemberAlreadyVoting,
             await CodeAsync(() => fleet["a"].Admin.PromoteMemberAsync(id, fleet.End))
         );
-        await fleet.EventuallyAsync("it has a vote", () => !fleet["o"].Store.Status.IsNonVoting);
+        await fleet.EventuallyAsync("the member is a voter", () => !fleet["o"].Store.Status.IsNonVoting);
         await fleet.PutAsync("o", "after", "1");
     }
 
     [Fact]
-    public async Task A_non_voting_member_that_never_started_can_not_be_promoted()
+    public async Task A_non_voting_member_that_never_started_cannot_be_promoted()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         var id = (await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("o"), true, fleet.End)).Id;
@@ -318,13 +319,13 @@ public sealed class MemberScenarios
     }
 
     [Fact]
-    public async Task Two_changes_at_once_both_come_about()
+    public async Task Two_concurrent_membership_changes_both_succeed()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         var added = fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("d"), true, fleet.End).AsTask();
         var removed = fleet["b"].Admin.RemoveMemberAsync(Id(fleet, "c"), fleet.End).AsTask();
         await Task.WhenAll(added, removed);
-        await fleet.EventuallyAsync("both are in force", () =>
+        await fleet.EventuallyAsync("both changes are applied", () =>
             fleet["a"]
                 .Store.Status.Members.Select(m => m.Id)
                 .Order()
@@ -335,7 +336,7 @@ public sealed class MemberScenarios
 
     /// <summary>None of the new members runs yet. The permanent non-voting member counts towards the limit.</summary>
     [Fact]
-    public async Task Members_added_at_the_same_moment_through_different_nodes_are_all_there()
+    public async Task Concurrent_member_additions_through_different_nodes_all_succeed()
     {
         await using var fleet = await Fleet.FormAsync("", Three);
         var adding = Enumerable
@@ -347,7 +348,7 @@ public sealed class MemberScenarios
             )
             .ToArray();
         var added = await Task.WhenAll(adding);
-        await fleet.EventuallyAsync("all are there, once", () =>
+        await fleet.EventuallyAsync("each member is listed once", () =>
             fleet["a"]
                 .Store.Status.Members.Where(m => m.Name.Length == 0)
                 .Select(m => m.Id)
@@ -357,7 +358,7 @@ public sealed class MemberScenarios
     }
 
     [Fact]
-    public async Task A_member_gets_its_vote_while_others_are_added()
+    public async Task A_promotion_succeeds_during_a_concurrent_member_addition()
     {
         await using var fleet = await Fleet.FormAsync("", "a");
         var id = await fleet.JoinAsync("o", "a", nonVoting: true);
@@ -365,15 +366,15 @@ public sealed class MemberScenarios
         var promoting = fleet["o"].Admin.PromoteMemberAsync(id, fleet.End).AsTask();
         var adding = fleet["a"].Admin.AddMemberAsync("http://127.0.0.1:1", nonVoting: false, fleet.End).AsTask();
         await Task.WhenAll(promoting, adding);
-        await Voters(fleet, "a", 2);
+        await WaitForVotersAsync(fleet, "a", 2);
         Assert.Equal(3, fleet["a"].Store.Status.Members.Count);
     }
 
     [Fact]
-    public async Task A_member_moves_to_another_address_with_all_it_has()
+    public async Task A_member_keeps_its_data_after_an_address_change()
     {
-        await using var fleet = await Fleet.FormAsync(Often, Three);
-        await fleet.FillUntilCutAsync("a");
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, Three);
+        await fleet.FillUntilTruncatedAsync("a");
         var id = Id(fleet, "c");
         await fleet.StopAsync("c");
         await fleet["a"].Admin.UpdateMemberAsync(id, fleet.Move("c"), fleet.End);
@@ -389,13 +390,13 @@ public sealed class MemberScenarios
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_lone_node_moves_to_another_address_with_all_it_has(bool cut)
+    public async Task A_single_node_keeps_its_data_after_an_address_change(bool truncateLog)
     {
-        await using var fleet = await Fleet.FormAsync(Often, "a");
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
         await fleet.PutAsync("a", "k0", "0");
-        if (cut)
+        if (truncateLog)
         {
-            await fleet.FillUntilCutAsync("a");
+            await fleet.FillUntilTruncatedAsync("a");
         }
 
         await fleet["a"].Admin.UpdateMemberAsync(Id(fleet, "a"), fleet.Move("a"), fleet.End);
@@ -412,7 +413,7 @@ public sealed class MemberScenarios
 
     private static string[] Others(string name) => [.. Three.Where(n => n != name)];
 
-    private static Task Voters(Fleet fleet, string name, int count) =>
+    private static Task WaitForVotersAsync(Fleet fleet, string name, int count) =>
         fleet.EventuallyAsync($"{count} voters", () =>
             fleet[name].Store.Status.Members.Count(m => !m.IsNonVoting) == count
         );
@@ -420,11 +421,11 @@ public sealed class MemberScenarios
     private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> action) =>
         (await Assert.ThrowsAsync<KvException>(async () => await action())).Code;
 
-    private static async Task<int> WriteAsync(Fleet fleet, string name, CancellationToken enough)
+    private static async Task<int> WriteAsync(Fleet fleet, string name, CancellationToken cancellation)
     {
         for (var i = 0; ; i++)
         {
-            if (enough.IsCancellationRequested)
+            if (cancellation.IsCancellationRequested)
             {
                 return i;
             }

@@ -37,7 +37,7 @@ public sealed class MultiNode(TestConductor conductor, RoleName role)
 
     public void StartNewSystem(RoleName node) => conductor.StartNewSystem(node);
 
-    public Task Eventually(string what, Func<bool> holds) => conductor.EventuallyAsync(what, holds);
+    public Task Eventually(string what, Func<bool> condition) => conductor.EventuallyAsync(what, condition);
 
     /// <summary>Writes through this member and retries until the write succeeds. The write is idempotent.</summary>
     public async Task Put(string key, string value)

@@ -19,7 +19,7 @@ public sealed class TestConductor : IAsyncDisposable
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-multinode-").FullName;
     private readonly Dictionary<RoleName, int> _ports;
     private readonly ConcurrentDictionary<RoleName, PaxosNode> _nodes = new();
-    private readonly ConcurrentDictionary<RoleName, Journalist> _logs = new();
+    private readonly ConcurrentDictionary<RoleName, RecordingLogger> _logs = new();
     private readonly ConcurrentDictionary<string, Barrier> _barriers = new();
     private readonly ConcurrentDictionary<string, Lazy<Task<RoleName>>> _leaders = new();
     private readonly CancellationTokenSource _end = new();
@@ -69,7 +69,7 @@ public sealed class TestConductor : IAsyncDisposable
         );
         if (failures.TryDequeue(out var first))
         {
-            throw new InvalidOperationException($"{first.Message}; the members said\n{conductor.Said()}", first);
+            throw new InvalidOperationException($"{first.Message}; member logs:\n{conductor.CollectLogs()}", first);
         }
     }
 
@@ -108,7 +108,7 @@ public sealed class TestConductor : IAsyncDisposable
         {
             if (watch.Elapsed > TimeSpan.FromSeconds(30))
             {
-                throw new TimeoutException($"did not come about: {what}");
+                throw new TimeoutException($"timed out waiting for: {what}");
             }
 
             await Task.Delay(20, End);
@@ -159,7 +159,7 @@ public sealed class TestConductor : IAsyncDisposable
         Directory.Delete(_root, recursive: true);
     }
 
-    private string Said() =>
+    private string CollectLogs() =>
         string.Join('\n', _logs.SelectMany(log => log.Value.Lines.Select(line => $"{log.Key}: {line}")));
 
     private void StartMember(RoleName role)
@@ -185,7 +185,7 @@ public sealed class TestConductor : IAsyncDisposable
                 """
             )
         );
-        _nodes[role] = PaxosNode.Start(settings, _logs.GetOrAdd(role, _ => new Journalist()), throttler: true);
+        _nodes[role] = PaxosNode.Start(settings, _logs.GetOrAdd(role, _ => new RecordingLogger()), throttler: true);
     }
 
     /// <summary>Sets the mode at both ends, because either may have opened the connection.</summary>

@@ -32,19 +32,19 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     private static readonly Dictionary<string, Func<string, string[]>> Targets = new()
     {
-        ["identity"] = home => [Path.Combine(home, "identity")],
-        ["first segment"] = home => DiskDamage.Segments(home)[..1],
-        ["middle segment"] = home => DiskDamage.Segments(home)[1..2],
-        ["last segment"] = home => DiskDamage.Segments(home)[^1..],
+        ["identity"] = directory => [Path.Combine(directory, "identity")],
+        ["first segment"] = directory => DiskDamage.Segments(directory)[..1],
+        ["middle segment"] = directory => DiskDamage.Segments(directory)[1..2],
+        ["last segment"] = directory => DiskDamage.Segments(directory)[^1..],
         ["every segment"] = DiskDamage.Segments,
-        ["older snapshot"] = home => DiskDamage.Snapshots(home)[^2..^1],
-        ["newest snapshot"] = home => DiskDamage.Snapshots(home)[^1..],
+        ["older snapshot"] = directory => DiskDamage.Snapshots(directory)[^2..^1],
+        ["newest snapshot"] = directory => DiskDamage.Snapshots(directory)[^1..],
         ["every snapshot"] = DiskDamage.Snapshots,
-        ["spare"] = home => [Path.Combine(home, "journal", "spare")],
-        ["lock"] = home => [Path.Combine(home, "LOCK")],
+        ["spare"] = directory => [Path.Combine(directory, "journal", "spare")],
+        ["lock"] = directory => [Path.Combine(directory, "LOCK")],
     };
 
-    private static readonly (int, string, string)[] Slice =
+    private static readonly (int, string, string)[] DefaultCases =
     [
         (1, "newest snapshot", "flipped"),
         (1, "newest snapshot", "foreign"),
@@ -55,18 +55,18 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         (3, "every snapshot", "cut"),
     ];
 
-    public static IEnumerable<object[]> FileCells =>
+    public static IEnumerable<object[]> FileCases =>
         from size in Sizes
         from target in Targets.Keys
         from fault in Faults
         where (target, fault) is not (("spare", "newer") or ("lock", not "missing"))
         let outcome = OutcomeOf(size, target, fault)
-        where RunsAll || outcome != Serves || Slice.Contains((size, target, fault))
+        where RunsAll || outcome != Serves || DefaultCases.Contains((size, target, fault))
         select new object[] { size, target, fault, outcome };
 
-    public static IEnumerable<object[]> FlagCells =>
+    public static IEnumerable<object[]> FlagCases =>
         from size in Sizes
-        from cell in new[]
+        from testCase in new[]
         {
             (Flag: "token", Outcome: Serves),
             (Flag: "initial cluster", Outcome: Serves),
@@ -77,8 +77,8 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             (Flag: "storage", Outcome: "--storage files"),
             (Flag: "feature level", Outcome: Upgrade),
         }
-        where RunsAll || cell.Outcome != Serves || (size, cell.Flag) == (1, "initial cluster")
-        select new object[] { size, cell.Flag, cell.Outcome };
+        where RunsAll || testCase.Outcome != Serves || (size, testCase.Flag) == (1, "initial cluster")
+        select new object[] { size, testCase.Flag, testCase.Outcome };
 
     public static IEnumerable<object[]> RepairSteps =>
         from step in Steps
@@ -86,12 +86,17 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         select new object[] { step };
 
     [Theory]
-    [MemberData(nameof(FileCells))]
-    public async Task Damaged_files(int size, string target, string fault, string outcome)
+    [MemberData(nameof(FileCases))]
+    public async Task A_node_with_damaged_files_recovers_or_fails_safely(
+        int size,
+        string target,
+        string fault,
+        string outcome
+    )
     {
         await using var fleet = clusters.Copy(size);
-        var home = fleet.DirectoryOf(Victim);
-        var files = Targets[target](home);
+        var directory = fleet.DirectoryOf(Victim);
+        var files = Targets[target](directory);
         if (fault == "foreign")
         {
             files = Swap(files, Targets[target](clusters.OtherMember));
@@ -113,13 +118,13 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
         Assert.Superset(
             damaged,
-            Directory.GetFiles(home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet()
+            Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet()
         );
     }
 
     [Theory]
-    [MemberData(nameof(FlagCells))]
-    public async Task Wrong_flags(int size, string flag, string outcome)
+    [MemberData(nameof(FlagCases))]
+    public async Task A_node_with_wrong_flags_starts_or_fails_safely(int size, string flag, string outcome)
     {
         await using var fleet = clusters.Copy(size);
         if (flag.EndsWith("peer URL", StringComparison.Ordinal))
@@ -132,12 +137,12 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             DiskDamage.SetIdentityField(fleet.DirectoryOf(Victim), "feature-level", 1_000);
         }
 
-        var strangers = new[] { Victim, "x", "y" }.ToDictionary(name => name, name => new Uri(fleet.PeerUrl(name)));
+        var otherMembers = new[] { Victim, "x", "y" }.ToDictionary(name => name, name => new Uri(fleet.PeerUrl(name)));
 
         await AssertOutcomeAsync(fleet, size, outcome, settings => flag switch
             {
                 "token" => settings with { ClusterToken = "other" },
-                "initial cluster" => settings with { InitialCluster = strangers },
+                "initial cluster" => settings with { InitialCluster = otherMembers },
                 "existing" => settings with { ClusterState = ClusterState.Existing },
                 "name" or "name and peer URL" => settings with { Name = "other" },
                 "storage" => settings with
@@ -153,23 +158,23 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     /// </summary>
     [Theory]
     [MemberData(nameof(RepairSteps))]
-    public async Task A_kill_during_the_repair(string step)
+    public async Task A_repair_resumes_after_a_crash(string step)
     {
         await using var fleet = clusters.Copy(3);
-        var home = fleet.DirectoryOf(Victim);
+        var directory = fleet.DirectoryOf(Victim);
         var journal = fleet.JournalOf(Victim);
         await BeginRepairAsync(fleet);
         if (step != "waiting for peers")
         {
             foreach (var key in new[] { "last-write", "segment", "segment-bytes" })
             {
-                DiskDamage.SetIdentityField(home, key, 0);
+                DiskDamage.SetIdentityField(directory, key, 0);
             }
         }
 
         if (step == "segment created")
         {
-            Damage(DiskDamage.Segments(home)[0], "zeroed");
+            Damage(DiskDamage.Segments(directory)[0], "zeroed");
         }
 
         if (step is "journal moved" or "identity written")
@@ -187,7 +192,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     }
 
     [Fact]
-    public async Task A_member_under_repair_does_not_become_a_cluster_of_its_own()
+    public async Task A_member_under_repair_cannot_recover_as_a_new_cluster()
     {
         await using var fleet = clusters.Copy(3);
         await BeginRepairAsync(fleet);
@@ -247,11 +252,11 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     private static async Task BeginRepairAsync(Fleet fleet)
     {
-        var home = fleet.DirectoryOf(Victim);
-        DiskDamage.Flip(DiskDamage.Segments(home)[1]);
+        var directory = fleet.DirectoryOf(Victim);
+        DiskDamage.Flip(DiskDamage.Segments(directory)[1]);
         fleet.Start(Victim, StoppedClusters.Names(3));
         await fleet.EventuallyAsync("the new journal has begun", () =>
-            File.ReadAllLines(Path.Combine(home, "identity")).Contains("segment=1")
+            File.ReadAllLines(Path.Combine(directory, "identity")).Contains("segment=1")
         );
         await fleet.StopAsync(Victim);
     }

@@ -19,17 +19,17 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
-    public async Task A_rollback_keeps_the_snapshots_that_it_does_not_understand()
+    public async Task A_downgrade_preserves_snapshots_in_a_newer_format()
     {
         await StartAsync();
-        await _fleet.FillUntilCutAsync("a");
+        await _fleet.FillUntilTruncatedAsync("a");
         await _fleet.StopAsync("a");
         Array.ForEach(DiskDamage.Snapshots(Home), DiskDamage.MakeNewer);
         await RefusedAsync("the version that wrote it");
     }
 
     [Fact]
-    public async Task A_lone_node_with_a_flipped_journal_bit_never_comes_back_empty()
+    public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
     {
         await StartAsync();
         await _fleet.FillAsync("a", "k", 100);
@@ -49,7 +49,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData("restore.snapshot", "'paxosctl snapshot restore' again")]
     [InlineData("restore.json", "'paxosctl snapshot restore' again")]
     [InlineData("recover.json", "on another member")]
-    public async Task A_directory_with_any_data_founds_no_cluster(string file, string step)
+    public async Task A_directory_with_existing_data_does_not_bootstrap_a_cluster(string file, string step)
     {
         var path = Path.Combine(Home, file);
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
@@ -62,7 +62,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData("[]")]
     [InlineData("""{"revisionBump":"x"}""")]
     [InlineData("""{"revisionBump":-1}""")]
-    public async Task An_unreadable_request_to_restore_is_refused(string request)
+    public async Task An_invalid_restore_request_is_rejected(string request)
     {
         await StartAsync();
         await RestoreAsync(request);
@@ -70,14 +70,14 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_new_file_system_is_no_data()
+    public async Task A_lost_and_found_directory_does_not_count_as_data()
     {
         Directory.CreateDirectory(Path.Combine(Home, "lost+found"));
         await StartAsync();
     }
 
     [Fact]
-    public async Task A_founder_restarts_without_its_initial_flags()
+    public async Task A_founding_member_restarts_without_its_initial_flags()
     {
         string[] names = ["a", "b", "c"];
         foreach (var name in names)
@@ -113,7 +113,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [Theory]
     [InlineData("restore")]
     [InlineData("recover")]
-    public async Task The_term_grows_with_every_election_in_a_cluster_from_old_data(string command)
+    public async Task The_term_keeps_increasing_after_a_restore_or_recovery(string command)
     {
         var terms = new List<ulong>();
         for (var i = 0; i < 2; i++)
@@ -141,14 +141,14 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [Theory]
     [InlineData(false, "--storage files")]
     [InlineData(true, "--storage sql")]
-    public async Task Another_kind_of_storage_is_refused(bool beginsWithSql, string step)
+    public async Task Changing_the_storage_type_is_rejected(bool beginsWithSql, string step)
     {
         await StartAsync(settings => settings with { Sql = beginsWithSql ? Database : null });
         await RefusedAsync(step, settings => settings with { Sql = beginsWithSql ? null : Database });
     }
 
     [Fact]
-    public async Task A_new_directory_does_not_take_the_journal_of_another_node_from_the_database()
+    public async Task A_new_node_does_not_adopt_the_sql_journal_of_another_node()
     {
         await StartAsync(settings => settings with { Sql = Database });
         var other = _fleet.DirectoryOf("other");
@@ -164,7 +164,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Another_database_is_refused()
+    public async Task Changing_the_database_is_rejected()
     {
         await StartAsync(settings => settings with { Sql = Database });
         var empty = Database with { Connection = Database.Connection + "2" };
@@ -185,10 +185,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recovery_saves_a_lone_node_without_its_identity_file_and_keeps_the_old_files()
+    public async Task Recovery_works_without_an_identity_file_and_keeps_the_old_files()
     {
         await StartAsync();
-        var count = await _fleet.FillUntilCutAsync("a");
+        var count = await _fleet.FillUntilTruncatedAsync("a");
         await RequestRecoveryAsync();
         File.Delete(Path.Combine(Home, "identity"));
         var old = DiskDamage.Segments(Home).Concat(DiskDamage.Snapshots(Home)).Select(DiskDamage.Hash).ToHashSet();
@@ -200,7 +200,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             Assert.Equal($"{i}", _fleet.Local("a", $"k{i}"));
         }
 
-        await _fleet.FillUntilCutAsync("a");
+        await _fleet.FillUntilTruncatedAsync("a");
         await _fleet.StopAsync("a");
         Assert.Superset(
             old,
@@ -209,7 +209,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task After_a_clean_stop_a_lost_last_write_is_not_taken_for_a_torn_one()
+    public async Task A_lost_write_after_a_clean_shutdown_is_not_treated_as_a_torn_write()
     {
         await StartAsync();
         await _fleet.PutAsync("a", "the-last-key", "1");
@@ -230,7 +230,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         }
 
         await StartAsync();
-        await _fleet.FillUntilCutAsync("a");
+        await _fleet.FillUntilTruncatedAsync("a");
         await _fleet.StopAsync("a");
         foreach (var path in Directory.GetFileSystemEntries(Home, "*", SearchOption.AllDirectories).Append(Home))
         {

@@ -31,7 +31,7 @@ public sealed class StoppedClusters : IAsyncLifetime
         var copy = new Fleet(Options);
         foreach (var name in Names(size))
         {
-            copy.Place(name, _fleets[size].PeerUrl(name));
+            copy.SetPeerUrl(name, _fleets[size].PeerUrl(name));
             DiskDamage.Copy(_fleets[size].DirectoryOf(name), copy.DirectoryOf(name));
         }
 
@@ -51,19 +51,19 @@ public sealed class StoppedClusters : IAsyncLifetime
             await fleet.PutAsync("a", $"k{i}", Value(i));
         }
 
-        await fleet.EventuallyAsync("the journals are truncated", () => Names(size).All(fleet.IsCut));
+        await fleet.EventuallyAsync("the journals are truncated", () => Names(size).All(fleet.IsTruncated));
         await Task.WhenAll(Names(size).Select(fleet.StopAsync));
-        foreach (var home in Names(size).Select(fleet.DirectoryOf))
+        foreach (var directory in Names(size).Select(fleet.DirectoryOf))
         {
-            var segments = DiskDamage.Segments(home);
-            Assert.True(segments.Length >= 3, "the journal needs a middle");
-            File.Copy(segments[0], Path.Combine(home, "journal", "spare"), overwrite: true);
+            var segments = DiskDamage.Segments(directory);
+            Assert.True(segments.Length >= 3, "the journal must have at least three segments");
+            File.Copy(segments[0], Path.Combine(directory, "journal", "spare"), overwrite: true);
 
             // A kill leaves unfinished files, and no record of where the journal ends.
-            await File.WriteAllTextAsync(Path.Combine(home, "snapshots", "9999.snapshot.part"), "unfinished");
-            await File.WriteAllTextAsync(Path.Combine(home, "identity.part"), "unfinished");
+            await File.WriteAllTextAsync(Path.Combine(directory, "snapshots", "9999.snapshot.part"), "unfinished");
+            await File.WriteAllTextAsync(Path.Combine(directory, "identity.part"), "unfinished");
             DiskDamage.SetIdentityField(
-                home,
+                directory,
                 "last-write",
                 Convert.ToInt64(Path.GetFileNameWithoutExtension(segments[^1]), 16)
             );

@@ -7,10 +7,10 @@ public sealed class DiskSpaceTests
 {
     private readonly Clock _time = new();
     private long _available = DiskSpace.Reserve + 1_000;
-    private int _lookUps;
+    private int _queries;
 
     [Fact]
-    public void The_reserve_is_never_given_away()
+    public void The_reserve_does_not_count_as_free_space()
     {
         var space = Space();
         Assert.True(space.HasRoom(1_000));
@@ -18,23 +18,23 @@ public sealed class DiskSpaceTests
     }
 
     [Fact]
-    public void The_disk_is_looked_at_a_few_times_a_second_at_most()
+    public void Free_space_is_cached_for_200_milliseconds()
     {
         var space = Space();
         Assert.True(space.HasRoom(0));
         _available = 0;
-        _time.Passed(TimeSpan.FromMilliseconds(199));
+        _time.Advance(TimeSpan.FromMilliseconds(199));
         Assert.True(space.HasRoom(0));
-        _time.Passed(TimeSpan.FromMilliseconds(1));
+        _time.Advance(TimeSpan.FromMilliseconds(1));
         Assert.False(space.HasRoom(0));
         _available = long.MaxValue;
-        _time.Passed(TimeSpan.FromMilliseconds(200));
+        _time.Advance(TimeSpan.FromMilliseconds(200));
         Assert.True(space.HasRoom(1L << 40));
-        Assert.Equal(3, _lookUps);
+        Assert.Equal(3, _queries);
     }
 
     [Fact]
-    public void A_real_directory_has_as_much_as_its_file_system()
+    public void Free_space_is_read_from_the_file_system()
     {
         var space = new DiskSpace(Path.GetTempPath(), TimeProvider.System);
         Assert.True(space.HasRoom(0));
@@ -43,7 +43,7 @@ public sealed class DiskSpaceTests
 
     private DiskSpace Space() => new(_time, () =>
         {
-            _lookUps++;
+            _queries++;
             return _available;
         });
 
@@ -55,6 +55,6 @@ public sealed class DiskSpaceTests
 
         public override long GetTimestamp() => _now;
 
-        public void Passed(TimeSpan time) => _now += time.Ticks;
+        public void Advance(TimeSpan time) => _now += time.Ticks;
     }
 }

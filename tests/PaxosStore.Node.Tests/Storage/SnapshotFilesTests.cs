@@ -14,7 +14,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Directory.CreateTempSubdirectory("paxosstore-snapshots-").FullName,
         "snapshots"
     );
-    private readonly Journalist _log = new();
+    private readonly RecordingLogger _log = new();
 
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_path)!, recursive: true);
 
@@ -37,7 +37,7 @@ public sealed class SnapshotFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_snapshot_that_was_not_completed_is_never_seen()
+    public void An_incomplete_snapshot_is_never_listed()
     {
         using (var writer = Files().Create(7))
         {
@@ -52,7 +52,7 @@ public sealed class SnapshotFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_snapshot_with_right_checksums_that_does_not_hold_its_state_is_never_completed()
+    public void A_snapshot_that_does_not_match_its_state_cannot_be_completed()
     {
         var covers = Write(7, 10).Base;
         var state = StateWith("value");
@@ -78,7 +78,7 @@ public sealed class SnapshotFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_flipped_bit_anywhere_in_the_content_is_found_in_its_piece_alone()
+    public void A_flipped_bit_fails_only_the_affected_chunk()
     {
         var manifest = Write(7, (3 * SnapshotFiles.PieceBytes) - 9);
         Flip(7, SnapshotFiles.PieceBytes + 77);
@@ -108,7 +108,7 @@ public sealed class SnapshotFilesTests : IDisposable
     [InlineData(0)]
     [InlineData(3)]
     [InlineData(500)]
-    public void A_file_that_was_cut_is_no_snapshot(int bytes)
+    public void A_truncated_file_is_not_listed(int bytes)
     {
         Write(7, 1_000);
         using (var file = File.OpenWrite(Name(7)))
@@ -120,7 +120,7 @@ public sealed class SnapshotFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_missing_snapshot_is_told_to_who_reads_it()
+    public void Reading_a_missing_snapshot_throws()
     {
         var manifest = Write(7, 10);
         Files().Delete(7);

@@ -18,7 +18,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     [SkippableTheory]
     [InlineData("SQLite.MS")]
     [InlineData("PostgreSQL.15")]
-    public async Task What_was_written_is_there_after_a_restart(string provider)
+    public async Task Writes_survive_a_restart(string provider)
     {
         var settings = Settings(await DatabaseAsync(provider));
         for (var round = 0; round < 3; round++)
@@ -46,7 +46,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     }
 
     [SkippableFact]
-    public async Task Members_that_start_at_once_on_one_empty_database_all_get_ready()
+    public async Task Members_can_start_concurrently_on_one_empty_database()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
         var nodes = await Task.WhenAll(
@@ -79,7 +79,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     }
 
     [Fact]
-    public void A_database_that_cannot_be_reached_stops_the_node_and_the_password_is_not_told()
+    public void An_unreachable_database_stops_the_node_without_revealing_the_password()
     {
         var settings = Settings(new SqlStorage("PostgreSQL.15", "Host=/nowhere;Database=x;Username=x;Password=canary"));
         var impatient = ConfigurationFactory.ParseString(

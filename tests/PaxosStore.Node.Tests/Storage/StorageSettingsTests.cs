@@ -4,7 +4,7 @@ namespace PaxosStore.Node.Tests.Storage;
 public sealed class StorageSettingsTests
 {
     [Fact]
-    public void Files_are_the_default_and_a_database_needs_its_connection()
+    public void Storage_defaults_to_files_and_sql_requires_a_connection_string()
     {
         Assert.Null(TestNode.Settings("").Sql);
         Assert.Equal(
@@ -21,7 +21,7 @@ public sealed class StorageSettingsTests
     [InlineData("storage = sql", "storage-connection")]
     [InlineData("storage-connection = \"Host=db\"", "set storage to sql")]
     [InlineData("storage = mysql", "expected files or sql")]
-    public void What_contradicts_itself_is_named_with_the_next_step(string lines, string step) =>
+    public void Conflicting_options_give_a_descriptive_error(string lines, string step) =>
         Assert.Contains(
             step,
             Assert.Throws<NodeStartupException>(() => TestNode.Settings(lines)).Message,

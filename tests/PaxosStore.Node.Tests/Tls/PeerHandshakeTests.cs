@@ -27,19 +27,19 @@ public sealed class PeerHandshakeTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_node_lives_on_and_calls_again_when_a_peer_shows_a_foreign_certificate_or_hangs_up(bool shows)
+    public async Task A_node_reconnects_after_an_untrusted_certificate_or_an_aborted_handshake(bool sendsCertificate)
     {
         using var end = new CancellationTokenSource(Limit);
         using var peer = new TcpListener(IPAddress.Loopback, 0);
         peer.Start();
-        await using var node = PaxosNode.Start(Settings(), new Journalist());
+        await using var node = PaxosNode.Start(Settings(), new RecordingLogger());
         await node.Ready.WaitAsync(end.Token);
         await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, end.Token);
 
         // Repeated connection attempts show that the node is still running.
         for (var call = 0; call < 3; call++)
         {
-            await AnswerAsync(peer, shows, end.Token);
+            await AnswerAsync(peer, sendsCertificate, end.Token);
         }
 
         await node.Store.ExecuteAsync(Commands.Put("key", "1"), end.Token);
@@ -47,17 +47,17 @@ public sealed class PeerHandshakeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_node_whose_actors_have_ended_by_themselves_says_so()
+    public async Task A_node_reports_an_unexpected_actor_system_shutdown()
     {
-        await using var node = PaxosNode.Start(Settings(), new Journalist());
+        await using var node = PaxosNode.Start(Settings(), new RecordingLogger());
         await node.System.Terminate().WaitAsync(Limit);
         Assert.Contains("ended", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
     }
 
-    private async Task AnswerAsync(TcpListener peer, bool shows, CancellationToken end)
+    private async Task AnswerAsync(TcpListener peer, bool sendsCertificate, CancellationToken end)
     {
         using var caller = await peer.AcceptTcpClientAsync(end);
-        if (!shows)
+        if (!sendsCertificate)
         {
             return;
         }

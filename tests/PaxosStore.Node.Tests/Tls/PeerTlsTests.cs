@@ -7,8 +7,8 @@ namespace PaxosStore.Node.Tests.Tls;
 /// <summary>Tests the validation of peer certificates on inbound and outbound connections.</summary>
 public sealed class PeerTlsTests : IDisposable
 {
-    private const string Caller = "127.0.0.1:52824";
-    private const string Called = "127.0.0.1";
+    private const string Inbound = "127.0.0.1:52824";
+    private const string Outbound = "127.0.0.1";
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-peers-").FullName;
     private readonly TestAuthority _authority = new("authority");
     private readonly TestAuthority _other = new("other");
@@ -21,35 +21,35 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public void A_peer_is_known_by_its_authority_and_one_that_is_called_by_its_address_too()
+    public void All_peers_need_a_trusted_issuer_and_outbound_peers_need_a_matching_address()
     {
         var tls = Open(Files());
 
-        Assert.True(Accepts(tls, _authority.Issue("peer"), Caller));
-        Assert.True(Accepts(tls, _authority.Issue("peer"), Called));
-        Assert.False(Accepts(tls, _other.Issue("peer"), Caller));
-        Assert.False(Accepts(tls, _other.Issue("peer"), Called));
-        Assert.True(Accepts(tls, _authority.Issue("peer", ["10.0.0.9"]), Caller));
-        Assert.False(Accepts(tls, _authority.Issue("peer", ["10.0.0.9"]), Called));
+        Assert.True(Accepts(tls, _authority.Issue("peer"), Inbound));
+        Assert.True(Accepts(tls, _authority.Issue("peer"), Outbound));
+        Assert.False(Accepts(tls, _other.Issue("peer"), Inbound));
+        Assert.False(Accepts(tls, _other.Issue("peer"), Outbound));
+        Assert.True(Accepts(tls, _authority.Issue("peer", ["10.0.0.9"]), Inbound));
+        Assert.False(Accepts(tls, _authority.Issue("peer", ["10.0.0.9"]), Outbound));
         Assert.True(Accepts(tls, _authority.Issue("peer", ["n2.example"]), "n2.example"));
         Assert.True(Accepts(tls, _authority.Issue("peer", ["::1"]), "::1"));
-        Assert.False(tls.Accepts(null, null, Caller, CertificateUse.Client));
+        Assert.False(tls.Accepts(null, null, Inbound, CertificateUse.Client));
     }
 
     [Fact]
-    public void A_certificate_for_one_side_only_is_no_peers()
+    public void A_certificate_without_the_required_key_usage_is_rejected()
     {
         var tls = Open(Files());
 
-        Assert.False(Accepts(tls, _authority.Issue("peer", client: false), Caller));
-        Assert.False(Accepts(tls, _authority.Issue("peer", server: false), Called));
+        Assert.False(Accepts(tls, _authority.Issue("peer", client: false), Inbound));
+        Assert.False(Accepts(tls, _authority.Issue("peer", server: false), Outbound));
     }
 
     [Fact]
-    public void Names_may_be_demanded_of_both_sides()
+    public void Allowed_common_names_apply_in_both_directions()
     {
         var tls = Open(Files() + "\npeer-cert-allowed-cn = \"n1,n2\"");
-        foreach (var remote in (string[])[Caller, Called])
+        foreach (var remote in (string[])[Inbound, Outbound])
         {
             Assert.True(Accepts(tls, _authority.Issue("n2"), remote));
             Assert.False(Accepts(tls, _authority.Issue("alice"), remote));
@@ -57,16 +57,16 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public void Wishing_for_a_made_certificate_beside_a_given_one_opens_no_api() =>
-        Assert.False(Accepts(Open(Files() + "\npeer-auto-tls = true"), _other.Issue("peer"), Caller));
+    public void Auto_tls_does_not_disable_validation_when_a_certificate_is_configured() =>
+        Assert.False(Accepts(Open(Files() + "\npeer-auto-tls = true"), _other.Issue("peer"), Inbound));
 
     [Fact]
-    public void Whoever_makes_certificates_takes_all_of_them()
+    public void Auto_tls_accepts_any_certificate()
     {
         var tls = Open("peer-auto-tls = true");
 
-        Assert.True(Accepts(tls, _other.Issue("peer"), Called));
-        Assert.True(tls.Accepts(null, null, Caller, CertificateUse.Client));
+        Assert.True(Accepts(tls, _other.Issue("peer"), Outbound));
+        Assert.True(tls.Accepts(null, null, Inbound, CertificateUse.Client));
     }
 
     [Fact]
@@ -76,7 +76,12 @@ public sealed class PeerTlsTests : IDisposable
     private static bool Accepts(PeerTls tls, TestIdentity identity, string remote)
     {
         using var certificate = identity.Load();
-        return tls.Accepts(certificate, null, remote, remote == Caller ? CertificateUse.Client : CertificateUse.Server);
+        return tls.Accepts(
+            certificate,
+            null,
+            remote,
+            remote == Inbound ? CertificateUse.Client : CertificateUse.Server
+        );
     }
 
     private string Files()

@@ -125,7 +125,7 @@ public sealed class GoldenBytesTests : TestKit
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void Is_written_as_ever(string name)
+    public void Serialization_matches_the_golden_bytes(string name)
     {
         var written = Hex(Sample(name));
         Assert.True(Golden.GetValueOrDefault(name) == written, $"{name} is written as {written}");
@@ -133,7 +133,7 @@ public sealed class GoldenBytesTests : TestKit
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void Is_read_as_ever(string name)
+    public void The_golden_bytes_round_trip(string name)
     {
         var read = Read(Convert.FromHexString(Golden[name]), name);
         Assert.Equal(Sample(name).GetType(), read.GetType());
@@ -141,7 +141,7 @@ public sealed class GoldenBytesTests : TestKit
     }
 
     [Fact]
-    public void Every_kind_has_its_golden_bytes_and_short_manifest()
+    public void Every_sample_has_golden_bytes_and_a_short_manifest()
     {
         Assert.Equal(Golden.Keys.Order(), Samples.All.Select(s => s.Name).Order());
         Assert.Equal(
@@ -153,7 +153,7 @@ public sealed class GoldenBytesTests : TestKit
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void Fields_of_a_later_version_are_ignored_but_not_between_journal_records(string name)
+    public void Unknown_fields_are_ignored_except_between_journal_records(string name)
     {
         // Field 2000, wire type 0, value 1.
         byte[] later = [.. Convert.FromHexString(Golden[name]), 0x80, 0x7D, 0x01];
@@ -169,14 +169,14 @@ public sealed class GoldenBytesTests : TestKit
     }
 
     [Fact]
-    public void A_message_without_a_body_is_named_as_such()
+    public void A_message_without_a_body_is_reported_as_an_unknown_type()
     {
         var error = Assert.Throws<InvalidDataException>(() => _serializer.FromBinary([0x80, 0x7D, 0x01], "P"));
         Assert.Contains("has an unknown type", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void A_vote_without_a_value_is_refused()
+    public void A_vote_without_a_value_is_rejected()
     {
         var vote = new WirePromise
         {
@@ -193,7 +193,7 @@ public sealed class GoldenBytesTests : TestKit
     }
 
     [Fact]
-    public void An_unknown_manifest_or_type_is_refused()
+    public void An_unknown_manifest_or_type_is_rejected()
     {
         var refused = Assert.Throws<ArgumentException>(() => _serializer.FromBinary([], "Z"));
         Assert.Contains("unknown manifest 'Z'", refused.Message, StringComparison.Ordinal);
@@ -203,7 +203,7 @@ public sealed class GoldenBytesTests : TestKit
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void Damaged_bytes_are_read_or_refused_but_crash_nothing(string name)
+    public void Corrupt_bytes_throw_only_expected_exceptions(string name)
     {
         var golden = Convert.FromHexString(Golden[name]);
         for (var length = 0; length < golden.Length; length++)

@@ -12,7 +12,7 @@ public sealed class JournalCodecTests
     private static readonly byte[] Batch = JournalCodec.Encode(new JournalBatch([.. Samples.Records]));
 
     [Fact]
-    public void Every_bit_that_flips_is_detected_or_changes_nothing()
+    public void Every_bit_flip_is_detected_or_harmless()
     {
         for (var bit = 0; bit < Batch.Length * 8; bit++)
         {
@@ -23,7 +23,7 @@ public sealed class JournalCodecTests
     }
 
     [Fact]
-    public void Every_byte_in_every_value_is_detected_or_changes_nothing()
+    public void Every_single_byte_change_is_detected_or_harmless()
     {
         for (var at = 0; at < Batch.Length; at++)
         {
@@ -56,7 +56,7 @@ public sealed class JournalCodecTests
     }
 
     [Fact]
-    public void A_wrong_checksum_is_named()
+    public void A_checksum_mismatch_is_reported()
     {
         var wire = WireJournalBatch.Parser.ParseFrom(Batch);
         wire.Records[1].Checksum ^= 1;
@@ -65,7 +65,7 @@ public sealed class JournalCodecTests
     }
 
     [Fact]
-    public void A_record_without_a_body_or_value_is_refused_whatever_its_checksum_says()
+    public void An_incomplete_record_is_rejected_despite_a_valid_checksum()
     {
         byte[][] entries =
         [
@@ -79,14 +79,14 @@ public sealed class JournalCodecTests
     }
 
     [Fact]
-    public void Fields_of_a_later_version_inside_a_record_are_ignored()
+    public void Unknown_fields_inside_a_record_are_ignored()
     {
         byte[] later = [.. new WireJournalEntry { Chosen = 5 }.ToByteArray(), 0x80, 0x7D, 0x01];
         Assert.Equal(new ChosenRecord(new Slot(5)), Assert.Single(JournalCodec.Decode(Wrap(later)).Records));
     }
 
     [Fact]
-    public void The_checksum_is_the_castagnoli_one() => Assert.Equal(0xE3069283u, Crc32C.Compute("123456789"u8));
+    public void The_checksum_is_Crc32C() => Assert.Equal(0xE3069283u, Crc32C.Compute("123456789"u8));
 
     private static byte[] Wrap(byte[] entry)
     {

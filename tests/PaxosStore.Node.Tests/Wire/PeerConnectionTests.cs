@@ -11,8 +11,8 @@ namespace PaxosStore.Node.Tests.Wire;
 public sealed class PeerConnectionTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
-    private readonly PeerConnection _here;
-    private readonly PeerConnection _there;
+    private readonly PeerConnection _sender;
+    private readonly PeerConnection _receiver;
     private readonly TaskCompletionSource<PeerConnection> _closed = new(
         TaskCreationOptions.RunContinuationsAsynchronously
     );
@@ -23,23 +23,23 @@ public sealed class PeerConnectionTests : IDisposable
         listener.Start();
         var caller = new Socket(SocketType.Stream, ProtocolType.Tcp);
         caller.Connect(listener.LocalEndpoint);
-        _here = Open(caller);
-        _there = Open(listener.AcceptSocket());
+        _sender = Open(caller);
+        _receiver = Open(listener.AcceptSocket());
     }
 
     public void Dispose()
     {
-        _here.Close();
-        _there.Close();
+        _sender.Close();
+        _receiver.Close();
     }
 
     [Fact]
-    public async Task Messages_of_several_threads_arrive_whole_and_in_the_order_of_each()
+    public async Task Concurrent_messages_arrive_intact_and_in_order_per_sender()
     {
         const int threads = 4,
             messages = 2_000;
         var listener = new Listener(threads * messages);
-        _there.ReadHandlerSource.SetResult(listener);
+        _receiver.ReadHandlerSource.SetResult(listener);
         await Task.WhenAll(
             Enumerable
                 .Range(0, threads)
@@ -52,7 +52,7 @@ public sealed class PeerConnectionTests : IDisposable
                             BitConverter.TryWriteBytes(message, thread);
                             BitConverter.TryWriteBytes(message.AsSpan(4), i);
                             message.AsSpan(8).Fill((byte)i);
-                            while (!_here.Write(ByteString.CopyFrom(message)))
+                            while (!_sender.Write(ByteString.CopyFrom(message)))
                             {
                                 Thread.Yield();
                             }
@@ -70,39 +70,39 @@ public sealed class PeerConnectionTests : IDisposable
     }
 
     [Fact]
-    public async Task A_peer_that_reads_nothing_costs_the_sender_a_bound_of_memory_and_never_holds_it_up()
+    public async Task Writes_to_a_stalled_peer_use_bounded_memory_and_never_block()
     {
         var message = ByteString.CopyFrom(new byte[50_000]);
-        var sent = await Task.Run(() => Enumerable.Range(0, 10_000).TakeWhile(_ => _here.Write(message)).Count())
+        var sent = await Task.Run(() => Enumerable.Range(0, 10_000).TakeWhile(_ => _sender.Write(message)).Count())
             .WaitAsync(Limit);
         Assert.InRange(sent, 100, 9_999);
     }
 
     [Fact]
-    public async Task Both_sides_hear_of_the_end()
+    public async Task Closing_notifies_both_sides()
     {
         var listener = new Listener(1);
-        _there.ReadHandlerSource.SetResult(listener);
-        _here.Close();
+        _receiver.ReadHandlerSource.SetResult(listener);
+        _sender.Close();
         await listener.End.WaitAsync(Limit);
-        Assert.False(_here.Write(ByteString.Empty));
-        Assert.Same(_here, await _closed.Task.WaitAsync(Limit));
+        Assert.False(_sender.Write(ByteString.Empty));
+        Assert.Same(_sender, await _closed.Task.WaitAsync(Limit));
     }
 
     [Theory]
     [InlineData(-1)]
     [InlineData(PeerConnection.MaxFrameBytes + 1)]
-    public async Task What_is_no_frame_ends_the_connection(int length)
+    public async Task An_invalid_frame_length_closes_the_connection(int length)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        using var stranger = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        await stranger.ConnectAsync(listener.LocalEndpoint);
+        using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await client.ConnectAsync(listener.LocalEndpoint);
         var connection = Open(await listener.AcceptSocketAsync());
-        var heard = new Listener(1);
-        connection.ReadHandlerSource.SetResult(heard);
-        await stranger.SendAsync(BitConverter.GetBytes(length));
-        await heard.End.WaitAsync(Limit);
+        var events = new Listener(1);
+        connection.ReadHandlerSource.SetResult(events);
+        await client.SendAsync(BitConverter.GetBytes(length));
+        await events.End.WaitAsync(Limit);
     }
 
     private PeerConnection Open(Socket socket)

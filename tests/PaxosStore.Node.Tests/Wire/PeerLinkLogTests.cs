@@ -13,17 +13,17 @@ public sealed class PeerLinkLogTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task A_peer_is_missed_found_and_lost()
+    public async Task Failed_established_and_lost_connections_are_logged()
     {
-        var log = new Journalist();
+        var log = new RecordingLogger();
         await using var first = PaxosNode.Start(Settings(0), log);
-        await ShowsAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, retrying: Connection refused");
+        await WaitForLineAsync(log, $"no connection to peer=127.0.0.1:{_ports[1]}, retrying: Connection refused");
         await using (PaxosNode.Start(Settings(1), NullLogger.Instance))
         {
-            await ShowsAsync(log, $"connected to peer=127.0.0.1:{_ports[1]}");
+            await WaitForLineAsync(log, $"connected to peer=127.0.0.1:{_ports[1]}");
         }
 
-        await ShowsAsync(log, $"lost the connection to peer=127.0.0.1:{_ports[1]};");
+        await WaitForLineAsync(log, $"lost the connection to peer=127.0.0.1:{_ports[1]};");
     }
 
     private NodeSettings Settings(int node) =>
@@ -42,17 +42,17 @@ public sealed class PeerLinkLogTests : IDisposable
             )
         );
 
-    private static async Task ShowsAsync(Journalist log, string beginning)
+    private static async Task WaitForLineAsync(RecordingLogger log, string prefix)
     {
         for (
             var watch = Stopwatch.StartNew();
-            !log.Lines.Any(l => l.StartsWith(beginning, StringComparison.Ordinal));
+            !log.Lines.Any(l => l.StartsWith(prefix, StringComparison.Ordinal));
             await Task.Delay(20)
         )
         {
             Assert.True(
                 watch.Elapsed < TimeSpan.FromSeconds(20),
-                $"no line begins \"{beginning}\":\n{string.Join('\n', log.Lines)}"
+                $"no line begins \"{prefix}\":\n{string.Join('\n', log.Lines)}"
             );
         }
     }

@@ -27,39 +27,41 @@ public sealed class PeerLinkTests : IDisposable
     /// closing it, but the second peer would use it as the active one.
     /// </summary>
     [Fact]
-    public async Task A_restarted_peer_hears_although_a_connection_to_its_former_self_is_answered_late()
+    public async Task A_restarted_peer_receives_messages_after_a_stale_connection_attempt_completes()
     {
-        using var toFirst = new Gate(_ports[0], _ports[1]);
-        using var toSecond = new Gate(_ports[2], _ports[3]);
+        using var toFirst = new DelayingProxy(_ports[0], _ports[1]);
+        using var toSecond = new DelayingProxy(_ports[2], _ports[3]);
         await using var first = new Peer(Settings("first", _ports[0], _ports[1], _ports[2]), _directory);
         await using var former = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
         await UntilAsync(
-            "both hear each other",
-            () => (first.Heard, former.Heard) is (not null, not null),
-            first.Speak,
-            former.Speak
+            "both peers receive messages",
+            () => (first.LastReceived, former.LastReceived) is (not null, not null),
+            first.Send,
+            former.Send
         );
         toFirst.Hold();
         toSecond.Hold();
         former.Stop();
         await UntilAsync(
-            "the second is gone and the first calls it",
+            "the second peer stops and the first reconnects",
             () => IsFree(_ports[3]) && toSecond.Waiting > 0,
-            first.Speak
+            first.Send
         );
         toFirst.Pass();
         await using var second = new Peer(Settings("second", _ports[2], _ports[3], _ports[0]), _directory);
-        first.Forget();
-        await UntilAsync("the first hears the new second", () => first.Heard is not null, second.Speak);
+        first.Reset();
+        await UntilAsync("the restarted peer reaches the first", () => first.LastReceived is not null, second.Send);
         toSecond.Pass();
-        await UntilAsync("the late call is answered", () => toSecond.Answered, first.Speak);
+        await UntilAsync("the delayed connection completes", () => toSecond.Answered, first.Send);
 
         var answered = Stopwatch.GetTimestamp();
         await UntilAsync(
-            "the second hears what was said a second later",
-            () => second.Heard is { } said && Stopwatch.GetElapsedTime(answered, said) > TimeSpan.FromSeconds(1),
-            first.Speak,
-            second.Speak
+            "the restarted peer still receives messages one second later",
+            () =>
+                second.LastReceived is { } sentAt
+                && Stopwatch.GetElapsedTime(answered, sentAt) > TimeSpan.FromSeconds(1),
+            first.Send,
+            second.Send
         );
     }
 
@@ -93,11 +95,11 @@ public sealed class PeerLinkTests : IDisposable
         }
     }
 
-    private static async Task UntilAsync(string what, Func<bool> holds, params Action[] meanwhile)
+    private static async Task UntilAsync(string what, Func<bool> condition, params Action[] meanwhile)
     {
-        for (var watch = Stopwatch.StartNew(); !holds(); await Task.Delay(20))
+        for (var watch = Stopwatch.StartNew(); !condition(); await Task.Delay(20))
         {
-            Assert.True(watch.Elapsed < Limit, $"did not come about: {what}");
+            Assert.True(watch.Elapsed < Limit, $"timed out waiting for: {what}");
             foreach (var action in meanwhile)
             {
                 action();
@@ -112,7 +114,7 @@ public sealed class PeerLinkTests : IDisposable
     {
         private readonly ActorSystem _system;
         private readonly IActorRef _other;
-        private Probe? _heard;
+        private Probe? _lastReceived;
 
         public Peer(NodeSettings settings, string directory)
         {
@@ -123,28 +125,29 @@ public sealed class PeerLinkTests : IDisposable
                 },
                 NullLogger.Instance
             );
-            _system.ActorOf(Props.Create(() => new Ear(this)), "ear");
+            _system.ActorOf(Props.Create(() => new Receiver(this)), "receiver");
             var url = settings.InitialCluster["other"];
             _other = ((ExtendedActorSystem)_system).Provider.ResolveActorRef(
-                $"akka.tcp://{AkkaNames.SystemName}@{url.Host}:{url.Port}/user/ear"
+                $"akka.tcp://{AkkaNames.SystemName}@{url.Host}:{url.Port}/user/receiver"
             );
         }
 
         /// <summary>Gets the <c>Stopwatch</c> timestamp in the most recent message.</summary>
-        public long? Heard => Volatile.Read(ref _heard)?.Number;
+        public long? LastReceived => Volatile.Read(ref _lastReceived)?.Number;
 
-        public void Forget() => Volatile.Write(ref _heard, null);
+        public void Reset() => Volatile.Write(ref _lastReceived, null);
 
-        public void Speak() =>
+        public void Send() =>
             _other.Tell(new PeerMessage(1, new NodeId(1), new Probe(Stopwatch.GetTimestamp())), ActorRefs.NoSender);
 
         public void Stop() => _ = _system.Terminate();
 
         public async ValueTask DisposeAsync() => await _system.Terminate();
 
-        private sealed class Ear : ReceiveActor
+        private sealed class Receiver : ReceiveActor
         {
-            public Ear(Peer peer) => Receive<PeerMessage>(m => Volatile.Write(ref peer._heard, (Probe)m.Message));
+            public Receiver(Peer peer) =>
+                Receive<PeerMessage>(m => Volatile.Write(ref peer._lastReceived, (Probe)m.Message));
         }
     }
 
@@ -152,7 +155,7 @@ public sealed class PeerLinkTests : IDisposable
     /// A TCP proxy in front of a peer. <c>Hold</c> closes existing connections and delays new ones until <c>Pass</c> is
     /// called.
     /// </summary>
-    private sealed class Gate : IDisposable
+    private sealed class DelayingProxy : IDisposable
     {
         private readonly TcpListener _listener;
         private readonly int _port;
@@ -162,7 +165,7 @@ public sealed class PeerLinkTests : IDisposable
         private int _waiting;
         private int _answered;
 
-        public Gate(int advertised, int port)
+        public DelayingProxy(int advertised, int port)
         {
             _port = port;
             _pass.SetResult();

@@ -15,20 +15,20 @@ public sealed class AuthContractTests : IAsyncLifetime
     private const string InvalidToken = "etcdserver: invalid auth token";
     private const string Denied = "etcdserver: permission denied";
 
-    private AuthWorld world = null!;
+    private AuthFixture _fixture = null!;
 
-    private Etcdserverpb.Auth.AuthClient Auth => world.Client.Auth;
+    private Etcdserverpb.Auth.AuthClient Auth => _fixture.Client.Auth;
 
-    public async Task InitializeAsync() => world = await AuthWorld.CreateAsync();
+    public async Task InitializeAsync() => _fixture = await AuthFixture.CreateAsync();
 
-    public async Task DisposeAsync() => await world.DisposeAsync();
+    public async Task DisposeAsync() => await _fixture.DisposeAsync();
 
     [Theory]
     [InlineData("token", "")]
     [InlineData("authorization", "")]
     [InlineData("authorization", "Bearer ")]
     [InlineData("authorization", "bearer ")]
-    public async Task A_token_is_taken_as_clients_send_it(string header, string prefix)
+    public async Task A_token_is_accepted_in_each_supported_header_format(string header, string prefix)
     {
         var token = (await SignInAsync("reader")).Token;
         Assert.Matches("^[A-Za-z]{16}\\.[0-9]+$", token);
@@ -36,7 +36,7 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_header_token_is_looked_at_first()
+    public async Task The_token_header_takes_precedence_over_the_authorization_header()
     {
         var token = (await SignInAsync("reader")).Token;
         await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () =>
@@ -46,7 +46,7 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Of_tokens_sent_twice_the_first_counts()
+    public async Task The_first_of_two_duplicate_token_headers_is_used()
     {
         var token = (await SignInAsync("reader")).Token;
         foreach (var header in (string[])["token", "authorization"])
@@ -84,9 +84,9 @@ public sealed class AuthContractTests : IAsyncLifetime
             failed,
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "wrong" })
         );
-        Assert.StartsWith("$2", world.Api.Store.View.Auth.Users["reader"].PasswordHash, StringComparison.Ordinal);
+        Assert.StartsWith("$2", _fixture.Api.Store.View.Auth.Users["reader"].PasswordHash, StringComparison.Ordinal);
 
-        var root = await world.AsAsync("root");
+        var root = await _fixture.CredentialsForAsync("root");
         await Auth.UserAddAsync(
             new AuthUserAddRequest
             {
@@ -108,11 +108,11 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task No_token_and_no_password_lies_in_the_state()
+    public async Task Tokens_are_not_stored_in_plain_text()
     {
         var token = (await SignInAsync("reader")).Token;
         using var pin = new MemoryStream();
-        foreach (var chunk in KvSnapshot.Write(world.Api.Store.View))
+        foreach (var chunk in KvSnapshot.Write(_fixture.Api.Store.View))
         {
             pin.Write(chunk.Span);
         }
@@ -123,13 +123,13 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_token_lasts_as_long_as_it_is_used()
+    public async Task Using_a_token_extends_its_lifetime()
     {
         var used = (await SignInAsync("reader")).Token;
         var unused = (await SignInAsync("reader")).Token;
         for (var round = 0; round < 3; round++)
         {
-            world.Api.Store.TimeJump += TimeSpan.FromSeconds(150);
+            _fixture.Api.Store.TimeJump += TimeSpan.FromSeconds(150);
             var before = Deadline(used);
             await GetAsync("k/1", new Metadata { { "token", used } });
             for (var waited = 0; Deadline(used) == before; waited++)
@@ -145,21 +145,21 @@ public sealed class AuthContractTests : IAsyncLifetime
         );
 
         TimeSpan Deadline(string token) =>
-            world.Api.Store.View.Auth.Token(PaxosStore.Api.Common.Tokens.Id(token), TimeSpan.Zero)!.Deadline;
+            _fixture.Api.Store.View.Auth.Token(PaxosStore.Api.Common.Tokens.Id(token), TimeSpan.Zero)!.Deadline;
     }
 
     [Fact]
-    public async Task A_new_password_ends_the_tokens_of_its_user_alone()
+    public async Task A_password_change_revokes_only_the_tokens_of_that_user()
     {
-        var reader = await world.AsAsync("reader");
-        var writer = await world.AsAsync("writer");
-        var root = await world.AsAsync("root");
+        var reader = await _fixture.CredentialsForAsync("reader");
+        var writer = await _fixture.CredentialsForAsync("writer");
+        var root = await _fixture.CredentialsForAsync("root");
         await Auth.UserChangePasswordAsync(
             new AuthUserChangePasswordRequest { Name = "reader", Password = "new" },
             root
         );
         await ErrorAsync(StatusCode.Unauthenticated, InvalidToken, () => GetAsync("k/1", reader));
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
+        await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
         Assert.NotEmpty(
             (await Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "new" })).Token
         );
@@ -170,25 +170,25 @@ public sealed class AuthContractTests : IAsyncLifetime
     /// permission.
     /// </summary>
     [Fact]
-    public async Task A_change_of_users_in_between_is_not_the_clients_business()
+    public async Task A_command_is_retried_after_a_concurrent_auth_change()
     {
-        var writer = await world.AsAsync("writer");
+        var writer = await _fixture.CredentialsForAsync("writer");
         var changes = 0;
         var names = 0;
-        world.Api.Store.BeforeCommand = command =>
+        _fixture.Api.Store.BeforeCommand = command =>
         {
             if (command.Caller is { IsNode: true } || changes++ > 1)
             {
                 return;
             }
 
-            var change = world.Api.Store.ExecuteAsync(
+            var change = _fixture.Api.Store.ExecuteAsync(
                 new RoleAddCommand($"r{names++}") { Caller = Caller.Node },
                 default
             );
             Assert.True(change.IsCompletedSuccessfully);
         };
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
+        await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
         Assert.Equal(3, changes);
         changes = 0;
         Assert.NotEmpty((await SignInAsync("reader")).Token);
@@ -196,10 +196,10 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watcher_ends_with_the_permission_of_its_caller()
+    public async Task A_watcher_is_canceled_when_its_permission_is_revoked()
     {
-        var root = await world.AsAsync("root");
-        using var call = world.Client.Watch.Watch(await world.AsAsync("reader"));
+        var root = await _fixture.CredentialsForAsync("root");
+        using var call = _fixture.Client.Watch.Watch(await _fixture.CredentialsForAsync("reader"));
         await call.RequestStream.WriteAsync(
             new WatchRequest
             {
@@ -230,22 +230,22 @@ public sealed class AuthContractTests : IAsyncLifetime
             (end.Canceled, end.Events.Count, end.CancelReason)
         );
 
-        async Task PutAsync() => await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
+        async Task PutAsync() => await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
     }
 
     [Fact]
-    public async Task A_watcher_of_nobody_ends_when_callers_are_checked()
+    public async Task An_anonymous_watcher_is_canceled_when_auth_is_enabled()
     {
-        var root = await world.AsAsync("root");
+        var root = await _fixture.CredentialsForAsync("root");
         await Auth.AuthDisableAsync(new AuthDisableRequest(), root);
-        using var call = world.Client.Watch.Watch();
+        using var call = _fixture.Client.Watch.Watch();
         await call.RequestStream.WriteAsync(
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k/1") } }
         );
         Assert.True((await NextAsync(call)).Created);
         await Auth.AuthEnableAsync(new AuthEnableRequest());
         root = new Metadata { { "token", (await SignInAsync("root")).Token } };
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
+        await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
         Assert.Equal(
             "rpc error: code = InvalidArgument desc = etcdserver: user name is empty",
             (await NextAsync(call)).CancelReason
@@ -253,21 +253,21 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lease_is_kept_alive_as_long_as_its_keys_may_be_written()
+    public async Task A_keep_alive_requires_write_access_to_the_keys_of_the_lease()
     {
-        var root = await world.AsAsync("root");
-        using var call = world.Client.Lease.LeaseKeepAlive(await world.AsAsync("writer"));
+        var root = await _fixture.CredentialsForAsync("root");
+        using var call = _fixture.Client.Lease.LeaseKeepAlive(await _fixture.CredentialsForAsync("writer"));
         await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
         Assert.True(await call.ResponseStream.MoveNext(default));
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("y"), Lease = 7 }, root);
+        await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("y"), Lease = 7 }, root);
         await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
         await ErrorAsync(StatusCode.PermissionDenied, Denied, () => call.ResponseStream.MoveNext(default));
     }
 
     [Fact]
-    public async Task Roles_show_their_permissions_as_they_were_given()
+    public async Task RoleGet_returns_the_granted_permissions()
     {
-        var root = await world.AsAsync("root");
+        var root = await _fixture.CredentialsForAsync("root");
         (WirePermission.Types.Type Type, string Key, string End)[] given =
         [
             (WirePermission.Types.Type.Write, "m", "n"),
@@ -317,29 +317,38 @@ public sealed class AuthContractTests : IAsyncLifetime
     [Fact]
     public async Task A_caller_without_permission_raises_no_alarm()
     {
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await world.AsAsync("writer"));
-        world.Api.Store.QuotaBytes = world.Api.Store.View.UsedBytes;
+        await _fixture.Client.Kv.PutAsync(
+            new PutRequest { Key = Bytes("k/1") },
+            await _fixture.CredentialsForAsync("writer")
+        );
+        _fixture.Api.Store.QuotaBytes = _fixture.Api.Store.View.UsedBytes;
         await ErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: user name is empty",
-            world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") })
+            _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") })
         );
         await ErrorAsync(
             StatusCode.PermissionDenied,
             Denied,
-            world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("x") }, await world.AsAsync("writer"))
+            _fixture.Client.Kv.PutAsync(
+                new PutRequest { Key = Bytes("x") },
+                await _fixture.CredentialsForAsync("writer")
+            )
         );
-        Assert.Empty(world.Api.Store.View.Alarms);
-        var full = world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await world.AsAsync("writer"));
+        Assert.Empty(_fixture.Api.Store.View.Alarms);
+        var full = _fixture.Client.Kv.PutAsync(
+            new PutRequest { Key = Bytes("k/1") },
+            await _fixture.CredentialsForAsync("writer")
+        );
         await ErrorAsync(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", full);
-        Assert.Single(world.Api.Store.View.Alarms);
+        Assert.Single(_fixture.Api.Store.View.Alarms);
     }
 
     private async Task<AuthenticateResponse> SignInAsync(string user) =>
         await Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user });
 
     private async Task<RangeResponse> GetAsync(string key, Metadata metadata) =>
-        await world.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes(key) }, metadata);
+        await _fixture.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes(key) }, metadata);
 
     private static async Task<WatchResponse> NextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call)
     {

@@ -83,7 +83,7 @@ public sealed class AuthEtcdctlTests
     ];
 
     [SkippableFact]
-    public async Task Etcdctl_prints_the_same()
+    public async Task Etcdctl_output_matches_etcd()
     {
         Skip.If(
             RealEtcd.Missing() is not null || RealEtcd.Find("etcdctl") is null,
@@ -100,7 +100,7 @@ public sealed class AuthEtcdctlTests
     }
 
     [SkippableFact]
-    public async Task Etcdctl_changes_a_password_it_is_told_on_its_input()
+    public async Task Etcdctl_changes_a_password_read_from_stdin()
     {
         Skip.If(RealEtcd.Find("etcdctl") is null, "No etcdctl found on the PATH.");
         await using var api = await ApiHost.StartAsync();
@@ -147,13 +147,13 @@ public sealed class AuthEtcdctlTests
             process.ExitCode,
             string.Join(
                 '\n',
-                lines.Where(l => !l.StartsWith("{\"level\":", StringComparison.Ordinal)).Select(Normalise)
+                lines.Where(l => !l.StartsWith("{\"level\":", StringComparison.Ordinal)).Select(Normalize)
             )
         );
     }
 
     // Ids, addresses, terms and names differ between the two clusters.
-    private static string Normalise(string line)
+    private static string Normalize(string line)
     {
         line = Regex.Replace(line, "\"(cluster_id|member_id|raft_term|ID)\":[0-9]+", "\"$1\":0");
         line = Regex.Replace(line, "127\\.0\\.0\\.1:[0-9]+", "ADDRESS");

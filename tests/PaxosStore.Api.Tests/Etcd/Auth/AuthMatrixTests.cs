@@ -18,21 +18,21 @@ public sealed class AuthMatrixTests
         "/grpc.health.v1.Health/Watch",
     ];
 
-    public static IEnumerable<object[]> Shapes =>
+    public static IEnumerable<object[]> Cases =>
         from row in AuthMatrix.Rows
         from overJson in (bool[])[false, true]
         where !overJson || !NotInJson.Contains(row.Method)
         select (object[])[row.ToString(), overJson];
 
     [Fact]
-    public void Every_method_has_a_row_and_every_row_a_method()
+    public void The_matrix_covers_every_method_without_duplicates()
     {
         Assert.Equal(AuthMatrix.Methods.Order(), AuthMatrix.Rows.Select(row => row.Method).Distinct().Order());
         Assert.Equal(AuthMatrix.Rows.Count, AuthMatrix.Rows.Select(row => row.ToString()).Distinct().Count());
     }
 
     [Fact]
-    public void Every_method_is_judged_over_json_too_or_has_no_path_there() =>
+    public void The_matrix_covers_every_json_gateway_route() =>
         Assert.Equal(
             AuthMatrix.Methods.Except(NotInJson).Order(),
             GatewayRoutes.All.Values.Select(method => "/" + method).Distinct().Order()
@@ -40,7 +40,7 @@ public sealed class AuthMatrixTests
 
     /// <summary>A method without an access rule must require the root role.</summary>
     [Fact]
-    public void Methods_that_nobody_has_thought_of_are_for_root()
+    public void Methods_without_an_access_rule_require_root()
     {
         Assert.Equal(AccessRule.Root, AccessRules.Of("/etcdserverpb.KV/Unheard"));
         var open = AuthMatrix.Methods.Where(m => AccessRules.Of(m) == AccessRule.Anyone).Order();
@@ -57,12 +57,12 @@ public sealed class AuthMatrixTests
     }
 
     [Theory]
-    [MemberData(nameof(Shapes))]
-    public async Task Is_judged_by_who_asks(string shape, bool overJson)
+    [MemberData(nameof(Cases))]
+    public async Task Each_credential_gets_the_expected_access(string name, bool overJson)
     {
-        var row = AuthMatrix.Rows.Single(r => r.ToString() == shape);
-        await using var world = await AuthWorld.CreateAsync();
-        using var client = new EtcdClient(world.Api.Endpoint, overJson);
+        var row = AuthMatrix.Rows.Single(r => r.ToString() == name);
+        await using var fixture = await AuthFixture.CreateAsync();
+        using var client = new EtcdClient(fixture.Api.Endpoint, overJson);
         var verdicts = new List<char>
         {
             await row.JudgeAsync(client, []),
@@ -70,23 +70,23 @@ public sealed class AuthMatrixTests
         };
         foreach (var user in AuthPeople.Users)
         {
-            await world.AsAsync(user);
+            await fixture.CredentialsForAsync(user);
         }
 
-        var root = await world.AsAsync(AuthPeople.Root);
-        world.ChangeBeforeEveryCommand();
+        var root = await fixture.CredentialsForAsync(AuthPeople.Root);
+        fixture.ChangeAuthBeforeEveryCommand();
         verdicts.Add(await row.JudgeAsync(client, root));
-        world.ChangeNoMore();
+        fixture.StopChangingAuth();
         foreach (var user in (string[])[.. AuthPeople.Users, AuthPeople.Root])
         {
-            verdicts.Add(await row.JudgeAsync(client, await world.AsAsync(user)));
+            verdicts.Add(await row.JudgeAsync(client, await fixture.CredentialsForAsync(user)));
         }
 
         Assert.Equal(row.Expected, string.Concat(verdicts));
     }
 
     [Fact]
-    public async Task Nobody_is_refused_while_callers_are_not_checked()
+    public async Task All_calls_are_allowed_while_auth_is_disabled()
     {
         foreach (var row in AuthMatrix.Rows)
         {

@@ -38,7 +38,7 @@ public sealed class CertificateTests
     }
 
     [Fact]
-    public async Task A_token_is_stronger_than_the_certificate()
+    public async Task A_token_takes_precedence_over_a_certificate()
     {
         using var certificate = Certificate("CN=cn");
         await using var api = await OpenAsync(certificate);

@@ -14,16 +14,16 @@ namespace PaxosStore.Api.Tests.Etcd.Auth;
 
 public sealed class JwtTests : IDisposable
 {
-    private readonly string folder = Directory.CreateTempSubdirectory("paxosstore-jwt-").FullName;
+    private readonly string _folder = Directory.CreateTempSubdirectory("paxosstore-jwt-").FullName;
 
-    public void Dispose() => Directory.Delete(folder, recursive: true);
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Theory]
     [InlineData("RS256")]
     [InlineData("PS512")]
     [InlineData("ES256")]
     [InlineData("HS256")]
-    public async Task A_signed_token_stands_for_its_user_until_users_change(string method)
+    public async Task A_token_is_valid_until_the_auth_revision_changes(string method)
     {
         await using var api = await OpenAsync(Option(method));
         var token = (
@@ -49,7 +49,7 @@ public sealed class JwtTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stream_outlasts_the_signed_token_that_opened_it()
+    public async Task A_stream_stays_open_after_its_token_becomes_stale()
     {
         await using var api = await OpenAsync(Option("ES256"));
         await api.Client.Lease.LeaseGrantAsync(
@@ -74,7 +74,7 @@ public sealed class JwtTests : IDisposable
     }
 
     [Fact]
-    public async Task What_is_not_signed_by_the_key_is_no_token()
+    public async Task Forged_tokens_are_rejected()
     {
         await using var api = await OpenAsync(Option("RS256"));
         var token = (
@@ -85,7 +85,7 @@ public sealed class JwtTests : IDisposable
             Convert.FromBase64String(parts[1].PadRight((parts[1].Length + 3) / 4 * 4, '='))
         );
         var other = JwtTokens.Parse(Option("RS256", "other"), TimeProvider.System)!.Create("root", 3);
-        var publicKey = Path.Combine(folder, "RS256.pub");
+        var publicKey = Path.Combine(_folder, "RS256.pub");
         var confused = JwtTokens
             .Parse($"jwt,sign-method=HS256,priv-key={publicKey}", TimeProvider.System)!
             .Create("root", 3);
@@ -99,11 +99,11 @@ public sealed class JwtTests : IDisposable
             Base64("""{"alg":"none","typ":"JWT"}""") + "." + parts[1] + ".",
             parts[0] + "." + Base64(claims.Replace("root", "r00t", StringComparison.Ordinal)) + "." + parts[2],
         ];
-        foreach (var one in forged)
+        foreach (var candidate in forged)
         {
             var call = api.Client.Kv.RangeAsync(
                 new RangeRequest { Key = Bytes("k") },
-                new Metadata { { "token", one } }
+                new Metadata { { "token", candidate } }
             );
             await ErrorAsync(StatusCode.Unauthenticated, "etcdserver: invalid auth token", call);
         }
@@ -118,7 +118,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("PS512")]
     [InlineData("ES256")]
     [InlineData("HS256")]
-    public async Task Etcd_takes_its_tokens_and_it_takes_those_of_etcd(string method)
+    public async Task Tokens_are_interchangeable_with_etcd(string method)
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
@@ -139,9 +139,12 @@ public sealed class JwtTests : IDisposable
             );
         }
 
-        foreach (var one in new[] { client, api.Client })
+        foreach (var candidate in new[] { client, api.Client })
         {
-            await one.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "r" }, new Metadata { { "token", ours } });
+            await candidate.Auth.RoleAddAsync(
+                new AuthRoleAddRequest { Name = "r" },
+                new Metadata { { "token", ours } }
+            );
         }
 
         const string old = "InvalidArgument etcdserver: revision of auth store is old";
@@ -169,7 +172,7 @@ public sealed class JwtTests : IDisposable
     }
 
     [Fact]
-    public async Task A_token_ends_by_its_time()
+    public async Task A_token_expires_after_its_ttl()
     {
         var time = new ManualTime();
         var tokens = JwtTokens.Parse(Option("ES256") + ",ttl=10m", time)!;
@@ -181,11 +184,11 @@ public sealed class JwtTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_with_the_public_key_alone_verifies_only()
+    public async Task A_member_with_only_the_public_key_can_verify_but_not_issue_tokens()
     {
         var token = JwtTokens.Parse(Option("RS256"), TimeProvider.System)!.Create("ann", 7);
         var verifier = JwtTokens.Parse(
-            $"jwt,sign-method=RS256,pub-key={Path.Combine(folder, "RS256.pub")}",
+            $"jwt,sign-method=RS256,pub-key={Path.Combine(_folder, "RS256.pub")}",
             TimeProvider.System
         )!;
         Assert.Equal(new Caller("ann", 7), await verifier.ReadAsync(token));
@@ -204,14 +207,14 @@ public sealed class JwtTests : IDisposable
     [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,pub-key=other.pub", "are not a key pair")]
     [InlineData("jwt,sign-method=HS256,priv-key=RS256.short", "a key is too short for HS256")]
     [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,ttl=soon", "ttl: 'soon' is invalid")]
-    public void A_wrong_option_says_what_is_expected(string option, string expected)
+    public void An_invalid_option_gives_a_descriptive_error(string option, string expected)
     {
         Option("RS256");
         Option("RS256", "other");
-        File.WriteAllText(Path.Combine(folder, "RS256.short"), "secret");
+        File.WriteAllText(Path.Combine(_folder, "RS256.short"), "secret");
         option = option
-            .Replace("RS256.", Path.Combine(folder, "RS256."), StringComparison.Ordinal)
-            .Replace("other.", Path.Combine(folder, "other."), StringComparison.Ordinal);
+            .Replace("RS256.", Path.Combine(_folder, "RS256."), StringComparison.Ordinal)
+            .Replace("other.", Path.Combine(_folder, "other."), StringComparison.Ordinal);
         Assert.Contains(
             expected,
             Assert.Throws<FormatException>(() => EtcdApiOptions.CheckAuthToken(option)).Message,
@@ -224,8 +227,8 @@ public sealed class JwtTests : IDisposable
 
     private string Option(string method, string? name = null)
     {
-        var key = Path.Combine(folder, (name ?? method) + ".key");
-        var pub = Path.Combine(folder, (name ?? method) + ".pub");
+        var key = Path.Combine(_folder, (name ?? method) + ".key");
+        var pub = Path.Combine(_folder, (name ?? method) + ".pub");
         if (method[0] == 'H')
         {
             File.WriteAllBytes(key, RandomNumberGenerator.GetBytes(64));

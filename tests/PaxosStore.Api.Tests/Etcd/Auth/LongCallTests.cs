@@ -15,66 +15,66 @@ public sealed class LongCallTests : IAsyncLifetime
 {
     private const string Denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 
-    private AuthWorld world = null!;
+    private AuthFixture _fixture = null!;
 
-    public async Task InitializeAsync() => world = await AuthWorld.CreateAsync();
+    public async Task InitializeAsync() => _fixture = await AuthFixture.CreateAsync();
 
-    public async Task DisposeAsync() => await world.DisposeAsync();
+    public async Task DisposeAsync() => await _fixture.DisposeAsync();
 
     [Theory]
     [InlineData(false, "expired")]
     [InlineData(false, "password")]
     [InlineData(true, "expired")]
-    public async Task A_watch_stream_older_than_its_token_goes_on(bool overJson, string end)
+    public async Task A_watch_stream_continues_after_its_token_becomes_invalid(bool overJson, string reason)
     {
-        using var client = new EtcdClient(world.Api.Endpoint, overJson);
-        var reader = await world.AsAsync("reader");
+        using var client = new EtcdClient(_fixture.Api.Endpoint, overJson);
+        var reader = await _fixture.CredentialsForAsync("reader");
         using var used = client.Watch.Watch(reader);
         Assert.Equal((true, false), await CreateAsync(used, "k/1"));
-        await EndTokenAsync("reader", end);
+        await InvalidateTokenAsync("reader", reason);
 
         Assert.Equal((true, false), await CreateAsync(used, "k/2"));
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await SignInAsync("root"));
+        await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, await SignInAsync("root"));
         Assert.Equal(Bytes("k/1"), Assert.Single((await NextAsync(used)).Events).Kv.Key);
         Assert.Equal((true, true), await CreateAsync(used, "x"));
         await ErrorAsync(
             StatusCode.Unauthenticated,
             "etcdserver: invalid auth token",
-            world.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k/1") }, reader)
+            _fixture.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k/1") }, reader)
         );
     }
 
     [Fact]
-    public async Task A_user_that_is_gone_takes_its_streams_along_even_if_another_one_gets_its_name()
+    public async Task Deleting_a_user_cancels_its_watchers_even_if_the_name_is_reused()
     {
-        using var stream = world.Client.Watch.Watch(await world.AsAsync("reader"));
+        using var stream = _fixture.Client.Watch.Watch(await _fixture.CredentialsForAsync("reader"));
         await CreateAsync(stream, "k/1");
-        var root = await world.AsAsync("root");
-        await world.Client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "reader" }, root);
-        await world.Client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "reader", Password = "reader" }, root);
-        await world.Client.Auth.UserGrantRoleAsync(
+        var root = await _fixture.CredentialsForAsync("root");
+        await _fixture.Client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "reader" }, root);
+        await _fixture.Client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "reader", Password = "reader" }, root);
+        await _fixture.Client.Auth.UserGrantRoleAsync(
             new AuthUserGrantRoleRequest { User = "reader", Role = "reader" },
             root
         );
 
-        await world.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
-        var gone = await NextAsync(stream);
-        Assert.Equal((true, Denied), (gone.Canceled, gone.CancelReason));
+        await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, root);
+        var canceled = await NextAsync(stream);
+        Assert.Equal((true, Denied), (canceled.Canceled, canceled.CancelReason));
         Assert.Equal((true, true), await CreateAsync(stream, "k/2"));
     }
 
     [Fact]
-    public async Task A_right_that_is_taken_and_given_back_counts_on_the_open_stream()
+    public async Task Role_changes_apply_to_an_open_stream()
     {
-        using var stream = world.Client.Watch.Watch(await world.AsAsync("reader"));
+        using var stream = _fixture.Client.Watch.Watch(await _fixture.CredentialsForAsync("reader"));
         await CreateAsync(stream, "k/1");
-        var root = await world.AsAsync("root");
-        await world.Client.Auth.UserRevokeRoleAsync(
+        var root = await _fixture.CredentialsForAsync("root");
+        await _fixture.Client.Auth.UserRevokeRoleAsync(
             new AuthUserRevokeRoleRequest { Name = "reader", Role = "reader" },
             root
         );
         Assert.Equal((true, true), await CreateAsync(stream, "k/2"));
-        await world.Client.Auth.UserGrantRoleAsync(
+        await _fixture.Client.Auth.UserGrantRoleAsync(
             new AuthUserGrantRoleRequest { User = "reader", Role = "reader" },
             root
         );
@@ -84,11 +84,11 @@ public sealed class LongCallTests : IAsyncLifetime
     [Theory]
     [InlineData("expired")]
     [InlineData("password")]
-    public async Task A_lease_is_renewed_on_a_stream_older_than_its_token(string end)
+    public async Task A_keep_alive_stream_continues_after_its_token_becomes_invalid(string reason)
     {
-        using var stream = world.Client.Lease.LeaseKeepAlive(await world.AsAsync("writer"));
+        using var stream = _fixture.Client.Lease.LeaseKeepAlive(await _fixture.CredentialsForAsync("writer"));
         Assert.Equal(600, await RenewAsync(stream, 7));
-        await EndTokenAsync("writer", end);
+        await InvalidateTokenAsync("writer", reason);
         Assert.Equal(600, await RenewAsync(stream, 7));
         await ErrorAsync(StatusCode.PermissionDenied, "etcdserver: permission denied", () => RenewAsync(stream, 8));
     }
@@ -99,68 +99,74 @@ public sealed class LongCallTests : IAsyncLifetime
     /// </summary>
     [Theory]
     [InlineData("")]
-    [InlineData("of another time")]
-    public async Task Switching_users_on_ends_no_renewal_that_runs(string token)
+    [InlineData("stale-token")]
+    public async Task Enabling_auth_does_not_close_an_open_keep_alive_stream(string token)
     {
         var metadata = token.Length == 0 ? [] : new Metadata { { "token", token } };
-        await world.Client.Auth.AuthDisableAsync(new AuthDisableRequest(), await world.AsAsync("root"));
-        using var running = world.Client.Lease.LeaseKeepAlive(metadata);
+        await _fixture.Client.Auth.AuthDisableAsync(
+            new AuthDisableRequest(),
+            await _fixture.CredentialsForAsync("root")
+        );
+        using var running = _fixture.Client.Lease.LeaseKeepAlive(metadata);
         Assert.Equal(600, await RenewAsync(running, 8));
-        await world.Client.Auth.AuthEnableAsync(new AuthEnableRequest());
+        await _fixture.Client.Auth.AuthEnableAsync(new AuthEnableRequest());
 
         Assert.Equal(600, await RenewAsync(running, 8));
-        using var stranger = world.Client.Lease.LeaseKeepAlive(metadata);
-        await Assert.ThrowsAsync<RpcException>(() => RenewAsync(stranger, 8));
+        using var newStream = _fixture.Client.Lease.LeaseKeepAlive(metadata);
+        await Assert.ThrowsAsync<RpcException>(() => RenewAsync(newStream, 8));
         Assert.Equal(600, await RenewAsync(running, 8));
     }
 
     [Fact]
-    public async Task Switching_users_on_in_the_middle_of_a_renewal_does_not_end_it()
+    public async Task Enabling_auth_does_not_fail_a_keep_alive_in_progress()
     {
-        await world.Client.Auth.AuthDisableAsync(new AuthDisableRequest(), await world.AsAsync("root"));
-        using var running = world.Client.Lease.LeaseKeepAlive();
+        await _fixture.Client.Auth.AuthDisableAsync(
+            new AuthDisableRequest(),
+            await _fixture.CredentialsForAsync("root")
+        );
+        using var running = _fixture.Client.Lease.LeaseKeepAlive();
         Assert.Equal(600, await RenewAsync(running, 8));
-        world.Api.Store.BeforeCommand = command =>
+        _fixture.Api.Store.BeforeCommand = command =>
         {
-            world.Api.Store.BeforeCommand = null;
-            var enabling = world.Api.Store.ExecuteAsync(new AuthSwitchCommand(true), default);
+            _fixture.Api.Store.BeforeCommand = null;
+            var enabling = _fixture.Api.Store.ExecuteAsync(new AuthSwitchCommand(true), default);
             Assert.True(enabling.IsCompletedSuccessfully);
         };
         Assert.Equal(600, await RenewAsync(running, 8));
-        Assert.True(world.Api.Store.View.Auth.Enabled);
+        Assert.True(_fixture.Api.Store.View.Auth.Enabled);
     }
 
     [Fact]
-    public async Task A_wait_for_a_lock_outlasts_its_token()
+    public async Task A_pending_lock_call_continues_after_its_token_is_revoked()
     {
-        var both = await world.AsAsync("both");
-        var root = await world.AsAsync("root");
-        await world.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
-        var first = await world.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 9 }, root);
-        await world.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 10, TTL = 6000 }, root);
-        var waiting = world.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 10 }, both);
-        while (world.Api.Store.View.Lease(10) is not { Keys.Length: 1 })
+        var both = await _fixture.CredentialsForAsync("both");
+        var root = await _fixture.CredentialsForAsync("root");
+        await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
+        var first = await _fixture.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 9 }, root);
+        await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 10, TTL = 6000 }, root);
+        var waiting = _fixture.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 10 }, both);
+        while (_fixture.Api.Store.View.Lease(10) is not { Keys.Length: 1 })
         {
             await Task.Delay(10);
         }
 
-        await EndTokenAsync("both", "password");
-        await world.Client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key }, root);
+        await InvalidateTokenAsync("both", "password");
+        await _fixture.Client.Lock.UnlockAsync(new UnlockRequest { Key = first.Key }, root);
         Assert.Equal(Bytes("k/lock/a"), (await waiting.ResponseAsync.WaitAsync(TimeSpan.FromSeconds(20))).Key);
     }
 
     [Fact]
-    public async Task A_watcher_of_an_election_outlasts_its_token()
+    public async Task An_election_observer_continues_after_its_token_is_revoked()
     {
-        var root = await world.AsAsync("root");
-        using var nonVoting = world.Client.Election.Observe(
+        var root = await _fixture.CredentialsForAsync("root");
+        using var observer = _fixture.Client.Election.Observe(
             new LeaderRequest { Name = Bytes("k/vote") },
-            await world.AsAsync("reader")
+            await _fixture.CredentialsForAsync("reader")
         );
-        var told = nonVoting.ResponseStream.MoveNext(default);
-        await world.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
+        var next = observer.ResponseStream.MoveNext(default);
+        await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
         var leader = (
-            await world.Client.Election.CampaignAsync(
+            await _fixture.Client.Election.CampaignAsync(
                 new CampaignRequest
                 {
                     Name = Bytes("k/vote"),
@@ -170,11 +176,11 @@ public sealed class LongCallTests : IAsyncLifetime
                 root
             )
         ).Leader;
-        Assert.True(await told.WaitAsync(TimeSpan.FromSeconds(20)));
-        await EndTokenAsync("reader", "password");
-        told = nonVoting.ResponseStream.MoveNext(default);
-        await world.Client.Election.ResignAsync(new ResignRequest { Leader = leader }, root);
-        await world.Client.Election.CampaignAsync(
+        Assert.True(await next.WaitAsync(TimeSpan.FromSeconds(20)));
+        await InvalidateTokenAsync("reader", "password");
+        next = observer.ResponseStream.MoveNext(default);
+        await _fixture.Client.Election.ResignAsync(new ResignRequest { Leader = leader }, root);
+        await _fixture.Client.Election.CampaignAsync(
             new CampaignRequest
             {
                 Name = Bytes("k/vote"),
@@ -183,20 +189,20 @@ public sealed class LongCallTests : IAsyncLifetime
             },
             root
         );
-        Assert.True(await told.WaitAsync(TimeSpan.FromSeconds(20)));
-        Assert.Equal(Bytes("2"), nonVoting.ResponseStream.Current.Kv.Value);
+        Assert.True(await next.WaitAsync(TimeSpan.FromSeconds(20)));
+        Assert.Equal(Bytes("2"), observer.ResponseStream.Current.Kv.Value);
     }
 
-    private async Task EndTokenAsync(string user, string how)
+    private async Task InvalidateTokenAsync(string user, string reason)
     {
-        var root = await world.AsAsync("root");
-        if (how == "expired")
+        var root = await _fixture.CredentialsForAsync("root");
+        if (reason == "expired")
         {
-            world.Api.Store.TimeJump += TimeSpan.FromSeconds(400);
+            _fixture.Api.Store.TimeJump += TimeSpan.FromSeconds(400);
         }
         else
         {
-            await world.Client.Auth.UserChangePasswordAsync(
+            await _fixture.Client.Auth.UserChangePasswordAsync(
                 new AuthUserChangePasswordRequest { Name = user, Password = "new" },
                 root
             );
@@ -209,7 +215,9 @@ public sealed class LongCallTests : IAsyncLifetime
             {
                 "token",
                 (
-                    await world.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user })
+                    await _fixture.Client.Auth.AuthenticateAsync(
+                        new AuthenticateRequest { Name = user, Password = user }
+                    )
                 ).Token
             },
         };

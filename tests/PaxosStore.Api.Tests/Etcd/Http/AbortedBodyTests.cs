@@ -9,13 +9,13 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 public sealed class AbortedBodyTests
 {
     [Fact]
-    public async Task Cancelling_a_read_of_an_aborted_stream_harms_nobody_else()
+    public async Task Canceling_a_read_of_an_aborted_stream_does_not_throw()
     {
         var reader = new AbortedReader();
-        using var gone = new CancellationTokenSource();
-        var reading = new JsonValueSplitter(reader, 1000).ReadAsync(_ => { }, gone.Token).AsTask();
-        await gone.CancelAsync();
-        Assert.True(reader.WasWoken);
+        using var cancellation = new CancellationTokenSource();
+        var reading = new JsonValueSplitter(reader, 1000).ReadAsync(_ => { }, cancellation.Token).AsTask();
+        await cancellation.CancelAsync();
+        Assert.True(reader.WasCanceled);
         reader.Fail();
         await Assert.ThrowsAsync<IOException>(() => reading);
     }
@@ -25,20 +25,20 @@ public sealed class AbortedBodyTests
     /// </summary>
     private sealed class AbortedReader : PipeReader
     {
-        private readonly TaskCompletionSource<ReadResult> read = new(
+        private readonly TaskCompletionSource<ReadResult> _read = new(
             TaskCreationOptions.RunContinuationsAsynchronously
         );
 
-        public bool WasWoken { get; private set; }
+        public bool WasCanceled { get; private set; }
 
-        public void Fail() => read.SetException(new IOException("The request stream was aborted."));
+        public void Fail() => _read.SetException(new IOException("The request stream was aborted."));
 
         public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
-            new(read.Task);
+            new(_read.Task);
 
         public override void CancelPendingRead()
         {
-            WasWoken = true;
+            WasCanceled = true;
             throw new IOException("The request stream was aborted.");
         }
 

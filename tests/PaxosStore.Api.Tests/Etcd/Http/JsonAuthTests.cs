@@ -7,11 +7,11 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 /// <summary>The JSON gateway answers user, role and token requests exactly as etcd does.</summary>
 public sealed partial class JsonAuthTests
 {
-    private const string Own = """{"key":"YQ==","value":"MQ=="}""";
-    private const string Foreign = """{"key":"eg==","value":"MQ=="}""";
+    private const string AllowedPut = """{"key":"YQ==","value":"MQ=="}""";
+    private const string ForbiddenPut = """{"key":"eg==","value":"MQ=="}""";
 
     // The user that sends each request ("" = none, "x" = an invalid token), the path and the body.
-    private static readonly (string Who, string Path, string Body)[] Script =
+    private static readonly (string User, string Path, string Body)[] Script =
     [
         ("", "auth/authenticate", """{"name":"root","password":"r"}"""),
         ("", "auth/enable", "{}"),
@@ -26,25 +26,25 @@ public sealed partial class JsonAuthTests
         ("", "auth/user/get", """{"name":"ann"}"""),
         ("", "auth/user/list", ""),
         ("", "auth/enable", ""),
-        ("", "kv/put", Own),
+        ("", "kv/put", AllowedPut),
         ("", "auth/authenticate", """{"name":"ann","password":"wrong"}"""),
-        ("x", "kv/put", Own),
-        ("ann", "kv/put", Own),
-        ("ann", "kv/put", Foreign),
+        ("x", "kv/put", AllowedPut),
+        ("ann", "kv/put", AllowedPut),
+        ("ann", "kv/put", ForbiddenPut),
         ("ann", "kv/range", """{"key":"YQ=="}"""),
         ("ann", "kv/txn", """{"success":[{"request_put":{"key":"eg=="}}]}"""),
         ("ann", "auth/role/list", ""),
-        ("root", "kv/put", Foreign),
+        ("root", "kv/put", ForbiddenPut),
         ("root", "auth/role/list", ""),
         ("root", "auth/role/revoke", """{"role":"some","key":"YQ==","range_end":"Yg=="}"""),
         ("root", "auth/user/delete", """{"name":"ann"}"""),
-        ("ann", "kv/put", Own),
+        ("ann", "kv/put", AllowedPut),
         ("root", "auth/disable", ""),
-        ("", "kv/put", Own),
+        ("", "kv/put", AllowedPut),
     ];
 
     [SkippableFact]
-    public async Task Tokens_open_what_they_open_in_etcd()
+    public async Task Token_authorization_matches_etcd()
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
@@ -54,13 +54,13 @@ public sealed partial class JsonAuthTests
         var ours = new Session(api.Endpoint);
 
         var differences = new List<string>();
-        foreach (var (who, path, body) in Script)
+        foreach (var (user, path, body) in Script)
         {
-            var expected = await theirs.SendAsync(who, path, body);
-            var actual = await ours.SendAsync(who, path, body);
+            var expected = await theirs.SendAsync(user, path, body);
+            var actual = await ours.SendAsync(user, path, body);
             if (expected != actual)
             {
-                differences.Add($"{who} {path} {body}\n  etcd: {expected}\n  ours: {actual}");
+                differences.Add($"{user} {path} {body}\n  etcd: {expected}\n  ours: {actual}");
             }
         }
 
@@ -69,43 +69,43 @@ public sealed partial class JsonAuthTests
 
     // etcd 3.4 accepts only bare tokens.
     [Fact]
-    public async Task A_token_may_be_called_a_bearer_as_in_later_etcds()
+    public async Task A_token_may_have_the_Bearer_prefix()
     {
         await using var api = await ApiHost.StartAsync();
         var bare = new Session(api.Endpoint);
         var bearer = new Session(api.Endpoint, "Bearer ");
-        foreach (var (who, path, body) in Script.TakeWhile(step => step.Path != "kv/put"))
+        foreach (var (user, path, body) in Script.TakeWhile(step => step.Path != "kv/put"))
         {
-            await bare.SendAsync(who, path, body);
+            await bare.SendAsync(user, path, body);
         }
 
         Assert.StartsWith(
             "400 {\"error\":\"etcdserver: user name is empty\"",
-            await bare.SendAsync("", "kv/put", Own),
+            await bare.SendAsync("", "kv/put", AllowedPut),
             StringComparison.Ordinal
         );
-        Assert.StartsWith("200 ", await bearer.SendAsync("ann", "kv/put", Own), StringComparison.Ordinal);
-        Assert.StartsWith("403 ", await bearer.SendAsync("ann", "kv/put", Foreign), StringComparison.Ordinal);
+        Assert.StartsWith("200 ", await bearer.SendAsync("ann", "kv/put", AllowedPut), StringComparison.Ordinal);
+        Assert.StartsWith("403 ", await bearer.SendAsync("ann", "kv/put", ForbiddenPut), StringComparison.Ordinal);
     }
 
     private sealed partial class Session(string endpoint, string scheme = "")
     {
-        private readonly JsonApi api = new(endpoint);
-        private readonly Dictionary<string, string> tokens = new() { ["x"] = "nonsense.1" };
+        private readonly JsonApi _api = new(endpoint);
+        private readonly Dictionary<string, string> _tokens = new() { ["x"] = "nonsense.1" };
 
-        internal async Task<string> SendAsync(string who, string path, string body)
+        internal async Task<string> SendAsync(string user, string path, string body)
         {
-            if (who.Length > 0 && !tokens.ContainsKey(who))
+            if (user.Length > 0 && !_tokens.ContainsKey(user))
             {
-                var signedIn = await api.PostAsync(
+                var signedIn = await _api.PostAsync(
                     "/v3/auth/authenticate",
-                    $$"""{"name":"{{who}}","password":"{{who[0]}}"}"""
+                    $$"""{"name":"{{user}}","password":"{{user[0]}}"}"""
                 );
-                tokens[who] = Token().Match(signedIn.Body).Groups[1].Value;
+                _tokens[user] = Token().Match(signedIn.Body).Groups[1].Value;
             }
 
-            (string, string)[] headers = who.Length > 0 ? [("Authorization", scheme + tokens[who])] : [];
-            var answer = await api.PostAsync("/v3/" + path, body, headers: headers);
+            (string, string)[] headers = user.Length > 0 ? [("Authorization", scheme + _tokens[user])] : [];
+            var answer = await _api.PostAsync("/v3/" + path, body, headers: headers);
             return $"{(answer.Status == 412 ? 400 : answer.Status)} {JsonApi.Comparable(answer.Body)}";
         }
 

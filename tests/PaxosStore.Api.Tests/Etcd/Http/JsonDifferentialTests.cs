@@ -105,7 +105,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     ];
 
     // Invalid and unusual requests. When etcd names the position of a syntax error, only status and code are compared.
-    private static readonly string[] Odd =
+    private static readonly string[] UnusualBodies =
     [
         "",
         " \r\n\t",
@@ -168,11 +168,11 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     ];
 
     [SkippableFact]
-    public async Task Every_path_answers_as_a_real_etcd_does()
+    public async Task Responses_on_every_route_match_etcd()
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
-        await using var pair = await Pair.StartAsync();
+        await using var pair = await ServerPair.StartAsync();
         foreach (var version in (string[])["/v3/", "/v3beta/"])
         {
             foreach (var (path, body, lines) in Script)
@@ -185,25 +185,25 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task Odd_requests_are_answered_as_by_a_real_etcd()
+    public async Task Responses_to_unusual_requests_match_etcd()
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
-        await using var pair = await Pair.StartAsync();
+        await using var pair = await ServerPair.StartAsync();
         await pair.CompareAsync("/v3/kv/put", """{"key":"Zm9v","value":"YmFy"}""");
-        foreach (var body in Odd)
+        foreach (var body in UnusualBodies)
         {
             await pair.CompareAsync("/v3/kv/range", body);
         }
 
         foreach (var body in Malformed)
         {
-            await pair.CompareAsync("/v3/kv/range", body, textCounts: false);
+            await pair.CompareAsync("/v3/kv/range", body, compareText: false);
         }
 
         foreach (var body in Malformed)
         {
-            await pair.CompareAsync("/v3/lease/keepalive", body, textCounts: false);
+            await pair.CompareAsync("/v3/lease/keepalive", body, compareText: false);
         }
 
         foreach (var method in (string[])["GET", "PUT", "DELETE", "PATCH"])
@@ -218,7 +218,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Random_requests_are_answered_as_by_a_real_etcd(int seed)
+    public async Task Responses_to_random_requests_match_etcd(int seed)
     {
         var missing = RealEtcd.Missing();
         Skip.If(missing is not null, missing);
@@ -232,7 +232,7 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
         Assert.Equal(600, report.Operations);
     }
 
-    private void Report(Pair pair)
+    private void Report(ServerPair pair)
     {
         output.WriteLine($"{pair.Compared} answers compared");
         Assert.True(
@@ -241,21 +241,22 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
         );
     }
 
-    private sealed class Pair : IAsyncDisposable
+    private sealed class ServerPair : IAsyncDisposable
     {
-        private RealEtcd etcd = null!;
-        private ApiHost api = null!;
-        private JsonApi theirs = null!;
-        private JsonApi ours = null!;
+        private RealEtcd _etcd = null!;
+        private ApiHost _api = null!;
+        private JsonApi _etcdClient = null!;
+        private JsonApi _apiClient = null!;
 
         internal int Compared { get; private set; }
 
         internal List<string> Differences { get; } = [];
 
-        internal static async Task<Pair> StartAsync()
+        internal static async Task<ServerPair> StartAsync()
         {
-            var pair = new Pair { etcd = await RealEtcd.StartAsync(), api = await ApiHost.StartAsync() };
-            (pair.theirs, pair.ours) = (new JsonApi(pair.etcd.Endpoint), new JsonApi(pair.api.Endpoint));
+            var pair = new ServerPair { _etcd = await RealEtcd.StartAsync(), _api = await ApiHost.StartAsync() };
+            pair._etcdClient = new JsonApi(pair._etcd.Endpoint);
+            pair._apiClient = new JsonApi(pair._api.Endpoint);
             return pair;
         }
 
@@ -264,15 +265,15 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
             string body,
             int lines = 0,
             string method = "POST",
-            bool textCounts = true
+            bool compareText = true
         )
         {
             var answers = await Task.WhenAll(
-                theirs.PostAsync(path, body, lines, method),
-                ours.PostAsync(path, body, lines, method)
+                _etcdClient.PostAsync(path, body, lines, method),
+                _apiClient.PostAsync(path, body, lines, method)
             );
-            var expected = JsonDifferentialRun.Comparable(answers[0], textCounts);
-            var actual = JsonDifferentialRun.Comparable(answers[1], textCounts);
+            var expected = JsonDifferentialRun.Comparable(answers[0], compareText);
+            var actual = JsonDifferentialRun.Comparable(answers[1], compareText);
             Compared++;
             if (expected != actual)
             {
@@ -282,8 +283,8 @@ public sealed class JsonDifferentialTests(ITestOutputHelper output)
 
         public async ValueTask DisposeAsync()
         {
-            await api.DisposeAsync();
-            await etcd.DisposeAsync();
+            await _api.DisposeAsync();
+            await _etcd.DisposeAsync();
         }
     }
 }

@@ -10,8 +10,8 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 /// <summary>The JSON gateway answers every malformed body promptly and logs no server error.</summary>
 public sealed class JsonFuzzTests
 {
-    private static readonly TimeSpan Longest = TimeSpan.FromSeconds(5);
-    private static readonly byte[][] Splinters =
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
+    private static readonly byte[][] Fragments =
     [
         "{"u8.ToArray(),
         "}"u8.ToArray(),
@@ -39,17 +39,17 @@ public sealed class JsonFuzzTests
     [Theory]
     [InlineData(11)]
     [InlineData(12)]
-    public async Task Damaged_bodies_are_answered(int seed)
+    public async Task Malformed_bodies_get_a_response(int seed)
     {
         await using var api = await ApiHost.StartAsync();
-        using var http = new HttpClient { BaseAddress = new Uri(api.Endpoint), Timeout = Longest };
+        using var http = new HttpClient { BaseAddress = new Uri(api.Endpoint), Timeout = MaxWait };
         var random = new Random(seed);
         var generator = new JsonGenerator(random);
         var clock = Stopwatch.StartNew();
         for (var i = 0; i < 1500 && clock.Elapsed < TimeSpan.FromSeconds(6); i++)
         {
             var (path, body) = generator.Next();
-            var bytes = Damage(Encoding.UTF8.GetBytes(body), random);
+            var bytes = Mutate(Encoding.UTF8.GetBytes(body), random);
             if (random.Next(4) == 0)
             {
                 path = random.Next(2) == 0 ? "/v3/lease/keepalive" : "/v3/lease/grant";
@@ -69,7 +69,7 @@ public sealed class JsonFuzzTests
     }
 
     [Fact]
-    public async Task Deep_nesting_is_refused_and_harms_nothing()
+    public async Task Deep_nesting_is_rejected_without_a_server_error()
     {
         await using var api = await ApiHost.StartAsync();
         var json = new JsonApi(api.Endpoint);
@@ -96,7 +96,7 @@ public sealed class JsonFuzzTests
     /// Clients disconnect in the middle of a body or send invalid HTTP. The server ends their calls and logs nothing.
     /// </summary>
     [Fact]
-    public async Task Bodies_that_break_off_end_their_calls_only()
+    public async Task A_truncated_body_ends_only_its_own_call()
     {
         (string Path, string Body)[] calls =
         [
@@ -139,7 +139,7 @@ public sealed class JsonFuzzTests
                 break;
             }
 
-            Assert.True(clock.Elapsed < Longest, metrics);
+            Assert.True(clock.Elapsed < MaxWait, metrics);
             await Task.Delay(20);
         }
 
@@ -152,7 +152,7 @@ public sealed class JsonFuzzTests
             .Where(line => line.StartsWith(name, StringComparison.Ordinal))
             .Sum(line => double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture));
 
-    private static byte[] Damage(byte[] body, Random random)
+    private static byte[] Mutate(byte[] body, Random random)
     {
         var bytes = body.ToList();
         for (var n = random.Next(4); n > 0; n--)
@@ -161,7 +161,7 @@ public sealed class JsonFuzzTests
             switch (random.Next(4))
             {
                 case 0:
-                    bytes.InsertRange(at, Splinters[random.Next(Splinters.Length)]);
+                    bytes.InsertRange(at, Fragments[random.Next(Fragments.Length)]);
                     break;
                 case 1:
                     bytes.RemoveRange(at, Math.Min(bytes.Count - at, random.Next(8)));

@@ -15,19 +15,19 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 /// <summary>Tests JSON gateway behavior that the differential tests do not cover.</summary>
 public sealed class JsonGatewayTests : IAsyncLifetime
 {
-    private ApiHost api = null!;
-    private JsonApi json = null!;
+    private ApiHost _api = null!;
+    private JsonApi _json = null!;
 
     public async Task InitializeAsync()
     {
-        api = await ApiHost.StartAsync(common: options => options.LeaderLossGrace = TimeSpan.FromMilliseconds(100));
-        json = new JsonApi(api.Endpoint);
+        _api = await ApiHost.StartAsync(common: options => options.LeaderLossGrace = TimeSpan.FromMilliseconds(100));
+        _json = new JsonApi(_api.Endpoint);
     }
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public void Every_method_of_every_service_has_a_path_and_every_path_a_method()
+    public void The_routes_match_the_grpc_methods()
     {
         // RangeStream has no path in etcd either.
         var methods = (
@@ -52,8 +52,8 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Grpc_and_json_share_port_and_data()
     {
-        await api.Client.PutAsync("k", "from grpc");
-        var answer = await json.PostAsync("/v3/kv/range", """{"key":"aw=="}""");
+        await _api.Client.PutAsync("k", "from grpc");
+        var answer = await _json.PostAsync("/v3/kv/range", """{"key":"aw=="}""");
 
         Assert.Equal(
             """{"header":{"cluster_id":"193","member_id":"34","revision":"2","raft_term":"7"},"kvs":[{"key":"aw==","create_revision":"2","mod_revision":"2","version":"1","value":"ZnJvbSBncnBj"}],"count":"1"}""",
@@ -62,12 +62,12 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_goes_on_after_its_body_has_ended()
+    public async Task A_watch_continues_after_the_request_body_ends()
     {
-        var watching = json.PostAsync("/v3/watch", """{"create_request":{"key":"aw=="}}""", lines: 2);
+        var watching = _json.PostAsync("/v3/watch", """{"create_request":{"key":"aw=="}}""", lines: 2);
         while (!watching.IsCompleted)
         {
-            await api.Client.PutAsync("k");
+            await _api.Client.PutAsync("k");
             await Task.WhenAny(watching, Task.Delay(20));
         }
 
@@ -75,10 +75,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_that_fails_says_so_in_its_last_word()
+    public async Task A_failed_stream_ends_with_an_error_message()
     {
-        api.Store.LeaderId = 0;
-        var refused = await json.PostAsync(
+        _api.Store.LeaderId = 0;
+        var refused = await _json.PostAsync(
             "/v3/watch",
             """{"create_request":{"key":"aw=="}}""",
             headers: ("Grpc-Metadata-hasleader", "true")
@@ -89,14 +89,14 @@ public sealed class JsonGatewayTests : IAsyncLifetime
             refused.Body
         );
 
-        api.Store.LeaderId = InMemoryKvStore.Self;
-        var watching = json.PostAsync(
+        _api.Store.LeaderId = InMemoryKvStore.Self;
+        var watching = _json.PostAsync(
             "/v3/watch",
             """{"create_request":{"key":"aw=="}}""",
             headers: ("Grpc-Metadata-hasleader", "true")
         );
         await Task.Delay(50);
-        api.Store.LeaderId = 0;
+        _api.Store.LeaderId = 0;
         var lost = await watching;
         Assert.Equal(200, lost.Status);
         Assert.EndsWith(
@@ -123,33 +123,27 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         500,
         """{"error":"etcdserver: re-configuration failed due to not enough started members","message":"etcdserver: re-configuration failed due to not enough started members","code":2}"""
     )]
-    public async Task Failures_have_the_status_that_stands_for_their_code(KvErrorCode code, int status, string body)
+    public async Task Error_codes_map_to_http_status_codes(KvErrorCode code, int status, string body)
     {
-        api.Store.Fault = new KvException(code);
+        _api.Store.Fault = new KvException(code);
 
-        Assert.Equal(
-            (status, body),
-            (
-                (await json.PostAsync("/v3/kv/put", """{"key":"aw=="}""")) is var answer
-                    ? (answer.Status, answer.Body)
-                    : default
-            )
-        );
+        var answer = await _json.PostAsync("/v3/kv/put", """{"key":"aw=="}""");
+        Assert.Equal((status, body), (answer.Status, answer.Body));
     }
 
     [Fact]
-    public async Task What_grpc_refuses_is_refused_here()
+    public async Task Learner_restrictions_also_apply_to_the_gateway()
     {
-        api.Store.IsNonVoting = true;
-        Assert.Equal(503, (await json.PostAsync("/v3/kv/put", """{"key":"aw=="}""")).Status);
-        Assert.Equal(200, (await json.PostAsync("/v3/kv/range", """{"key":"aw==","serializable":true}""")).Status);
+        _api.Store.IsNonVoting = true;
+        Assert.Equal(503, (await _json.PostAsync("/v3/kv/put", """{"key":"aw=="}""")).Status);
+        Assert.Equal(200, (await _json.PostAsync("/v3/kv/range", """{"key":"aw==","serializable":true}""")).Status);
     }
 
     [Fact]
-    public async Task A_request_that_is_too_large_is_refused_and_not_read_to_its_end()
+    public async Task An_oversized_request_is_rejected()
     {
         var value = new string('A', 8 * 1024 * 1024);
-        var refused = await json.PostAsync("/v3/kv/put", $$"""{"key":"aw==","value":"{{value}}"}""");
+        var refused = await _json.PostAsync("/v3/kv/put", $$"""{"key":"aw==","value":"{{value}}"}""");
         Assert.Equal(429, refused.Status);
         Assert.StartsWith(
             """{"error":"grpc: received message larger than max (""",
@@ -157,7 +151,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
             StringComparison.Ordinal
         );
 
-        var write = await json.PostAsync(
+        var write = await _json.PostAsync(
             "/v3/kv/put",
             $$"""{"key":"aw==","value":"{{value[..(2 * 1024 * 1024 + 4)]}}"}"""
         );
@@ -167,24 +161,24 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Theory]
     [InlineData("<&>", "\\u003c\\u0026\\u003e")]
     [InlineData("a\"\\\n\u0001é€", "a\\\"\\\\\\n\\u0001é€")]
-    public async Task Text_is_escaped_as_go_escapes_it(string name, string written)
+    public async Task Text_is_escaped_as_in_Go(string name, string written)
     {
-        api.Store.Members = [new MemberInfo(1, name, [], [], false)];
+        _api.Store.Members = [new MemberInfo(1, name, [], [], false)];
         Assert.Contains(
             $"\"name\":\"{written}\"",
-            (await json.PostAsync("/v3/cluster/member/list", "")).Body,
+            (await _json.PostAsync("/v3/cluster/member/list", "")).Body,
             StringComparison.Ordinal
         );
     }
 
     [Fact]
-    public async Task A_web_socket_carries_a_stream_line_by_line()
+    public async Task A_web_socket_sends_one_message_per_stream_response()
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
         using var socket = new ClientWebSocket();
         socket.Options.AddSubProtocol("Bearer");
         socket.Options.AddSubProtocol("token");
-        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{api.Port}/v3/watch"), limit.Token);
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_api.Port}/v3/watch"), limit.Token);
         Assert.Equal("Bearer", socket.SubProtocol);
 
         await socket.SendAsync(
@@ -194,10 +188,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
             limit.Token
         );
         Assert.EndsWith("\"created\":true}}", await ReceiveAsync(socket, limit.Token), StringComparison.Ordinal);
-        await api.Client.PutAsync("k", new string('v', 100_000));
+        await _api.Client.PutAsync("k", new string('v', 100_000));
         Assert.Contains("\"events\"", await ReceiveAsync(socket, limit.Token), StringComparison.Ordinal);
         await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, limit.Token);
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(_api.Log.Lines);
     }
 
     [Fact]
@@ -205,7 +199,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
         using var socket = new ClientWebSocket();
-        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{api.Port}/v3/kv/range"), limit.Token);
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_api.Port}/v3/kv/range"), limit.Token);
 
         await socket.SendAsync(
             Encoding.UTF8.GetBytes("""{"key":"aw=="}"""),

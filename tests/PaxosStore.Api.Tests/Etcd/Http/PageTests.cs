@@ -13,16 +13,16 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 /// <summary>Tests the health, version and metrics endpoints.</summary>
 public sealed class PageTests : IAsyncLifetime
 {
-    private ApiHost api = null!;
-    private JsonApi http = null!;
+    private ApiHost _api = null!;
+    private JsonApi _http = null!;
 
     public async Task InitializeAsync()
     {
-        api = await ApiHost.StartAsync();
-        http = new JsonApi(api.Endpoint);
+        _api = await ApiHost.StartAsync();
+        _http = new JsonApi(_api.Endpoint);
     }
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Theory]
     [InlineData("/livez", "ok\n")]
@@ -33,23 +33,23 @@ public sealed class PageTests : IAsyncLifetime
         "[+]data_corruption ok\n[+]serializable_read ok\n[+]vote ok\nok\n"
     )]
     [InlineData("/readyz/linearizable_read?verbose=1", "[+]linearizable_read ok\nok\n")]
-    public async Task Probes_are_answered(string path, string text) =>
-        Assert.Equal(new JsonAnswer(200, "text/plain; charset=utf-8", text), await http.GetAsync(path));
+    public async Task Probes_succeed_on_a_healthy_member(string path, string text) =>
+        Assert.Equal(new JsonAnswer(200, "text/plain; charset=utf-8", text), await _http.GetAsync(path));
 
     [Fact]
     public async Task A_stuck_slot_fails_livez()
     {
-        api.Store.StuckSlot = 42;
-        var answer = await http.GetAsync("/livez");
+        _api.Store.StuckSlot = 42;
+        var answer = await _http.GetAsync("/livez");
 
         Assert.Equal(503, answer.Status);
         Assert.Contains("slot 42", answer.Body, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task A_probe_that_fails_says_which_check_did()
+    public async Task A_failed_probe_identifies_the_failed_check()
     {
-        api.Store.Fault = new KvException(KvErrorCode.NoLeader);
+        _api.Store.Fault = new KvException(KvErrorCode.NoLeader);
         Assert.Equal(
             new JsonAnswer(
                 503,
@@ -57,20 +57,20 @@ public sealed class PageTests : IAsyncLifetime
                 "[+]data_corruption ok\n[+]serializable_read ok\n[-]linearizable_read failed: etcdserver: no "
                     + "leader\n[+]non_learner ok\n[+]vote ok\n\n"
             ),
-            await http.GetAsync("/readyz")
+            await _http.GetAsync("/readyz")
         );
-        Assert.Equal(503, (await http.GetAsync("/readyz/linearizable_read")).Status);
-        Assert.Equal(200, (await http.GetAsync("/readyz?exclude=linearizable_read")).Status);
-        Assert.Equal(200, (await http.GetAsync("/livez")).Status);
+        Assert.Equal(503, (await _http.GetAsync("/readyz/linearizable_read")).Status);
+        Assert.Equal(200, (await _http.GetAsync("/readyz?exclude=linearizable_read")).Status);
+        Assert.Equal(200, (await _http.GetAsync("/livez")).Status);
 
-        api.Store.IsNonVoting = true;
+        _api.Store.IsNonVoting = true;
         Assert.Equal(
             "[-]non_learner failed: local node is learner\n\n",
-            (await http.GetAsync("/readyz/non_learner")).Body
+            (await _http.GetAsync("/readyz/non_learner")).Body
         );
 
-        api.Store.LacksVote = true;
-        Assert.StartsWith("[-]vote failed: ", (await http.GetAsync("/readyz/vote")).Body, StringComparison.Ordinal);
+        _api.Store.LacksVote = true;
+        Assert.StartsWith("[-]vote failed: ", (await _http.GetAsync("/readyz/vote")).Body, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -78,8 +78,8 @@ public sealed class PageTests : IAsyncLifetime
     [InlineData("/livez/linearizable_read", 404)]
     [InlineData("/nothing", 404)]
     [InlineData("/v3", 404)]
-    public async Task What_is_not_there_is_not_found(string path, int status) =>
-        Assert.Equal(status, (await http.GetAsync(path)).Status);
+    public async Task Unknown_paths_return_404(string path, int status) =>
+        Assert.Equal(status, (await _http.GetAsync(path)).Status);
 
     [Theory]
     [InlineData("/health")]
@@ -87,19 +87,19 @@ public sealed class PageTests : IAsyncLifetime
     [InlineData("/livez")]
     [InlineData("/metrics")]
     [InlineData("/debug/vars")]
-    public async Task Pages_are_there_to_be_read_only(string path)
+    public async Task Endpoints_are_read_only(string path)
     {
-        Assert.Equal(200, (await http.GetAsync(path)).Status);
+        Assert.Equal(200, (await _http.GetAsync(path)).Status);
         Assert.Equal(
             new JsonAnswer(405, "text/plain; charset=utf-8", "Method Not Allowed\n"),
-            await http.PostAsync(path, "")
+            await _http.PostAsync(path, "")
         );
     }
 
     [Fact]
-    public async Task Metrics_tell_what_happened()
+    public async Task Metrics_reflect_requests_and_store_state()
     {
-        api.Store.IsReading = true;
+        _api.Store.IsReading = true;
         var before = await MetricsAsync();
         Assert.Equal(1, before["etcd_server_has_leader"]);
         Assert.Equal(1, before["etcd_server_is_leader"]);
@@ -109,11 +109,11 @@ public sealed class PageTests : IAsyncLifetime
         Assert.DoesNotContain("etcd_mvcc_db_total_size_in_bytes", before);
         Assert.True(before["process_resident_memory_bytes"] > 0);
 
-        api.Store.IsReading = false;
-        await api.Client.PutAsync("a", new string('v', 1000));
-        await http.PostAsync("/v3/kv/put", """{"key":"Yg=="}""");
-        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: key is not provided", () => api.Client.PutAsync(""));
-        api.Store.LeaderId = 0;
+        _api.Store.IsReading = false;
+        await _api.Client.PutAsync("a", new string('v', 1000));
+        await _http.PostAsync("/v3/kv/put", """{"key":"Yg=="}""");
+        await ErrorAsync(StatusCode.InvalidArgument, "etcdserver: key is not provided", () => _api.Client.PutAsync(""));
+        _api.Store.LeaderId = 0;
 
         var after = await MetricsAsync();
         const string put = "grpc_method=\"Put\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"";
@@ -130,11 +130,11 @@ public sealed class PageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Sizes_are_what_the_quota_counts_and_no_quota_is_beyond_all_of_them()
+    public async Task Size_metrics_report_quota_usage_and_an_unlimited_quota_is_infinite()
     {
-        await api.Client.PutAsync("a", "b");
-        api.Store.QuotaBytes = 10_000;
-        api.Store.StorageBytesInUse = 9_600;
+        await _api.Client.PutAsync("a", "b");
+        _api.Store.QuotaBytes = 10_000;
+        _api.Store.StorageBytesInUse = 9_600;
         var bounded = await MetricsAsync();
         Assert.Equal(
             (9_600, 9_600),
@@ -145,33 +145,33 @@ public sealed class PageTests : IAsyncLifetime
             (bounded["etcd_server_quota_backend_bytes"], bounded["paxosstore_storage_size_bytes"])
         );
 
-        api.Store.QuotaBytes = 0;
+        _api.Store.QuotaBytes = 0;
         Assert.Equal(double.PositiveInfinity, (await MetricsAsync())["etcd_server_quota_backend_bytes"]);
     }
 
     [Fact]
-    public async Task Other_members_are_shown_as_long_as_they_are_members()
+    public async Task Peer_metrics_disappear_when_the_member_is_removed()
     {
         const ulong peer = 0xAB;
         const string active = "etcd_network_active_peers{Local=\"22\",Remote=\"ab\"}";
-        api.Store.Members =
+        _api.Store.Members =
         [
-            .. api.Store.Members,
+            .. _api.Store.Members,
             new MemberInfo(peer, "other", ["http://other:2380"], [], IsNonVoting: false),
         ];
         Assert.Equal(1, (await MetricsAsync())[active]);
 
-        api.Store.Members = [.. api.Store.Members.Select(member => member with { IsUnreachable = true })];
+        _api.Store.Members = [.. _api.Store.Members.Select(member => member with { IsUnreachable = true })];
         Assert.Equal(0, (await MetricsAsync())[active]);
 
-        api.Store.Members = [.. api.Store.Members.Where(m => m.Id != peer)];
+        _api.Store.Members = [.. _api.Store.Members.Where(m => m.Id != peer)];
         Assert.DoesNotContain((await MetricsAsync()).Keys, name => name.Contains("\"ab\"", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task Calls_that_wait_for_other_clients_are_counted_but_do_not_count_as_slow()
+    public async Task Lock_calls_are_counted_but_excluded_from_the_latency_histogram()
     {
-        await api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = ByteString.CopyFromUtf8("l") });
+        await _api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = ByteString.CopyFromUtf8("l") });
         var metrics = await MetricsAsync();
         Assert.Equal(
             1,
@@ -189,15 +189,15 @@ public sealed class PageTests : IAsyncLifetime
     // Reads the metrics, and checks that each sample follows its type and appears once.
     private async Task<Dictionary<string, double>> MetricsAsync()
     {
-        var answer = await http.GetAsync("/metrics");
+        var answer = await _http.GetAsync("/metrics");
         Assert.Equal((200, "text/plain; version=0.0.4; charset=utf-8"), (answer.Status, answer.ContentType));
         var samples = new Dictionary<string, double>();
-        var known = "";
+        var metricName = "";
         foreach (var line in answer.Body.Split('\n', StringSplitOptions.RemoveEmptyEntries))
         {
             if (line.StartsWith("# TYPE ", StringComparison.Ordinal))
             {
-                known = line.Split(' ')[2];
+                metricName = line.Split(' ')[2];
             }
 
             if (line[0] == '#')
@@ -205,11 +205,11 @@ public sealed class PageTests : IAsyncLifetime
                 continue;
             }
 
-            Assert.StartsWith(known, line, StringComparison.Ordinal);
-            var blank = line.LastIndexOf(' ');
-            var value = line[(blank + 1)..];
+            Assert.StartsWith(metricName, line, StringComparison.Ordinal);
+            var separator = line.LastIndexOf(' ');
+            var value = line[(separator + 1)..];
             samples.Add(
-                line[..blank],
+                line[..separator],
                 value == "+Inf" ? double.PositiveInfinity : double.Parse(value, CultureInfo.InvariantCulture)
             );
         }

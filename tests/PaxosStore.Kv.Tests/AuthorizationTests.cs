@@ -7,34 +7,34 @@ using PaxosStore.Kv.Users;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>Checks each operation for a user that may read under r/, write under w/ and do both under b/.</summary>
-public class AuthorisationTests
+public class AuthorizationTests
 {
     private static readonly Caller Ann = new("ann", long.MaxValue);
 
     private readonly Machine _machine = new();
 
-    public AuthorisationTests()
+    public AuthorizationTests()
     {
-        Do(
+        ApplyAsNode(
             new UserAddCommand("root", "h"),
             new UserRoleCommand("root", "root", true),
             new UserAddCommand("ann", "h"),
             new RoleAddCommand("hers"),
             new RoleAddCommand("other")
         );
-        Do(new UserRoleCommand("ann", "hers", true));
+        ApplyAsNode(new UserRoleCommand("ann", "hers", true));
         foreach (var (access, start) in new[] { (Access.Read, "r"), (Access.Write, "w"), (Access.ReadWrite, "b") })
         {
-            Do(new RoleGrantCommand("hers", new Permission(access, Under(start))));
+            ApplyAsNode(new RoleGrantCommand("hers", new Permission(access, PrefixRange(start))));
         }
 
-        Do(
+        ApplyAsNode(
             new LeaseGrantCommand(1, 600),
             new LeaseGrantCommand(2, 600),
             new WriteCommand(Put("b/k") with { Lease = 1 }),
             new WriteCommand(Put("r/k") with { Lease = 2 })
         );
-        Do(new AuthSwitchCommand(Enable: true));
+        ApplyAsNode(new AuthSwitchCommand(Enable: true));
     }
 
     [Theory]
@@ -42,64 +42,72 @@ public class AuthorisationTests
     [InlineData("w", false, true, false)]
     [InlineData("b", true, true, true)]
     [InlineData("x", false, false, false)]
-    public void What_is_given_back_or_kept_is_read(string under, bool reads, bool writes, bool both)
+    public void A_write_that_returns_or_reuses_existing_data_also_requires_read_access(
+        string prefix,
+        bool reads,
+        bool writes,
+        bool both
+    )
     {
-        var key = KeyRange.SingleKey(Bytes.Of(under + "/k"));
-        var put = Put(under + "/k");
-        Assert.Equal(reads, May(new RangeOp(key)));
-        Assert.Equal(writes, May(put));
-        Assert.Equal(both, May(put with { PreviousKv = true }));
-        Assert.Equal(both, May(put with { IgnoreValue = true }));
-        Assert.Equal(both, May(put with { IgnoreLease = true }));
-        Assert.Equal(writes, May(new DeleteRangeOp(key)));
-        Assert.Equal(both, May(new DeleteRangeOp(key) { PreviousKvs = true }));
+        var key = KeyRange.SingleKey(Bytes.Of(prefix + "/k"));
+        var put = Put(prefix + "/k");
+        Assert.Equal(reads, IsAllowed(new RangeOp(key)));
+        Assert.Equal(writes, IsAllowed(put));
+        Assert.Equal(both, IsAllowed(put with { PreviousKv = true }));
+        Assert.Equal(both, IsAllowed(put with { IgnoreValue = true }));
+        Assert.Equal(both, IsAllowed(put with { IgnoreLease = true }));
+        Assert.Equal(writes, IsAllowed(new DeleteRangeOp(key)));
+        Assert.Equal(both, IsAllowed(new DeleteRangeOp(key) { PreviousKvs = true }));
     }
 
     /// <summary>
     /// Revoking a lease deletes its keys, so the caller needs write access to them. A missing lease has no keys.
     /// </summary>
     [Fact]
-    public void A_key_is_attached_to_a_lease_by_one_who_may_write_all_its_keys()
+    public void Attaching_a_key_to_a_lease_requires_write_access_to_all_its_keys()
     {
-        Assert.True(May(Put("w/n") with { Lease = 1 }));
-        Assert.False(May(Put("w/n") with { Lease = 2 }));
-        Assert.False(May(Put("r/n") with { Lease = 1 }));
-        Assert.True(May(Put("w/n") with { Lease = 3 }));
+        Assert.True(IsAllowed(Put("w/n") with { Lease = 1 }));
+        Assert.False(IsAllowed(Put("w/n") with { Lease = 2 }));
+        Assert.False(IsAllowed(Put("r/n") with { Lease = 1 }));
+        Assert.True(IsAllowed(Put("w/n") with { Lease = 3 }));
     }
 
     /// <summary>
     /// One forbidden operation in any position rejects the whole transaction, even if its branch does not run.
     /// </summary>
     [Fact]
-    public void Every_part_of_a_transaction_is_judged()
+    public void Every_part_of_a_transaction_is_authorized()
     {
         KvOp allowed = new RangeOp(KeyRange.SingleKey(Bytes.Of("b/k")));
-        foreach (var (under, fine) in new[] { ("b", true), ("r", true), ("w", false), ("x", false) })
+        foreach (var (prefix, expected) in new[] { ("b", true), ("r", true), ("w", false), ("x", false) })
         {
-            KvOp read = new RangeOp(KeyRange.SingleKey(Bytes.Of(under + "/k")));
+            KvOp read = new RangeOp(KeyRange.SingleKey(Bytes.Of(prefix + "/k")));
             var compared = new Comparison(
-                KeyRange.SingleKey(Bytes.Of(under + "/k")),
+                KeyRange.SingleKey(Bytes.Of(prefix + "/k")),
                 CompareTarget.Version,
                 CompareResult.Equal,
                 0,
                 default
             );
             var harmless = compared with { Range = KeyRange.SingleKey(Bytes.Of("b/k")) };
-            Assert.Equal(fine, May(new TxnOp([harmless, compared], [], [])));
-            Assert.Equal(fine, May(new TxnOp([compared, harmless], [allowed], [allowed])));
-            Assert.Equal(fine, May(new TxnOp([], [allowed, read], [allowed])));
-            Assert.Equal(fine, May(new TxnOp([], [read, allowed], [])));
-            Assert.Equal(fine, May(new TxnOp([], [allowed], [allowed, read])));
-            Assert.Equal(fine, May(new TxnOp([], [], [new TxnOp([], [allowed], [new TxnOp([compared], [], [])])])));
-            Assert.Equal(fine, May(new TxnOp([], [new TxnOp([], [], [read])], [allowed])));
+            Assert.Equal(expected, IsAllowed(new TxnOp([harmless, compared], [], [])));
+            Assert.Equal(expected, IsAllowed(new TxnOp([compared, harmless], [allowed], [allowed])));
+            Assert.Equal(expected, IsAllowed(new TxnOp([], [allowed, read], [allowed])));
+            Assert.Equal(expected, IsAllowed(new TxnOp([], [read, allowed], [])));
+            Assert.Equal(expected, IsAllowed(new TxnOp([], [allowed], [allowed, read])));
+            Assert.Equal(
+                expected,
+                IsAllowed(new TxnOp([], [], [new TxnOp([], [allowed], [new TxnOp([compared], [], [])])]))
+            );
+            Assert.Equal(expected, IsAllowed(new TxnOp([], [new TxnOp([], [], [read])], [allowed])));
         }
 
-        Assert.True(May(new TxnOp(default, default, default)));
+        Assert.True(IsAllowed(new TxnOp(default, default, default)));
         Assert.Equal(KvErrorCode.UserEmpty, _machine.View.Check(null, new TxnOp([], [], [])));
     }
 
     [Fact]
-    public void Users_and_roles_are_shown_to_themselves_and_to_root()
+    public void Only_root_can_read_other_users_and_their_roles()
     {
         var auth = _machine.View.Auth;
         foreach (
@@ -118,7 +126,7 @@ public class AuthorisationTests
         }
 
         Assert.Equal(Caller.Node, auth.ThisNode);
-        Do(new AuthSwitchCommand(Enable: false));
+        ApplyAsNode(new AuthSwitchCommand(Enable: false));
         auth = _machine.View.Auth;
         Assert.Equal(
             (KvErrorCode.None, KvErrorCode.None),
@@ -137,20 +145,20 @@ public class AuthorisationTests
     [InlineData("x5", "x3", false)]
     [InlineData("y5", "y3", true)]
     [InlineData("z", "y3", true)]
-    public void A_range_without_keys_lies_turned_round_in_a_grant(string start, string end, bool allowed)
+    public void A_reversed_range_requires_both_ends_within_one_granted_range(string start, string end, bool allowed)
     {
         foreach (
             var range in new[] { Bytes.Range("b1", "b8"), new KeyRange(Bytes.Of("y"), ReadOnlyMemory<byte>.Empty) }
         )
         {
-            Do(new RoleGrantCommand("hers", new Permission(Access.Read, range)));
+            ApplyAsNode(new RoleGrantCommand("hers", new Permission(Access.Read, range)));
         }
 
-        Assert.Equal(allowed, May(new RangeOp(Bytes.Range(start, end))));
+        Assert.Equal(allowed, IsAllowed(new RangeOp(Bytes.Range(start, end))));
     }
 
     [Fact]
-    public void Tokens_end_in_the_order_of_their_deadlines_and_a_bounded_number_at_a_time()
+    public void Tokens_expire_in_deadline_order_with_a_limit_per_batch()
     {
         var auth = _machine.View.Auth;
         for (var i = 1; i <= AuthState.MaxExpiriesPerBatch + 5; i++)
@@ -173,18 +181,18 @@ public class AuthorisationTests
         Assert.Equal(0, without.Expire(TimeSpan.MaxValue).Tokens.Count);
     }
 
-    private static KeyRange Under(string start) => Bytes.Range(start + "/", start + "0");
+    private static KeyRange PrefixRange(string start) => Bytes.Range(start + "/", start + "0");
 
     private static PutOp Put(string key) => new(Bytes.Of(key), Bytes.Of("v"));
 
-    private bool May(KvOp op)
+    private bool IsAllowed(KvOp op)
     {
-        var judged = _machine.View.Check(Ann, op);
-        Assert.Contains(judged, new[] { KvErrorCode.None, KvErrorCode.PermissionDenied });
-        return judged == KvErrorCode.None;
+        var code = _machine.View.Check(Ann, op);
+        Assert.Contains(code, new[] { KvErrorCode.None, KvErrorCode.PermissionDenied });
+        return code == KvErrorCode.None;
     }
 
-    private void Do(params KvCommand[] commands)
+    private void ApplyAsNode(params KvCommand[] commands)
     {
         foreach (var command in commands)
         {

@@ -7,7 +7,7 @@ using PaxosStore.Node.Facade;
 namespace PaxosStore.Node.Tests.Facade;
 
 /// <summary>A tracker with a simulated leader and a real state machine.</summary>
-internal sealed class TrackerBench
+internal sealed class TrackerHarness
 {
     public static readonly NodeId Leader = new(1);
     public static readonly NodeId Other = new(2);
@@ -18,7 +18,7 @@ internal sealed class TrackerBench
     private ulong _clients;
     private TimeSpan _logTime;
 
-    public TrackerBench() =>
+    public TrackerHarness() =>
         Tracker = new RequestTracker(_state.View, RequestTimeout, ElectionTimeout, () => ++_clients);
 
     public RequestTracker Tracker { get; }
@@ -28,7 +28,7 @@ internal sealed class TrackerBench
     public KvView View => _state.View;
 
     /// <summary>Returns the messages sent to the leader since the last call.</summary>
-    public List<Message> Sent()
+    public List<Message> TakeSent()
     {
         Tracker.Flush(Now);
         var sent = Tracker.Outbox.Select(o => o.Message).ToList();
@@ -36,7 +36,7 @@ internal sealed class TrackerBench
         return sent;
     }
 
-    public Propose OneProposal() => Assert.IsType<Propose>(Assert.Single(Sent()));
+    public Propose ExpectProposal() => Assert.IsType<Propose>(Assert.Single(TakeSent()));
 
     public PendingWrite Write(string key, string value = "v")
     {
@@ -61,17 +61,17 @@ internal sealed class TrackerBench
     }
 
     /// <summary>Gives the tracker a leader and opens its session.</summary>
-    public TrackerBench Opened()
+    public TrackerHarness OpenSession()
     {
         Tracker.LeaderChanged(Leader, Now);
         var first = Write("first");
-        Choose(OneProposal());
-        Choose(OneProposal());
+        Choose(ExpectProposal());
+        Choose(ExpectProposal());
         Assert.True(first.Completion.Task.IsCompletedSuccessfully);
         return this;
     }
 
-    public void LogTimePasses(TimeSpan time)
+    public void AdvanceLogTime(TimeSpan time)
     {
         _logTime += time;
         Choose();

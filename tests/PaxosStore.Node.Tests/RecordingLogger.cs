@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace PaxosStore.Node.Tests;
 
 /// <summary>A logger that records messages in memory.</summary>
-internal sealed class Journalist : ILogger
+internal sealed class RecordingLogger : ILogger
 {
     public ConcurrentQueue<string> Lines { get; } = new();
 

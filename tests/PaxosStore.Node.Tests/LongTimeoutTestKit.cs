@@ -4,7 +4,7 @@ using Akka.TestKit.Xunit2;
 namespace PaxosStore.Testing;
 
 /// <summary>A test kit with long timeouts, so that tests also pass on busy machines.</summary>
-public abstract class PatientTestKit(Config? config = null) : TestKit(MaxWait.WithFallback(config ?? Config.Empty))
+public abstract class LongTimeoutTestKit(Config? config = null) : TestKit(MaxWait.WithFallback(config ?? Config.Empty))
 {
     private static readonly Config MaxWait = ConfigurationFactory.ParseString(
         """

@@ -8,40 +8,40 @@ using PaxosStore.Testing.Users;
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
 /// <summary>An API host with authentication enabled and the users of <see cref="AuthPeople"/>.</summary>
-internal sealed class AuthWorld : IAsyncDisposable
+internal sealed class AuthFixture : IAsyncDisposable
 {
-    private readonly Dictionary<string, string> tokens = [];
+    private readonly Dictionary<string, string> _tokens = [];
 
-    private AuthWorld(ApiHost api) => Api = api;
+    private AuthFixture(ApiHost api) => Api = api;
 
     internal ApiHost Api { get; }
 
     internal EtcdClient Client => Api.Client;
 
-    internal static async Task<AuthWorld> CreateAsync()
+    internal static async Task<AuthFixture> CreateAsync()
     {
         var api = await ApiHost.StartAsync();
-        var world = new AuthWorld(api);
+        var fixture = new AuthFixture(api);
         await AuthPeople.SettleAsync(api.Client);
-        return world;
+        return fixture;
     }
 
     /// <summary>Returns metadata with the user's token. The token is cached after the first call.</summary>
-    internal async Task<Metadata> AsAsync(string user)
+    internal async Task<Metadata> CredentialsForAsync(string user)
     {
-        if (!tokens.TryGetValue(user, out var token))
+        if (!_tokens.TryGetValue(user, out var token))
         {
             token = (
                 await Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = user, Password = user })
             ).Token;
-            tokens.Add(user, token);
+            _tokens.Add(user, token);
         }
 
         return new Metadata { { "token", token } };
     }
 
     /// <summary>Adds a role before each client command, so that the caller's auth revision is always stale.</summary>
-    internal void ChangeBeforeEveryCommand()
+    internal void ChangeAuthBeforeEveryCommand()
     {
         var n = 0;
         Api.Store.BeforeCommand = command =>
@@ -56,7 +56,7 @@ internal sealed class AuthWorld : IAsyncDisposable
         };
     }
 
-    internal void ChangeNoMore() => Api.Store.BeforeCommand = null;
+    internal void StopChangingAuth() => Api.Store.BeforeCommand = null;
 
     public ValueTask DisposeAsync() => Api.DisposeAsync();
 }

@@ -12,16 +12,16 @@ using static PaxosStore.Testing.Expect;
 namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>Malformed input causes an error or closes the connection, and does not affect other clients.</summary>
-public sealed class GarbageTests : IAsyncLifetime
+public sealed class MalformedInputTests : IAsyncLifetime
 {
-    private ApiHost api = null!;
+    private ApiHost _api = null!;
 
-    public async Task InitializeAsync() => api = await ApiHost.StartAsync();
+    public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
-    public async Task DisposeAsync() => await api.DisposeAsync();
+    public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public async Task Random_bytes_close_their_connection_only()
+    public async Task Random_bytes_close_only_their_own_connection()
     {
         var random = new Random(4711);
         for (var round = 0; round < 40; round++)
@@ -34,12 +34,12 @@ public sealed class GarbageTests : IAsyncLifetime
 
             var bytes = new byte[random.Next(1, 20_000)];
             random.NextBytes(bytes);
-            await SendAsFarAsPossibleAsync(socket, bytes);
+            await TrySendAsync(socket, bytes);
             socket.Shutdown(SocketShutdown.Send);
             await DrainAsync(socket);
         }
 
-        await StillServesAsync();
+        await AssertHealthyAsync();
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class GarbageTests : IAsyncLifetime
         await socket.SendAsync(Frame(length: 0, type: 4, stream: 0));
         await socket.SendAsync(Frame(length: 0xFFFFFF, type: 0, stream: 1));
         await DrainAsync(socket);
-        await StillServesAsync();
+        await AssertHealthyAsync();
     }
 
     [Fact]
@@ -66,7 +66,7 @@ public sealed class GarbageTests : IAsyncLifetime
             }
         }
 
-        await StillServesAsync();
+        await AssertHealthyAsync();
         foreach (var socket in sockets)
         {
             socket.Dispose();
@@ -80,43 +80,43 @@ public sealed class GarbageTests : IAsyncLifetime
     [InlineData("/etcdserverpb.Watch/Watch")]
     [InlineData("/etcdserverpb.Lease/LeaseKeepAlive")]
     [InlineData("/grpc.health.v1.Health/Watch")]
-    public async Task A_message_that_is_no_protobuf_is_an_error(string method)
+    public async Task An_invalid_protobuf_message_returns_an_error(string method)
     {
         var (status, text) = await PostAsync(method, Message([0x0A, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F, 1, 2, 3]));
         Assert.Equal(("13", "grpc: error unmarshalling request"), (status, text));
-        await StillServesAsync();
+        await AssertHealthyAsync();
     }
 
     [Theory]
     [InlineData("/etcdserverpb.Watch/Watch")]
     [InlineData("/etcdserverpb.Lease/LeaseKeepAlive")]
-    public async Task A_message_in_a_form_that_nobody_knows_ends_its_stream_with_an_error(string method)
+    public async Task An_unknown_payload_format_fails_the_stream(string method)
     {
-        const byte form = 7;
-        var (status, text) = await PostAsync(method, [form, .. Message([])[1..]]);
+        const byte format = 7;
+        var (status, text) = await PostAsync(method, [format, .. Message([])[1..]]);
         Assert.Equal(("13", "grpc: received unexpected payload format"), (status, text));
-        await StillServesAsync();
+        await AssertHealthyAsync();
     }
 
     [Fact]
-    public async Task A_message_that_claims_a_hundred_megabytes_is_refused_before_it_is_read()
+    public async Task A_message_that_claims_a_hundred_megabytes_is_rejected_before_it_is_read()
     {
         var head = new byte[5];
         BinaryPrimitives.WriteInt32BigEndian(head.AsSpan(1), 100_000_000);
         var (status, text) = await PostAsync("/etcdserverpb.KV/Put", [.. head, .. new byte[1000]]);
         Assert.Equal("8", status);
         Assert.Contains("exceeds", text, StringComparison.Ordinal);
-        await StillServesAsync();
+        await AssertHealthyAsync();
     }
 
     [Fact]
-    public async Task Unknown_fields_are_passed_over()
+    public async Task Unknown_fields_are_ignored()
     {
         byte[] unknown = [0xF8, 0x3F, 0x2A, 0xFA, 0x3F, 0x03, 1, 2, 3];
         var put = new PutRequest { Key = Bytes("k"), Value = Bytes("v") }.ToByteArray();
         var (status, _) = await PostAsync("/etcdserverpb.KV/Put", Message([.. put, .. unknown]));
         Assert.Equal("0", status);
-        Assert.Equal(Bytes("v"), (await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") })).Kvs[0].Value);
+        Assert.Equal(Bytes("v"), (await _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") })).Kvs[0].Value);
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class GarbageTests : IAsyncLifetime
     private async Task<(string Status, string Text)> PostAsync(string method, byte[] body)
     {
         using var http = new HttpClient { Timeout = TimeSpan.FromSeconds(10) };
-        using var request = new HttpRequestMessage(HttpMethod.Post, api.Endpoint + method)
+        using var request = new HttpRequestMessage(HttpMethod.Post, _api.Endpoint + method)
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
@@ -165,19 +165,24 @@ public sealed class GarbageTests : IAsyncLifetime
         return (Header(response, "grpc-status"), Header(response, "grpc-message"));
     }
 
-    private static string Header(HttpResponseMessage response, string name) =>
-        response.TrailingHeaders.TryGetValues(name, out var trailer) ? trailer.First()
-        : response.Headers.TryGetValues(name, out var header) ? header.First()
-        : "";
+    private static string Header(HttpResponseMessage response, string name)
+    {
+        if (response.TrailingHeaders.TryGetValues(name, out var trailer))
+        {
+            return trailer.First();
+        }
+
+        return response.Headers.TryGetValues(name, out var header) ? header.First() : "";
+    }
 
     private async Task<Socket> ConnectAsync()
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, api.Port);
+        await socket.ConnectAsync(IPAddress.Loopback, _api.Port);
         return socket;
     }
 
-    private static async Task SendAsFarAsPossibleAsync(Socket socket, byte[] bytes)
+    private static async Task TrySendAsync(Socket socket, byte[] bytes)
     {
         try
         {
@@ -204,10 +209,10 @@ public sealed class GarbageTests : IAsyncLifetime
         }
     }
 
-    private async Task StillServesAsync()
+    private async Task AssertHealthyAsync()
     {
-        using var fresh = new PaxosStore.Testing.EtcdClient(api.Endpoint);
+        using var fresh = new PaxosStore.Testing.EtcdClient(_api.Endpoint);
         await fresh.PutAsync("alive").WaitAsync(TimeSpan.FromSeconds(5));
-        Assert.Empty(api.Log.Lines);
+        Assert.Empty(_api.Log.Lines);
     }
 }
