@@ -10,8 +10,8 @@ public class ProcessCollection
 }
 
 /// <summary>Reads the size of a scenario from an environment variable.</summary>
-internal static class Amount
+internal static class TestSize
 {
-    public static int From(string variable, int usual) =>
-        int.TryParse(Environment.GetEnvironmentVariable(variable), out var amount) ? amount : usual;
+    public static int FromEnvironment(string variable, int defaultValue) =>
+        int.TryParse(Environment.GetEnvironmentVariable(variable), out var amount) ? amount : defaultValue;
 }

@@ -13,14 +13,21 @@ internal static class Restarts
     /// </summary>
     public static async Task MeasureAsync(TestCluster cluster, ITestOutputHelper output)
     {
-        var watch = new Stopwatch();
+        var stopwatch = new Stopwatch();
         foreach (var node in cluster.Nodes)
         {
             node.Kill();
-            watch.Restart();
+            stopwatch.Restart();
             await cluster.StartAllAsync();
-            Figures.Tell(output, $"{node.Name} killed, serves again after {watch.Elapsed.TotalSeconds:F1} s");
-            Assert.InRange(watch.Elapsed.TotalMilliseconds, 0, Amount.From("PAXOSSTORE_READY_MS", usual: 30_000));
+            Measurements.Report(
+                output,
+                $"{node.Name} killed, serves again after {stopwatch.Elapsed.TotalSeconds:F1} s"
+            );
+            Assert.InRange(
+                stopwatch.Elapsed.TotalMilliseconds,
+                0,
+                TestSize.FromEnvironment("PAXOSSTORE_READY_MS", defaultValue: 30_000)
+            );
         }
 
         foreach (var node in cluster.Nodes)
@@ -28,8 +35,8 @@ internal static class Restarts
             node.Kill();
         }
 
-        watch.Restart();
+        stopwatch.Restart();
         await cluster.StartAllAsync();
-        Figures.Tell(output, $"all killed at once, all serve again after {watch.Elapsed.TotalSeconds:F1} s");
+        Measurements.Report(output, $"all killed at once, all serve again after {stopwatch.Elapsed.TotalSeconds:F1} s");
     }
 }

@@ -13,11 +13,11 @@ namespace PaxosStore.Testing;
 /// <summary>Hosts the etcd API on a real port, backed by an in-memory store.</summary>
 public sealed class ApiHost : IAsyncDisposable
 {
-    private readonly WebApplication app;
+    private readonly WebApplication _app;
 
     private ApiHost(WebApplication app, InMemoryKvStore store, int port)
     {
-        this.app = app;
+        _app = app;
         Store = store;
         Port = port;
         Client = new EtcdClient(Endpoint);
@@ -36,7 +36,7 @@ public sealed class ApiHost : IAsyncDisposable
     public EtcdClient Client { get; }
 
     /// <summary>Gets the services of the host.</summary>
-    public IServiceProvider Services => app.Services;
+    public IServiceProvider Services => _app.Services;
 
     /// <summary>Gets the log of the host.</summary>
     public LogCounter Log { get; private init; } = null!;
@@ -89,7 +89,7 @@ public sealed class ApiHost : IAsyncDisposable
     }
 
     /// <summary>Stops serving, like a process that gets SIGTERM.</summary>
-    public Task StopAsync() => app.StopAsync();
+    public Task StopAsync() => _app.StopAsync();
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -97,10 +97,10 @@ public sealed class ApiHost : IAsyncDisposable
         Client.Dispose();
         using (var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5)))
         {
-            await app.StopAsync(limit.Token);
+            await _app.StopAsync(limit.Token);
         }
 
-        await app.DisposeAsync();
+        await _app.DisposeAsync();
         Store.Dispose();
     }
 }
@@ -108,16 +108,16 @@ public sealed class ApiHost : IAsyncDisposable
 /// <summary>Collects log entries of the level warning and above.</summary>
 public sealed class LogCounter : ILoggerProvider, ILogger
 {
-    private readonly List<string> lines = [];
+    private readonly List<string> _lines = [];
 
     /// <summary>Gets the entries, one line each.</summary>
     public string[] Lines
     {
         get
         {
-            lock (lines)
+            lock (_lines)
             {
-                return [.. lines];
+                return [.. _lines];
             }
         }
     }
@@ -141,9 +141,9 @@ public sealed class LogCounter : ILoggerProvider, ILogger
         Func<TState, Exception?, string> formatter
     )
     {
-        lock (lines)
+        lock (_lines)
         {
-            lines.Add($"{logLevel}: {formatter(state, exception)} {exception}");
+            _lines.Add($"{logLevel}: {formatter(state, exception)} {exception}");
         }
     }
 

@@ -9,8 +9,8 @@ namespace PaxosStore.Testing;
 /// <summary>Provides clients for all services of an etcd endpoint over one connection.</summary>
 public sealed class EtcdClient : IDisposable
 {
-    private readonly GrpcChannel? channel;
-    private readonly JsonInvoker? json;
+    private readonly GrpcChannel? _channel;
+    private readonly JsonInvoker? _json;
 
     /// <summary>Connects to <paramref name="endpoint"/> at the first call.</summary>
     /// <param name="endpoint">The endpoint's URL, for example <c>http://127.0.0.1:2379</c>.</param>
@@ -20,11 +20,11 @@ public sealed class EtcdClient : IDisposable
         Endpoint = endpoint;
         if (overJson)
         {
-            json = new JsonInvoker(endpoint);
+            _json = new JsonInvoker(endpoint);
         }
         else
         {
-            channel = GrpcChannel.ForAddress(
+            _channel = GrpcChannel.ForAddress(
                 endpoint,
                 new GrpcChannelOptions
                 {
@@ -36,7 +36,7 @@ public sealed class EtcdClient : IDisposable
             );
         }
 
-        CallInvoker invoker = json is not null ? json : channel!.CreateCallInvoker();
+        CallInvoker invoker = _json is not null ? _json : _channel!.CreateCallInvoker();
         Kv = new KV.KVClient(invoker);
         Watch = new Watch.WatchClient(invoker);
         Lease = new Lease.LeaseClient(invoker);
@@ -53,7 +53,7 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the connection.</summary>
     public GrpcChannel Channel =>
-        channel ?? throw new InvalidOperationException("this client uses the JSON gateway and has no gRPC connection");
+        _channel ?? throw new InvalidOperationException("this client uses the JSON gateway and has no gRPC connection");
 
     /// <summary>Gets the KV service client.</summary>
     public KV.KVClient Kv { get; }
@@ -85,7 +85,7 @@ public sealed class EtcdClient : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        channel?.Dispose();
-        json?.Dispose();
+        _channel?.Dispose();
+        _json?.Dispose();
     }
 }

@@ -12,7 +12,7 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed partial class InMemoryKvStore
 {
-    private ulong nextId = 0x100;
+    private ulong _nextId = 0x100;
 
     /// <summary>Gets or sets the members that this node reports.</summary>
     public IReadOnlyList<MemberInfo> Members { get; set; } =
@@ -44,7 +44,7 @@ public sealed partial class InMemoryKvStore
     )
     {
         await GateAsync(cancellationToken);
-        lock (gate)
+        lock (_gate)
         {
             RequireFree(peerUrl);
             if (Members.Any(m => m.IsNonVoting))
@@ -52,7 +52,7 @@ public sealed partial class InMemoryKvStore
                 throw new KvException(KvErrorCode.TooManyNonVoting);
             }
 
-            var member = new MemberInfo(nextId++, "", [peerUrl], [], true);
+            var member = new MemberInfo(_nextId++, "", [peerUrl], [], true);
             Members = [.. Members, member];
             return member;
         }
@@ -62,7 +62,7 @@ public sealed partial class InMemoryKvStore
     public async ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken)
     {
         await GateAsync(cancellationToken);
-        lock (gate)
+        lock (_gate)
         {
             if (!Find(id).IsNonVoting && Members.Count(m => !m.IsNonVoting && m.Name.Length > 0) < 2)
             {
@@ -77,7 +77,7 @@ public sealed partial class InMemoryKvStore
     public async ValueTask UpdateMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken)
     {
         await GateAsync(cancellationToken);
-        lock (gate)
+        lock (_gate)
         {
             var member = Find(id);
             if (member.PeerUrls[0] != peerUrl)
@@ -93,7 +93,7 @@ public sealed partial class InMemoryKvStore
     public async ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken)
     {
         await GateAsync(cancellationToken);
-        lock (gate)
+        lock (_gate)
         {
             var member = Find(id);
             if (!member.IsNonVoting)
@@ -135,7 +135,7 @@ public sealed partial class InMemoryKvStore
     }
 
     /// <inheritdoc/>
-    public IStoreBackup OpenBackup() => Backup?.Invoke() ?? new KvBackup(machine.PinView());
+    public IStoreBackup OpenBackup() => Backup?.Invoke() ?? new KvBackup(_machine.PinView());
 
     private MemberInfo Find(ulong id) =>
         Members.FirstOrDefault(m => m.Id == id) ?? throw new KvException(KvErrorCode.MemberNotFound);

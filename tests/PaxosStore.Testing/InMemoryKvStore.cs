@@ -17,18 +17,18 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     private const ulong Client = 1;
 
-    private readonly Lock gate = new();
-    private readonly KvStateMachine machine = new();
-    private readonly Stopwatch elapsed = Stopwatch.StartNew();
-    private readonly Timer ticks;
-    private long slot;
-    private long request;
+    private readonly Lock _gate = new();
+    private readonly KvStateMachine _machine = new();
+    private readonly Stopwatch _elapsed = Stopwatch.StartNew();
+    private readonly Timer _ticks;
+    private long _slot;
+    private long _request;
 
     /// <summary>Creates an empty store.</summary>
     public InMemoryKvStore()
     {
         Apply(new OpenClientSessionCommand());
-        ticks = new Timer(_ => Tick(), null, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(100));
+        _ticks = new Timer(_ => Tick(), null, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(100));
     }
 
     /// <summary>Gets or sets the leader that this node reports, or 0 for none.</summary>
@@ -61,8 +61,8 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
             Self,
             LeaderId,
             7,
-            slot,
-            IsReading ? 0 : slot,
+            _slot,
+            IsReading ? 0 : _slot,
             4096,
             StorageBytesInUse,
             IsNonVoting,
@@ -80,7 +80,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     public bool HasState => !IsReading;
 
     /// <inheritdoc/>
-    public KvView View => machine.View;
+    public KvView View => _machine.View;
 
     /// <inheritdoc/>
     public TimeSpan LogTimeEstimate => Now;
@@ -91,7 +91,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>If set, called with every command before the store applies it.</summary>
     public Action<KvCommand>? BeforeCommand { get; set; }
 
-    private TimeSpan Now => elapsed.Elapsed + TimeJump;
+    private TimeSpan Now => _elapsed.Elapsed + TimeJump;
 
     /// <inheritdoc/>
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
@@ -109,18 +109,18 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
             await GateAsync(cancellationToken);
         }
 
-        return machine.View;
+        return _machine.View;
     }
 
     /// <inheritdoc/>
     public ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken) =>
-        machine.Watches.WaitForRevisionAsync(revision, cancellationToken);
+        _machine.Watches.WaitForRevisionAsync(revision, cancellationToken);
 
     /// <inheritdoc/>
-    public IKvWatcher Watch(WatchSpec spec) => machine.Watches.Open(spec);
+    public IKvWatcher Watch(WatchSpec spec) => _machine.Watches.Open(spec);
 
     /// <inheritdoc/>
-    public void Dispose() => ticks.Dispose();
+    public void Dispose() => _ticks.Dispose();
 
     private async ValueTask GateAsync(CancellationToken cancellation)
     {
@@ -137,9 +137,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     private KvResult Apply(KvCommand command)
     {
-        lock (gate)
+        lock (_gate)
         {
-            var number = ++request;
+            var number = ++_request;
             return ApplyBatch(CommandCodec.Encode(Client, number, number, command))[0].Result;
         }
     }
@@ -147,9 +147,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     // Log time advances only with entries.
     private void Tick()
     {
-        lock (gate)
+        lock (_gate)
         {
-            if (machine.View.NextLeaseDeadline is not null)
+            if (_machine.View.NextLeaseDeadline is not null)
             {
                 ApplyBatch();
             }
@@ -157,5 +157,5 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     }
 
     private IReadOnlyList<AppliedCommand> ApplyBatch(params ReadOnlyMemory<byte>[] commands) =>
-        machine.Apply(new LogBatch(++slot, 7, Now, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), commands));
+        _machine.Apply(new LogBatch(++_slot, 7, Now, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), commands));
 }

@@ -33,8 +33,8 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         ["/etcdserverpb.Maintenance/MoveLeader"] = "maintenance/transfer-leadership",
     };
 
-    private readonly HttpClient http = new() { Timeout = TimeSpan.FromSeconds(20) };
-    private int sent;
+    private readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(20) };
+    private int _sent;
 
     /// <inheritdoc/>
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
@@ -115,7 +115,7 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
     ) => throw new NotSupportedException(method.FullName);
 
     /// <inheritdoc/>
-    public void Dispose() => http.Dispose();
+    public void Dispose() => _http.Dispose();
 
     private static string PathOf(string method)
     {
@@ -142,7 +142,7 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         return $"{service}/{name.ToLowerInvariant()}";
     }
 
-    private string Format(object? request) => (sent++ % 2 == 0 ? Proto : Camel).Format((IMessage)request!);
+    private string Format(object? request) => (_sent++ % 2 == 0 ? Proto : Camel).Format((IMessage)request!);
 
     private static T Parse<T>(JsonElement json) => (T)Parser.Parse(json.GetRawText(), Of<T>());
 
@@ -166,7 +166,7 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         using var request = Post(method, options, body);
         try
         {
-            using var response = await http.SendAsync(request, options.CancellationToken);
+            using var response = await _http.SendAsync(request, options.CancellationToken);
             return await response.Content.ReadAsStringAsync(options.CancellationToken);
         }
         catch (HttpRequestException e)
@@ -208,9 +208,9 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         : IClientStreamWriter<TRequest>,
             IAsyncStreamReader<TResponse>
     {
-        private readonly StringBuilder body = new();
-        private readonly Queue<string> lines = [];
-        private bool complete;
+        private readonly StringBuilder _body = new();
+        private readonly Queue<string> _lines = [];
+        private bool _complete;
 
         public WriteOptions? WriteOptions { get; set; }
 
@@ -218,28 +218,28 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
         public Task WriteAsync(TRequest message)
         {
-            body.Append(owner.Format(message));
+            _body.Append(owner.Format(message));
             return Task.CompletedTask;
         }
 
         public async Task CompleteAsync()
         {
-            complete = true;
-            var answer = await owner.PostAsync(method, options, body.ToString());
+            _complete = true;
+            var answer = await owner.PostAsync(method, options, _body.ToString());
             foreach (var line in answer.Split('\n', StringSplitOptions.RemoveEmptyEntries))
             {
-                lines.Enqueue(line);
+                _lines.Enqueue(line);
             }
         }
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            if (!complete)
+            if (!_complete)
             {
                 await CompleteAsync();
             }
 
-            if (!lines.TryDequeue(out var line))
+            if (!_lines.TryDequeue(out var line))
             {
                 return false;
             }
@@ -254,20 +254,20 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
         : IAsyncStreamReader<TResponse>,
             IDisposable
     {
-        private HttpResponseMessage? response;
-        private StreamReader? reader;
+        private HttpResponseMessage? _response;
+        private StreamReader? _reader;
 
         public TResponse Current { get; private set; } = default!;
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            response ??= await owner.http.SendAsync(
+            _response ??= await owner._http.SendAsync(
                 request,
                 HttpCompletionOption.ResponseHeadersRead,
                 cancellationToken
             );
-            reader ??= new StreamReader(await response.Content.ReadAsStreamAsync(cancellationToken));
-            if (await reader.ReadLineAsync(cancellationToken) is not { Length: > 0 } line)
+            _reader ??= new StreamReader(await _response.Content.ReadAsStreamAsync(cancellationToken));
+            if (await _reader.ReadLineAsync(cancellationToken) is not { Length: > 0 } line)
             {
                 return false;
             }
@@ -278,7 +278,7 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
         public void Dispose()
         {
-            response?.Dispose();
+            _response?.Dispose();
             request.Dispose();
         }
     }
@@ -289,9 +289,9 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
             IAsyncStreamReader<TResponse>,
             IDisposable
     {
-        private readonly Channel<TResponse> replies = Channel.CreateBounded<TResponse>(64);
-        private readonly CancellationTokenSource ended = new();
-        private readonly ClientWebSocket socket = new();
+        private readonly Channel<TResponse> _replies = Channel.CreateBounded<TResponse>(64);
+        private readonly CancellationTokenSource _ended = new();
+        private readonly ClientWebSocket _socket = new();
 
         public WriteOptions? WriteOptions { get; set; }
 
@@ -299,22 +299,22 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
         public async Task WriteAsync(TRequest message)
         {
-            if (socket.State == WebSocketState.None)
+            if (_socket.State == WebSocketState.None)
             {
                 foreach (var entry in options.Headers ?? [])
                 {
-                    socket.Options.SetRequestHeader("Authorization", entry.Value);
+                    _socket.Options.SetRequestHeader("Authorization", entry.Value);
                 }
 
-                await socket.ConnectAsync(address, ended.Token);
-                _ = ReceiveAsync(ended.Token);
+                await _socket.ConnectAsync(address, _ended.Token);
+                _ = ReceiveAsync(_ended.Token);
             }
 
-            await socket.SendAsync(
+            await _socket.SendAsync(
                 Encoding.UTF8.GetBytes(owner.Format(message)),
                 WebSocketMessageType.Text,
                 endOfMessage: true,
-                ended.Token
+                _ended.Token
             );
         }
 
@@ -322,21 +322,21 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            if (!await replies.Reader.WaitToReadAsync(cancellationToken))
+            if (!await _replies.Reader.WaitToReadAsync(cancellationToken))
             {
                 return false;
             }
 
-            Current = await replies.Reader.ReadAsync(cancellationToken);
+            Current = await _replies.Reader.ReadAsync(cancellationToken);
             return true;
         }
 
         public void Dispose()
         {
-            ended.Cancel();
-            replies.Writer.TryComplete(new RpcException(new Status(StatusCode.Cancelled, "the call was disposed")));
-            socket.Dispose();
-            ended.Dispose();
+            _ended.Cancel();
+            _replies.Writer.TryComplete(new RpcException(new Status(StatusCode.Cancelled, "the call was disposed")));
+            _socket.Dispose();
+            _ended.Dispose();
         }
 
         private async Task ReceiveAsync(CancellationToken cancellation)
@@ -347,7 +347,7 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
             {
                 while (true)
                 {
-                    var part = await socket.ReceiveAsync(buffer, cancellation);
+                    var part = await _socket.ReceiveAsync(buffer, cancellation);
                     if (part.MessageType == WebSocketMessageType.Close)
                     {
                         break;
@@ -359,18 +359,18 @@ internal sealed class JsonInvoker(string endpoint) : CallInvoker, IDisposable
                         continue;
                     }
 
-                    await replies.Writer.WriteAsync(
+                    await _replies.Writer.WriteAsync(
                         Result<TResponse>(Encoding.UTF8.GetString(message.ToArray())),
                         cancellation
                     );
                     message.SetLength(0);
                 }
 
-                replies.Writer.TryComplete();
+                _replies.Writer.TryComplete();
             }
             catch (Exception e)
             {
-                replies.Writer.TryComplete(new RpcException(new Status(StatusCode.Unavailable, e.Message, e)));
+                _replies.Writer.TryComplete(new RpcException(new Status(StatusCode.Unavailable, e.Message, e)));
             }
         }
     }

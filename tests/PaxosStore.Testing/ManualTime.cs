@@ -3,18 +3,18 @@ namespace PaxosStore.Testing;
 /// <summary>A time provider that tests advance manually.</summary>
 public sealed class ManualTime : TimeProvider
 {
-    private readonly Lock gate = new();
-    private readonly List<ManualTimer> timers = [];
-    private TimeSpan now;
+    private readonly Lock _gate = new();
+    private readonly List<ManualTimer> _timers = [];
+    private TimeSpan _now;
 
     /// <summary>Gets the time until the next timer fires, or null if none is set.</summary>
     public TimeSpan? Next
     {
         get
         {
-            lock (gate)
+            lock (_gate)
             {
-                return timers.Min(timer => timer.At) - now;
+                return _timers.Min(timer => timer.At) - _now;
             }
         }
     }
@@ -23,9 +23,9 @@ public sealed class ManualTime : TimeProvider
 
     public override long GetTimestamp()
     {
-        lock (gate)
+        lock (_gate)
         {
-            return now.Ticks;
+            return _now.Ticks;
         }
     }
 
@@ -35,9 +35,9 @@ public sealed class ManualTime : TimeProvider
     {
         var timer = new ManualTimer(this, () => callback(state));
         timer.Change(dueTime, period);
-        lock (gate)
+        lock (_gate)
         {
-            timers.Add(timer);
+            _timers.Add(timer);
         }
 
         return timer;
@@ -47,10 +47,10 @@ public sealed class ManualTime : TimeProvider
     public void Advance(TimeSpan by)
     {
         ManualTimer[] due;
-        lock (gate)
+        lock (_gate)
         {
-            now += by;
-            due = [.. timers.Where(timer => timer.Due(now))];
+            _now += by;
+            due = [.. _timers.Where(timer => timer.Due(_now))];
         }
 
         foreach (var timer in due)
@@ -61,30 +61,30 @@ public sealed class ManualTime : TimeProvider
 
     private sealed class ManualTimer(ManualTime owner, Action fire) : ITimer
     {
-        private TimeSpan? next;
-        private TimeSpan period;
+        private TimeSpan? _next;
+        private TimeSpan _period;
 
-        internal TimeSpan? At => next;
+        internal TimeSpan? At => _next;
 
         internal void Fire() => fire();
 
         internal bool Due(TimeSpan now)
         {
-            if (next is not { } at || at > now)
+            if (_next is not { } at || at > now)
             {
                 return false;
             }
 
-            next = period > TimeSpan.Zero ? now + period : null;
+            _next = _period > TimeSpan.Zero ? now + _period : null;
             return true;
         }
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
-            lock (owner.gate)
+            lock (owner._gate)
             {
-                next = dueTime < TimeSpan.Zero ? null : owner.now + dueTime;
-                this.period = period;
+                _next = dueTime < TimeSpan.Zero ? null : owner._now + dueTime;
+                _period = period;
             }
 
             return true;
@@ -92,9 +92,9 @@ public sealed class ManualTime : TimeProvider
 
         public void Dispose()
         {
-            lock (owner.gate)
+            lock (owner._gate)
             {
-                owner.timers.Remove(this);
+                owner._timers.Remove(this);
             }
         }
 

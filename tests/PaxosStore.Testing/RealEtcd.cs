@@ -10,13 +10,13 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed class RealEtcd : IAsyncDisposable
 {
-    private readonly Process process;
-    private readonly string folder;
+    private readonly Process _process;
+    private readonly string _folder;
 
     private RealEtcd(Process process, string folder, string endpoint)
     {
-        this.process = process;
-        this.folder = folder;
+        _process = process;
+        _folder = folder;
         Endpoint = endpoint;
     }
 
@@ -62,7 +62,7 @@ public sealed class RealEtcd : IAsyncDisposable
     }
 
     /// <summary>Gets a value indicating whether the process has exited.</summary>
-    public bool HasExited => process.HasExited;
+    public bool HasExited => _process.HasExited;
 
     /// <summary>Starts etcd and waits until it answers.</summary>
     public static Task<RealEtcd> StartAsync(params string[] flags) =>
@@ -127,7 +127,7 @@ public sealed class RealEtcd : IAsyncDisposable
     private async Task WaitUntilReadyAsync(CancellationToken cancellation)
     {
         using var client = new EtcdClient(Endpoint);
-        var since = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (true)
         {
             try
@@ -142,7 +142,7 @@ public sealed class RealEtcd : IAsyncDisposable
                     return;
                 }
             }
-            catch (RpcException) when (since.Elapsed < TimeSpan.FromSeconds(20) && !process.HasExited)
+            catch (RpcException) when (stopwatch.Elapsed < TimeSpan.FromSeconds(20) && !_process.HasExited)
             {
                 // The program does not listen yet.
             }
@@ -154,13 +154,13 @@ public sealed class RealEtcd : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        if (!process.HasExited)
+        if (!_process.HasExited)
         {
-            process.Kill();
+            _process.Kill();
         }
 
-        await process.WaitForExitAsync();
-        process.Dispose();
-        Directory.Delete(folder, recursive: true);
+        await _process.WaitForExitAsync();
+        _process.Dispose();
+        Directory.Delete(_folder, recursive: true);
     }
 }

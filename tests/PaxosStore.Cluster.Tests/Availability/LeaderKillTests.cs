@@ -1,13 +1,13 @@
 using System.Diagnostics;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Availability;
 
-/// <summary>After kill -9 under load the store recovers automatically, without lost writes or stale reads.</summary>
+/// <summary>Verifies that the cluster recovers from SIGKILL under load without lost writes or stale reads.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class LeaderKillTests(ITestOutputHelper output)
@@ -17,9 +17,9 @@ public class LeaderKillTests(ITestOutputHelper output)
 
     /// <summary>PAXOSSTORE_KILLS sets the number of kills.</summary>
     [SkippableFact]
-    public async Task Killing_the_leader_again_and_again_loses_nothing()
+    public async Task Repeated_leader_kills_lose_no_writes()
     {
-        var kills = Amount.From("PAXOSSTORE_KILLS", usual: 4);
+        var kills = TestSize.FromEnvironment("PAXOSSTORE_KILLS", defaultValue: 4);
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("leader-kill");
         await cluster.RunAsync(async () =>
@@ -43,16 +43,16 @@ public class LeaderKillTests(ITestOutputHelper output)
             await Task.WhenAll(probes);
             Report("leader killed -> writes resume", recoveries);
             var log = await cluster.DumpAsync();
-            Court.Judge(recorder, log, atLeast: kills * 200);
+            HistoryAssert.IsConsistent(recorder, log, minAcknowledged: kills * 200);
             await watches.AssertCompleteAsync(log, RecoveryBound);
         });
     }
 
     /// <summary>PAXOSSTORE_CLUSTER_KILLS sets the number of kills.</summary>
     [SkippableFact]
-    public async Task Killing_all_nodes_at_once_loses_nothing()
+    public async Task Killing_all_nodes_together_loses_no_writes()
     {
-        var kills = Amount.From("PAXOSSTORE_CLUSTER_KILLS", usual: 2);
+        var kills = TestSize.FromEnvironment("PAXOSSTORE_CLUSTER_KILLS", defaultValue: 2);
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("all-killed");
         await cluster.RunAsync(async () =>
@@ -69,9 +69,9 @@ public class LeaderKillTests(ITestOutputHelper output)
                         node.Kill();
                     }
 
-                    var watch = Stopwatch.StartNew();
+                    var stopwatch = Stopwatch.StartNew();
                     await cluster.StartAllAsync();
-                    recoveries.Add(watch.Elapsed.TotalMilliseconds);
+                    recoveries.Add(stopwatch.Elapsed.TotalMilliseconds);
                     load.NextKeys();
                 }
 
@@ -80,7 +80,7 @@ public class LeaderKillTests(ITestOutputHelper output)
 
             Report("all killed -> every node serves", recoveries);
             var log = await cluster.DumpAsync();
-            Court.Judge(recorder, log, atLeast: kills * 300);
+            HistoryAssert.IsConsistent(recorder, log, minAcknowledged: kills * 300);
             await watches.AssertCompleteAsync(log, RecoveryBound);
         });
     }
@@ -94,11 +94,11 @@ public class LeaderKillTests(ITestOutputHelper output)
         var leader = await cluster.LeaderAsync(RecoveryBound);
         var survivors = cluster.Clients.Where((_, i) => i != leader).ToArray();
         cluster.Nodes[leader].Kill();
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var resumed = new TaskCompletionSource<double>(TaskCreationOptions.RunContinuationsAsynchronously);
-        for (var i = 0; !resumed.Task.IsCompleted && watch.Elapsed < RecoveryBound; i++)
+        for (var i = 0; !resumed.Task.IsCompleted && stopwatch.Elapsed < RecoveryBound; i++)
         {
-            probes.Add(ProbeAsync(survivors[i % survivors.Length], recorder, watch, resumed));
+            probes.Add(ProbeAsync(survivors[i % survivors.Length], recorder, stopwatch, resumed));
             await Task.WhenAny(resumed.Task, Task.Delay(20));
         }
 
@@ -112,21 +112,21 @@ public class LeaderKillTests(ITestOutputHelper output)
     private static async Task ProbeAsync(
         NodeClient node,
         HistoryRecorder recorder,
-        Stopwatch watch,
+        Stopwatch stopwatch,
         TaskCompletionSource<double> resumed
     )
     {
         var done = await new RecordingClient(recorder).PutAsync(node, "probe", RecoveryBound);
         if (done.Outcome == Outcome.Ok)
         {
-            resumed.TrySetResult(watch.Elapsed.TotalMilliseconds);
+            resumed.TrySetResult(stopwatch.Elapsed.TotalMilliseconds);
         }
     }
 
     private void Report(string what, List<double> milliseconds)
     {
         var sorted = milliseconds.Order().ToArray();
-        Figures.Tell(
+        Measurements.Report(
             output,
             $"{what}: n={sorted.Length} median={sorted[sorted.Length / 2]:F0} ms min={sorted[0]:F0} ms "
                 + $"max={sorted[^1]:F0} ms"

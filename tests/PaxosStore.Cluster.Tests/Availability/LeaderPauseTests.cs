@@ -1,5 +1,5 @@
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 
@@ -11,10 +11,10 @@ namespace PaxosStore.Cluster.Tests.Availability;
 public class LeaderPauseTests
 {
     private static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     [SkippableFact]
-    public async Task A_leader_that_was_stopped_reads_nothing_stale_when_it_goes_on()
+    public async Task A_paused_leader_serves_no_stale_reads_after_it_resumes()
     {
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync(
@@ -36,11 +36,8 @@ public class LeaderPauseTests
                 }
             }
 
-            Assert.True(
-                afterPause > 0,
-                "no value was written by the others during any pause: the scenario tested nothing"
-            );
-            Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 1_200);
+            Assert.True(afterPause > 0, "the other nodes wrote no value during any pause: the scenario tested nothing");
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 1_200);
         });
     }
 
@@ -51,9 +48,9 @@ public class LeaderPauseTests
     private static async Task<int> PauseLeaderAsync(TestCluster cluster, HistoryRecorder recorder, TimeSpan pause)
     {
         const string Key = "pause";
-        var leader = await cluster.LeaderAsync(Limit);
+        var leader = await cluster.LeaderAsync(Timeout);
         var node = cluster.Clients[leader];
-        await node.ReadRevisionAsync(Limit);
+        await node.ReadRevisionAsync(Timeout);
         var start = HistoryRecorder.Now;
         cluster.Nodes[leader].Pause();
         var writer = WriteDuringAsync(cluster, recorder, leader, Key, start + (long)pause.TotalNanoseconds);
@@ -61,13 +58,13 @@ public class LeaderPauseTests
         var written = await writer;
         var reads = Enumerable
             .Range(0, 5)
-            .Select(_ => new RecordingClient(recorder).GetAsync(node, Key, Limit))
+            .Select(_ => new RecordingClient(recorder).GetAsync(node, Key, Timeout))
             .ToList();
         await Task.Delay(30);
         cluster.Nodes[leader].Resume();
         for (var i = 0; i < 20; i++)
         {
-            reads.Add(new RecordingClient(recorder).GetAsync(node, Key, Limit));
+            reads.Add(new RecordingClient(recorder).GetAsync(node, Key, Timeout));
             await Task.Delay(5);
         }
 
@@ -82,7 +79,7 @@ public class LeaderPauseTests
             );
         }
 
-        await cluster.WaitServingAsync(leader, Limit);
+        await cluster.WaitServingAsync(leader, Timeout);
         return written.Length;
     }
 

@@ -1,5 +1,5 @@
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -13,13 +13,13 @@ namespace PaxosStore.Cluster.Tests.Availability;
 [Trait("Suite", "Long")]
 public class MembershipTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// PAXOSSTORE_SILENCE_MS sets the maximum time without an acknowledged write; 1800 is three election timeouts.
     /// </summary>
     [SkippableFact]
-    public async Task Growing_replacing_and_shrinking_lose_nothing()
+    public async Task Adding_replacing_and_removing_members_loses_no_writes()
     {
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("membership", size: 1, "--snapshot-count", "500");
@@ -35,7 +35,7 @@ public class MembershipTests(ITestOutputHelper output)
             await UnderLoadAsync(cluster, recorder, seed: 12, (membership, step) =>
                 ShrinkAsync(cluster, membership, step)
             );
-            await watches.AssertCompleteAsync(await cluster.DumpAsync(), Limit);
+            await watches.AssertCompleteAsync(await cluster.DumpAsync(), Timeout);
         });
     }
 
@@ -65,7 +65,7 @@ public class MembershipTests(ITestOutputHelper output)
     {
         while (cluster.Nodes.Length > 1)
         {
-            await RemoveAsync(membership, cluster.Nodes[await cluster.LeaderAsync(Limit)], cluster);
+            await RemoveAsync(membership, cluster.Nodes[await cluster.LeaderAsync(Timeout)], cluster);
             await step();
         }
     }
@@ -87,17 +87,17 @@ public class MembershipTests(ITestOutputHelper output)
         Func<Membership, Func<Task>, Task> changes
     )
     {
-        Silence silence;
+        WriteOutage outage;
         await using (var load = new LoadGenerator(cluster, recorder, seed, clients: 4))
         await using (var probe = new WriteProbe(cluster, recorder))
         {
-            await load.WaitAcknowledgedAsync(100, Limit);
-            await changes(new Membership(cluster), () => load.WaitAcknowledgedAsync(100, Limit));
-            silence = await probe.StopAsync();
+            await load.WaitAcknowledgedAsync(100, Timeout);
+            await changes(new Membership(cluster), () => load.WaitAcknowledgedAsync(100, Timeout));
+            outage = await probe.StopAsync();
         }
 
-        Figures.Tell(output, $"members changed ({cluster.Nodes.Length} now): {silence}");
-        Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 400);
-        Assert.InRange(silence.Milliseconds, 0, Amount.From("PAXOSSTORE_SILENCE_MS", usual: 5_000));
+        Measurements.Report(output, $"members changed ({cluster.Nodes.Length} now): {outage}");
+        HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 400);
+        Assert.InRange(outage.Milliseconds, 0, TestSize.FromEnvironment("PAXOSSTORE_SILENCE_MS", defaultValue: 5_000));
     }
 }

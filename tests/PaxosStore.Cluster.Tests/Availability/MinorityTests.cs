@@ -21,7 +21,7 @@ public class MinorityTests
     [SkippableTheory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task One_of_three_is_unavailable_and_recovers_by_itself(bool leaderRemains)
+    public async Task A_node_without_a_quorum_is_unavailable_and_recovers_automatically(bool leaderRemains)
     {
         await using var cluster = await TestCluster.StartAsync("minority");
         await cluster.RunAsync(async () =>
@@ -71,14 +71,14 @@ public class MinorityTests
 
     private static async Task AssertUnavailableAsync<T>(string what, Func<DateTime, AsyncUnaryCall<T>> call)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var error = await Assert.ThrowsAsync<RpcException>(async () =>
             await call(NodeClient.Within(RequestTimeout * 2))
         );
         Assert.True(error.StatusCode == StatusCode.Unavailable, $"{what} without a quorum: {error.Status}");
         Assert.True(
-            watch.Elapsed < RequestTimeout + Slack,
-            $"{what} without a quorum took {watch.Elapsed.TotalSeconds:F1} s to fail"
+            stopwatch.Elapsed < RequestTimeout + Slack,
+            $"{what} without a quorum took {stopwatch.Elapsed.TotalSeconds:F1} s to fail"
         );
     }
 

@@ -24,7 +24,7 @@ public class BlackboxTests(ITestOutputHelper output)
         int compactEvery
     )
     {
-        Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that an etcd keeps in its own way");
+        Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that differ in etcd");
         var plan = new RunPlan
         {
             Seed = 1,
@@ -42,20 +42,20 @@ public class BlackboxTests(ITestOutputHelper output)
         };
         var options = new RunOptions
         {
-            MinRate = Amount.From("PAXOSSTORE_BLACKBOX_RATE", usual: 20),
+            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: 20),
             Failures = Path.Combine(Repository.Results, "blackbox"),
         };
 
         var outcome = await BlackboxRun.RunAsync(plan, options);
 
-        Figures.Tell(
+        Measurements.Report(
             output,
             $"black box, {first} and {second}: {outcome.Acknowledged} of {outcome.Operations} answered, "
                 + $"{outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events"
         );
         Assert.True(
             outcome.Verdict == RunVerdict.Passed,
-            $"{outcome.Verdict} at {outcome.Rate:F0} operations/s; all of it in {outcome.Directory}\n"
+            $"{outcome.Verdict} at {outcome.Rate:F0} operations/s; files in {outcome.Directory}\n"
                 + $"{string.Join('\n', outcome.Findings.Take(20))}"
         );
         Assert.All((string[])[first, second], kind =>
@@ -67,7 +67,7 @@ public class BlackboxTests(ITestOutputHelper output)
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>
     [Fact]
-    public void Every_mistake_made_on_purpose_fits_the_sources()
+    public void Every_deliberate_bug_applies_to_the_current_sources()
     {
         foreach (var mistake in Mistake.All)
         {

@@ -1,7 +1,7 @@
-using PaxosStore.Cluster.Tests.Judges;
+using PaxosStore.Cluster.Tests.Checkers;
 using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
@@ -9,7 +9,7 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 public class PlanTests
 {
     [Fact]
-    public void A_seed_makes_the_same_plan_again_and_it_survives_being_written_down()
+    public void Plans_are_deterministic_and_round_trip_through_JSON()
     {
         for (var seed = 0; seed < 200; seed++)
         {
@@ -40,12 +40,12 @@ public class PlanTests
     }
 
     [Theory]
-    [InlineData("{", "this is no plan")]
+    [InlineData("{", "invalid plan")]
     [InlineData(
         """{"seed":1,"nodes":3,"flags":[],"faulty":5,"faults":[{"at":1,"kind":"meteor","target":"n1"}]}""",
         "unknown kind meteor"
     )]
-    public void What_is_no_plan_is_refused_with_a_reason(string text, string reason) =>
+    public void An_invalid_plan_is_rejected_with_a_reason(string text, string reason) =>
         Assert.Contains(
             reason,
             Assert.Throws<FormatException>(() => RunPlan.FromJson(text)).Message,
@@ -53,9 +53,9 @@ public class PlanTests
         );
 
     [Fact]
-    public void What_was_recorded_reads_back_as_it_was()
+    public void Histories_watches_and_logs_round_trip_through_files()
     {
-        var store = new TrueStore(new Random(7));
+        var store = new ModelStore(new Random(7));
         store.Run(clients: 4, operations: 200);
         var watch = store.Watch(new Subscription(3, "load/", previous: true));
         var folder = Directory.CreateTempSubdirectory("history-").FullName;
@@ -71,8 +71,8 @@ public class PlanTests
         Assert.All([("a", "b"), ("c", "d"), ("e", "f")], p =>
             Assert.Equal(File.ReadAllText(At(p.Item1)), File.ReadAllText(At(p.Item2)))
         );
-        Assert.Equal("clean", RevisionWitness.Check(HistoryFile.Load(At("b")), WatchFile.LoadLog(At("f"))).ToString());
-        Assert.Equal("clean", WatchWitness.Check(WatchFile.Load(At("d")), store.Log).ToString());
+        Assert.Equal("clean", RevisionChecker.Check(HistoryFile.Load(At("b")), WatchFile.LoadLog(At("f"))).ToString());
+        Assert.Equal("clean", WatchChecker.Check(WatchFile.Load(At("d")), store.Log).ToString());
         Directory.Delete(folder, recursive: true);
     }
 }

@@ -23,33 +23,33 @@ public class BigStateTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task A_large_state_is_snapshotted_transferred_and_loaded()
     {
-        var keys = Amount.From("PAXOSSTORE_BIG_KEYS", usual: 30_000);
-        var seconds = Amount.From("PAXOSSTORE_BIG_SECONDS", usual: 5);
+        var keys = TestSize.FromEnvironment("PAXOSSTORE_BIG_KEYS", defaultValue: 30_000);
+        var seconds = TestSize.FromEnvironment("PAXOSSTORE_BIG_SECONDS", defaultValue: 5);
         await using var cluster = await TestCluster.StartAsync(
             "big-state",
             3,
             "--snapshot-count",
-            $"{Amount.From("PAXOSSTORE_BIG_SNAPSHOT_COUNT", usual: 100)}",
+            $"{TestSize.FromEnvironment("PAXOSSTORE_BIG_SNAPSHOT_COUNT", defaultValue: 100)}",
             "--quota-backend-bytes",
             $"{8L << 30}"
         );
         await cluster.RunAsync(async () =>
         {
             using var load = new BulkLoad(cluster, keys, ValueBytes);
-            var watch = Stopwatch.StartNew();
+            var stopwatch = Stopwatch.StartNew();
             await load.FillAsync();
-            Figures.Tell(
+            Measurements.Report(
                 output,
-                $"{keys} keys, {load.LiveBytes >> 20} MB: filled in {watch.Elapsed.TotalSeconds:F1} s"
+                $"{keys} keys, {load.LiveBytes >> 20} MB: filled in {stopwatch.Elapsed.TotalSeconds:F1} s"
             );
             await TimeWritesAsync(cluster, load, TimeSpan.FromSeconds(seconds));
             await ReplaceAsync(cluster, load);
-            await load.AssertAllThereAsync();
+            await load.AssertNoLostWritesAsync();
             await Restarts.MeasureAsync(cluster, output);
-            await load.AssertAllThereAsync();
+            await load.AssertNoLostWritesAsync();
             foreach (var node in cluster.Nodes)
             {
-                Figures.Tell(
+                Measurements.Report(
                     output,
                     $"{node}: data {node.DataBytes >> 20} MB, resident {node.ResidentMegabytes:F0} MB, live "
                         + $"{load.LiveBytes >> 20} MB"
@@ -66,11 +66,11 @@ public class BigStateTests(ITestOutputHelper output)
     {
         using var stop = new CancellationTokenSource(time * 8);
         await using var activity = new SnapshotActivity(cluster);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);
         while (
             !stop.IsCancellationRequested
-            && (watch.Elapsed < time || !(cluster.Target.IsEtcd || cluster.Nodes.All(n => SnapshotsOf(n) >= 2)))
+            && (stopwatch.Elapsed < time || !(cluster.Target.IsEtcd || cluster.Nodes.All(n => SnapshotsOf(n) >= 2)))
         )
         {
             await Task.Delay(100);
@@ -78,17 +78,17 @@ public class BigStateTests(ITestOutputHelper output)
 
         await stop.CancelAsync();
         var times = await writing;
-        var elapsed = watch.Elapsed.TotalSeconds;
+        var elapsed = stopwatch.Elapsed.TotalSeconds;
         await activity.StopAsync();
         var during = times.Where(t => activity.Covers(t.Began)).ToArray();
-        var beside = times.Where(t => !activity.Covers(t.Began)).ToArray();
+        var between = times.Where(t => !activity.Covers(t.Began)).ToArray();
         double with = PutTime.Percentile(during, 0.99),
-            without = PutTime.Percentile(beside, 0.99);
-        Figures.Tell(
+            without = PutTime.Percentile(between, 0.99);
+        Measurements.Report(
             output,
             $"{times.Count / elapsed:F0} puts/s for {elapsed:F0} s; snapshots written for "
-                + $"{activity.Total.TotalSeconds:F1} s of them; p99 {with:F1} ms then ({during.Length} puts), "
-                + $"{without:F1} ms else; ratio {with / without:F2}"
+                + $"{activity.Total.TotalSeconds:F1} s of them; p99 {with:F1} ms during snapshots ({during.Length} "
+                + $"puts), {without:F1} ms otherwise; ratio {with / without:F2}"
         );
         Assert.True(
             cluster.Target.IsEtcd || (during.Length > 0 && cluster.Nodes.All(n => SnapshotsOf(n) >= 2)),
@@ -106,12 +106,12 @@ public class BigStateTests(ITestOutputHelper output)
         await membership.RemoveAsync(cluster.Nodes[0]);
         using var stop = new CancellationTokenSource();
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var added = await membership.AddAsync();
-        var taken = watch.Elapsed;
+        var taken = stopwatch.Elapsed;
         await stop.CancelAsync();
         var times = await writing;
-        Figures.Tell(
+        Measurements.Report(
             output,
             $"replaced member votes after {taken.TotalSeconds:F1} s; meanwhile "
                 + $"{times.Count / taken.TotalSeconds:F0} puts/s, p99 {PutTime.Percentile(times, 0.99):F1} ms"

@@ -13,8 +13,8 @@ public class BoundedLogTests(ITestOutputHelper output)
 {
     private const int Keys = 10_000;
     private const int ValueBytes = 256;
-    private const long AllowedMegabytesBeside = 64;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+    private const long AllowedOverheadMegabytes = 64;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     /// <summary>
     /// PAXOSSTORE_BOUNDED_PUTS sets the number of writes. PAXOSSTORE_READY_MS sets the maximum restart time.
@@ -22,7 +22,7 @@ public class BoundedLogTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Data_directories_and_memory_stay_bounded_by_the_live_data()
     {
-        var puts = Amount.From("PAXOSSTORE_BOUNDED_PUTS", usual: 60_000);
+        var puts = TestSize.FromEnvironment("PAXOSSTORE_BOUNDED_PUTS", defaultValue: 60_000);
         await using var cluster = await TestCluster.StartAsync(
             "bounded",
             3,
@@ -34,33 +34,33 @@ public class BoundedLogTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             using var load = new BulkLoad(cluster, Keys, ValueBytes);
-            await using var gauges = new Gauges(cluster);
-            var watch = Stopwatch.StartNew();
+            await using var monitor = new ResourceMonitor(cluster);
+            var stopwatch = Stopwatch.StartNew();
             for (var quarter = 0; quarter < 4; quarter++)
             {
                 await load.PutAsync(puts / 4, clients: 400);
                 await CompactAsync(cluster);
-                gauges.Mark();
+                monitor.Mark();
             }
 
-            Figures.Tell(
+            Measurements.Report(
                 output,
-                $"{puts} puts over {Keys} keys: {puts / watch.Elapsed.TotalSeconds:F0}/s, {load.Errors} errors"
+                $"{puts} puts over {Keys} keys: {puts / stopwatch.Elapsed.TotalSeconds:F0}/s, {load.Errors} errors"
             );
-            var bound = 4 * load.LiveBytes + (AllowedMegabytesBeside << 20);
-            foreach (var gauge in await gauges.StopAsync())
+            var bound = 4 * load.LiveBytes + (AllowedOverheadMegabytes << 20);
+            foreach (var usage in await monitor.StopAsync())
             {
-                Figures.Tell(output, $"{gauge}; live {load.LiveBytes >> 20} MB, allowed {bound >> 20} MB");
+                Measurements.Report(output, $"{usage}; live {load.LiveBytes >> 20} MB, allowed {bound >> 20} MB");
                 Assert.True(
-                    cluster.Target.IsEtcd || gauge.MaxDataBytes <= bound,
-                    $"{gauge}: more than {bound >> 20} MB"
+                    cluster.Target.IsEtcd || usage.MaxDataBytes <= bound,
+                    $"{usage}: more than {bound >> 20} MB"
                 );
-                AssertFlat(gauge, puts);
+                AssertFlat(usage, puts);
             }
 
-            await load.AssertAllThereAsync();
+            await load.AssertNoLostWritesAsync();
             await Restarts.MeasureAsync(cluster, output);
-            await load.AssertAllThereAsync();
+            await load.AssertNoLostWritesAsync();
         });
     }
 
@@ -74,7 +74,7 @@ public class BoundedLogTests(ITestOutputHelper output)
             return;
         }
 
-        var revision = await cluster.Clients[0].ReadRevisionAsync(Limit);
+        var revision = await cluster.Clients[0].ReadRevisionAsync(Timeout);
         await cluster.Clients[0].Kv.CompactAsync(new CompactionRequest { Revision = revision - 1_000 });
     }
 
@@ -82,9 +82,9 @@ public class BoundedLogTests(ITestOutputHelper output)
     /// Asserts that memory usage does not grow. A short run has a larger tolerance, because it ends before the heap
     /// reaches its steady size.
     /// </summary>
-    private static void AssertFlat(Gauge gauge, int puts)
+    private static void AssertFlat(ResourceUsage usage, int puts)
     {
         var allowed = puts >= 1_000_000 ? 1.2 : 2;
-        Assert.True(gauge.LastMegabytes <= gauge.FirstMegabytes * allowed + 32, $"{gauge}: memory grows");
+        Assert.True(usage.LastMegabytes <= usage.FirstMegabytes * allowed + 32, $"{usage}: memory grows");
     }
 }

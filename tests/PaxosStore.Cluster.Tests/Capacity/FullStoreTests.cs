@@ -42,7 +42,7 @@ public sealed class FullStoreTests
         });
 
     [Fact]
-    public Task A_full_store_takes_check_results_and_sessions_reports_its_state_and_recovers_by_itself() =>
+    public Task A_full_store_accepts_check_results_and_sessions_reports_its_state_and_recovers() =>
         AllApisNode.RunAsync(1, ["--quota-backend-bytes=2000000"], async node =>
         {
             await node.PutAsync("agent/service/register", Service);

@@ -14,12 +14,12 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 public class QuotaTests
 {
     private const int ValueBytes = 500_000;
-    private const int MoreThanFits = 200;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+    private const int MaxPuts = 200;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
     private static readonly string[] Quota = ["--quota-backend-bytes", $"{16 << 20}"];
 
     [SkippableFact]
-    public async Task A_cluster_over_its_quota_refuses_data_and_comes_back_as_a_real_etcd_does()
+    public async Task A_cluster_over_its_quota_rejects_writes_and_recovers_like_etcd()
     {
         Programs.Require("etcd");
         Programs.Require("etcdctl");
@@ -33,14 +33,14 @@ public class QuotaTests
             await Task.WhenAll(FillAsync(subject), FillAsync(reference));
 
             // The alarm is cluster-wide, so query a member that did not receive the writes.
-            await CompareAsync(subject, reference, differences, endpoint: 1, Refusals());
+            await CompareAsync(subject, reference, differences, endpoint: 1, OverQuotaSteps());
             await Task.WhenAll(MakeRoomAsync(subject), MakeRoomAsync(reference));
 
             // Only etcd needs an operator to disarm the alarm.
             var etcd = new EtcdctlSession(reference, 1, Target.Etcd);
             await etcd.RunAsync(new(["defrag"], AllEndpoints: true));
             await etcd.RunAsync(new(["alarm", "disarm"]));
-            await CompareAsync(subject, reference, differences, endpoint: 1, WayBack());
+            await CompareAsync(subject, reference, differences, endpoint: 1, RecoverySteps());
             await CompareAsync(
                 subject,
                 reference,
@@ -52,7 +52,7 @@ public class QuotaTests
         });
     }
 
-    private static EtcdctlStep[] Refusals() =>
+    private static EtcdctlStep[] OverQuotaSteps() =>
         [
             new(["alarm", "list"], Distinct: true),
             new(["put", "a", "1"]),
@@ -67,7 +67,7 @@ public class QuotaTests
             new(["put", "a", "1"]),
         ];
 
-    private static EtcdctlStep[] WayBack() =>
+    private static EtcdctlStep[] RecoverySteps() =>
         [
             new(["defrag"], AllEndpoints: true),
             new(["alarm", "list"]),
@@ -88,10 +88,10 @@ public class QuotaTests
         var theirs = new EtcdctlSession(reference, endpoint, Target.Etcd);
         foreach (var step in steps)
         {
-            var said = await Task.WhenAll(ours.RunAsync(step), theirs.RunAsync(step));
-            if (said[0] != said[1])
+            var outputs = await Task.WhenAll(ours.RunAsync(step), theirs.RunAsync(step));
+            if (outputs[0] != outputs[1])
             {
-                differences.Add($"{step}\n  ours: {said[0]}\n  etcd: {said[1]}");
+                differences.Add($"{step}\n  ours: {outputs[0]}\n  etcd: {outputs[1]}");
             }
         }
     }
@@ -105,14 +105,14 @@ public class QuotaTests
         );
         var error = await Assert.ThrowsAsync<RpcException>(async () =>
         {
-            for (var i = 0; i < MoreThanFits; i++)
+            for (var i = 0; i < MaxPuts; i++)
             {
                 var put = new PutRequest
                 {
                     Key = ByteString.CopyFromUtf8($"large/{i:D3}"),
                     Value = UnsafeByteOperations.UnsafeWrap(new byte[ValueBytes]),
                 };
-                await kv.PutAsync(put, deadline: NodeClient.Within(Limit));
+                await kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
             }
         });
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);

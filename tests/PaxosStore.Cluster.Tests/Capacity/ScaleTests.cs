@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>
-/// One node serves many watchers, leases and connections. The tests run at a small size, <c>scripts/scale.sh</c> at
+/// Verifies that one node handles many watchers, leases and connections. <c>scripts/scale.sh</c> runs these tests at
 /// full size.
 /// </summary>
 [Collection(ProcessCollection.Name)]
@@ -18,11 +18,12 @@ public class ScaleTests(ITestOutputHelper output)
     private const int Rounds = 5;
     private const int ValueBytes = 50_000;
     private const double AllowedMegabytes = 60;
-    private static readonly int Percent = Amount.From("PAXOSSTORE_SCALE_PERCENT", 2);
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+    private static readonly int Percent = TestSize.FromEnvironment("PAXOSSTORE_SCALE_PERCENT", 2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SkippableFact]
-    public Task Watchers_on_keys_of_their_own() => OnNodeAsync("scale-keys", async (node, client) =>
+    public Task Many_watchers_on_separate_keys_receive_only_their_own_events() =>
+        OnNodeAsync("scale-keys", async (node, client) =>
         {
             var count = 1000 * Percent;
             var before = node.ResidentMegabytes;
@@ -43,7 +44,7 @@ public class ScaleTests(ITestOutputHelper output)
             // Each watcher expects one event, so a larger count would show that a watcher got another one's event.
             await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) });
             Assert.Equal(puts, watchers.Events);
-            Tell(
+            Report(
                 $"{count} watchers on keys of their own",
                 $"opened in {opened.TotalSeconds:F1} s; write to event at most {worst.TotalMilliseconds:F0} ms",
                 before,
@@ -52,7 +53,7 @@ public class ScaleTests(ITestOutputHelper output)
         });
 
     [SkippableFact]
-    public Task Watchers_on_one_key() => OnNodeAsync("scale-key", async (node, client) =>
+    public Task Many_watchers_on_one_key_receive_every_event() => OnNodeAsync("scale-key", async (node, client) =>
         {
             var count = 100 * Percent;
             var before = node.ResidentMegabytes;
@@ -67,7 +68,7 @@ public class ScaleTests(ITestOutputHelper output)
             }
 
             Assert.Equal((long)count * Rounds, watchers.Events);
-            Tell(
+            Report(
                 $"{count} watchers on one key",
                 $"a write has reached all after {times.Order().ElementAt(Rounds / 2):F0} ms (at most {times.Max():F0})",
                 before,
@@ -76,7 +77,7 @@ public class ScaleTests(ITestOutputHelper output)
         });
 
     [SkippableFact]
-    public Task Leases_that_are_kept_alive() => OnNodeAsync("scale-leases", async (node, _) =>
+    public Task Many_leases_can_be_kept_alive() => OnNodeAsync("scale-leases", async (node, _) =>
         {
             var count = 1000 * Percent;
             var ttl = Percent < 50 ? 6 : 60;
@@ -90,7 +91,7 @@ public class ScaleTests(ITestOutputHelper output)
             var rate = kept / clock.Elapsed.TotalSeconds;
             await leases.KeepAsync(TimeSpan.FromSeconds(ttl * 1.25), TimeSpan.FromSeconds(ttl / 3.0));
             Assert.Equal(count, await leases.CountAsync());
-            Tell(
+            Report(
                 $"{count} leases",
                 $"granted at {count / granted.TotalSeconds:F0}/s; {rate:F0} keep-alives/s; none of {ttl} s "
                     + $"gone after {ttl * 1.25:F0} s",
@@ -112,11 +113,11 @@ public class ScaleTests(ITestOutputHelper output)
             try
             {
                 var clock = Stopwatch.StartNew();
-                await EachAsync(clients, c => c.ReadRevisionAsync(Limit));
+                await EachAsync(clients, c => c.ReadRevisionAsync(Timeout));
                 var opened = clock.Elapsed;
                 clock.Restart();
                 await EachAsync(clients, c => PutAsync(c, Key(0), []));
-                Tell(
+                Report(
                     $"{count} connections",
                     $"opened in {opened.TotalSeconds:F1} s; then a write on each in {clock.Elapsed.TotalSeconds:F1} s",
                     before,
@@ -130,7 +131,7 @@ public class ScaleTests(ITestOutputHelper output)
         });
 
     [SkippableFact]
-    public Task A_watcher_that_does_not_read() => OnNodeAsync("scale-slow", async (node, client) =>
+    public Task A_stalled_watcher_uses_bounded_memory() => OnNodeAsync("scale-slow", async (node, client) =>
         {
             var megabytes = Math.Max(10, Percent);
             var before = node.ResidentMegabytes;
@@ -138,18 +139,18 @@ public class ScaleTests(ITestOutputHelper output)
             var (without, _) = await WriteAsync(node, client, megabytes, compact: true);
             using var slow = await SlowWatcher.OpenAsync(node, Key(0));
             var (with, last) = await WriteAsync(node, client, megabytes, compact: true);
-            var (events, compacted) = await slow.ReadAsync(last, Limit);
+            var (events, compacted) = await slow.ReadAsync(last, Timeout);
             Assert.True(
                 with < without + AllowedMegabytes,
                 $"at most {without:F0} MB without the watcher, {with:F0} MB with it"
             );
 
-            using var patient = await SlowWatcher.OpenAsync(node, Key(0));
+            using var secondWatcher = await SlowWatcher.OpenAsync(node, Key(0));
             (_, last) = await WriteAsync(node, client, megabytes, compact: false);
-            var (all, cut) = await patient.ReadAsync(last, Limit);
+            var (all, cut) = await secondWatcher.ReadAsync(last, Timeout);
             Assert.Equal((Writes(megabytes), false), (all, cut));
             var end = compacted ? $"{events} events, then compacted" : $"all {events} events";
-            Tell(
+            Report(
                 "a watcher that does not read",
                 $"{megabytes} MB of events pass: at most {with:F0} MB resident, {without:F0} MB without it; "
                     + $"then it gets {end}; uncompacted, it gets all {all}",
@@ -164,8 +165,8 @@ public class ScaleTests(ITestOutputHelper output)
         await cluster.RunAsync(() => scenario(cluster.Nodes[0], cluster.Clients[0]));
     }
 
-    private void Tell(string what, string figures, double before, NodeProcess node) =>
-        Figures.Tell(output, $"scale | {what} | {figures} | {before:F0} MB | {node.ResidentMegabytes:F0} MB |");
+    private void Report(string what, string figures, double before, NodeProcess node) =>
+        Measurements.Report(output, $"scale | {what} | {figures} | {before:F0} MB | {node.ResidentMegabytes:F0} MB |");
 
     /// <summary>Overwrites one key repeatedly. Returns the node's peak memory usage and the last revision.</summary>
     private static async Task<(double Megabytes, long Last)> WriteAsync(
@@ -175,7 +176,7 @@ public class ScaleTests(ITestOutputHelper output)
         bool compact
     )
     {
-        var most = 0.0;
+        var peak = 0.0;
         var last = 0L;
         var value = new byte[ValueBytes];
         for (var i = 1; i <= Writes(megabytes); i++)
@@ -186,17 +187,17 @@ public class ScaleTests(ITestOutputHelper output)
                 continue;
             }
 
-            most = Math.Max(most, node.ResidentMegabytes);
+            peak = Math.Max(peak, node.ResidentMegabytes);
             if (compact)
             {
                 await client.Kv.CompactAsync(
                     new CompactionRequest { Revision = last },
-                    deadline: NodeClient.Within(Limit)
+                    deadline: NodeClient.Within(Timeout)
                 );
             }
         }
 
-        return (most, last);
+        return (peak, last);
     }
 
     private static int Writes(int megabytes) => megabytes * 1_000_000 / ValueBytes;
@@ -204,7 +205,7 @@ public class ScaleTests(ITestOutputHelper output)
     private static async Task<long> PutAsync(NodeClient client, ByteString key, byte[] value)
     {
         var request = new PutRequest { Key = key, Value = UnsafeByteOperations.UnsafeWrap(value) };
-        return (await client.Kv.PutAsync(request, deadline: NodeClient.Within(Limit))).Header.Revision;
+        return (await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout))).Header.Revision;
     }
 
     private static Task EachAsync(NodeClient[] clients, Func<NodeClient, Task> act) =>

@@ -15,7 +15,7 @@ namespace PaxosStore.Cluster.Tests.Compatibility;
 [Trait("Suite", "Long")]
 public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<DotnetEtcdTests.ThreeNodes>
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [SkippableFact]
     public async Task Keys_and_values()
@@ -133,11 +133,11 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
                 await Task.Delay(TimeSpan.FromSeconds(5));
                 Assert.Equal("v", await etcd.GetValAsync("mortal"));
                 await kept.CancelAsync();
-                await Task.WhenAny(keeping, Task.Delay(Limit));
+                await Task.WhenAny(keeping, Task.Delay(Timeout));
             }
 
             // The keep-alives have stopped, so the key expires.
-            using var limit = new CancellationTokenSource(Limit);
+            using var limit = new CancellationTokenSource(Timeout);
             while (await etcd.GetValAsync("mortal") != "")
             {
                 await Task.Delay(100, limit.Token);
@@ -160,7 +160,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             var waiting = etcd.LockAsync("api", (await etcd.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 })).ID);
             await Assert.ThrowsAsync<TimeoutException>(() => waiting.WaitAsync(TimeSpan.FromMilliseconds(500)));
             await etcd.UnlockAsync(new UnlockRequest { Key = held.Key });
-            Assert.NotEqual(held.Key, (await waiting.WaitAsync(Limit)).Key);
+            Assert.NotEqual(held.Key, (await waiting.WaitAsync(Timeout)).Key);
 
             var campaign = await etcd.CampaignAsync("election", lease, "me");
             Assert.Equal("me", (await etcd.LeaderAsync("election")).Kv.Value.ToStringUtf8());
@@ -229,7 +229,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
     }
 
     [SkippableFact]
-    public async Task The_client_goes_on_when_the_leader_dies()
+    public async Task The_client_keeps_working_after_the_leader_is_killed()
     {
         await using var cluster = await TestCluster.StartAsync("dotnet-failover");
         await cluster.RunAsync(async () =>
@@ -245,7 +245,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             });
             await etcd.PutAsync("k", "before");
             Assert.Equal("before", await NextAsync(seen));
-            cluster.Nodes[await cluster.LeaderAsync(Limit)].Kill();
+            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
             await etcd.PutAsync("k", "after");
             Assert.Equal("after", await etcd.GetValAsync("k"));
             string next;
@@ -295,7 +295,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
 
     private static async Task<string> NextAsync(Channel<string> seen)
     {
-        using var limit = new CancellationTokenSource(Limit);
+        using var limit = new CancellationTokenSource(Timeout);
         return await seen.Reader.ReadAsync(limit.Token);
     }
 

@@ -22,7 +22,7 @@ internal static class EtcdctlCommands
     public static IReadOnlyDictionary<string, string[]> NotCompared { get; } =
         new Dictionary<string, string[]>
         {
-            ["asks no server"] =
+            ["does not contact a server"] =
             [
                 "help",
                 "version",
@@ -32,8 +32,8 @@ internal static class EtcdctlCommands
                 "completion zsh",
             ],
             ["works on files of etcd's version 2"] = ["migrate"],
-            ["each step says where it asks"] = ["--endpoints"],
-            ["is about how to connect, not about what is said then; TlsTests use it"] =
+            ["the session sets it for every step"] = ["--endpoints"],
+            ["affects only the connection; covered by TlsTests"] =
             [
                 "--cacert",
                 "--cert",
@@ -45,14 +45,9 @@ internal static class EtcdctlCommands
                 "make-mirror --dest-key",
                 "make-mirror --dest-insecure-transport",
             ],
-            ["asks a name server where the endpoints are"] =
-            [
-                "--discovery-srv",
-                "--discovery-srv-name",
-                "--insecure-discovery",
-            ],
-            ["tells what the client does within"] = ["--debug"],
-            ["etcdctl 3.4 crashes over most formats, for etcd 3.4 sends no header"] =
+            ["requires DNS discovery"] = ["--discovery-srv", "--discovery-srv-name", "--insecure-discovery"],
+            ["prints client internals"] = ["--debug"],
+            ["etcdctl 3.4 crashes on most formats, because etcd 3.4 sends no header"] =
             [
                 "alarm list -w",
                 "alarm disarm -w",
@@ -171,7 +166,7 @@ internal static class EtcdctlCommands
             new(["watch", "-i"], Input: "watch k/none\nprogress\n", IsWatch: true),
             new(["watch", "--interactive"], Input: "watch k/ --prefix --rev 2 --prev-kv\nprogress\n", IsWatch: true)
             {
-                Meant = "progress never overtakes events",
+                KnownDifference = "progress never overtakes events",
             },
             new(["watch", "k/b", "--rev", "2", "--", "sh", "-c", "env | grep ^ETCD_WATCH_ | sort"], IsWatch: true),
             new(["watch", "-i"], Input: "watch k/b --rev 2 -- echo event\n", IsWatch: true),
@@ -193,7 +188,7 @@ internal static class EtcdctlCommands
         [
             new(["alarm", "list"]),
             new(["alarm", "disarm"]),
-            new(["alarm", "list", "-w", "json"]) { Meant34 = "alarm replies have a header" },
+            new(["alarm", "list", "-w", "json"]) { KnownDifferenceIn34 = "alarm replies have a header" },
             new(["defrag"]),
             new(["defrag"], AllEndpoints: true),
             new(["defrag", "--cluster"], Distinct: true),
@@ -295,7 +290,7 @@ internal static class EtcdctlCommands
             new(["member", "add", "late", "--learner", "--peer-urls", "http://127.0.0.1:9"]),
             new(["member", "add", "later", "--learner", "--peer-urls", "http://127.0.0.1:9"])
             {
-                Meant = "a member added twice within a second",
+                KnownDifference = "a member added twice within a second",
             },
             new(["member", "list", "-w", "table"]),
             new(["member", "promote", "$MEMBER"]),
@@ -347,7 +342,7 @@ internal static class EtcdctlCommands
                             new(["member", "promote", "$MEMBER", "-w", f]),
                             new(["member", "update", "$MEMBER", "--peer-urls", "http://127.0.0.1:99", "-w", f])
                             {
-                                Meant = "updating a learner's URL",
+                                KnownDifference = "updating a learner's URL",
                             },
                             new(["member", "remove", "$MEMBER", "-w", f]),
                             new(["auth", "status", "-w", f]) { Since35 = true },
@@ -389,7 +384,7 @@ internal static class EtcdctlCommands
             new(["auth", "enable"]),
             new([.. root, "auth", "status"]) { Since35 = true },
             new(["get", "k/a"]),
-            new([.. root, "role", "get", "root"]) { Meant = "what the role root may do" },
+            new([.. root, "role", "get", "root"]) { KnownDifference = "what the role root may do" },
             new([.. root, "get", "k/a"]),
             new([.. ann, "get", "k/a"]),
             new([.. ann, "put", "k/a", "9"]),
@@ -399,7 +394,7 @@ internal static class EtcdctlCommands
             new([.. ann, "watch", "other"], IsWatch: true),
             new([.. ann, "txn"], Input: "\nput k/a 10\nput other 1\n\n\n"),
             new([.. ann, "lease", "grant", "3000"]),
-            new([.. ann, "defrag"]) { Meant = "the code of a refused defragmentation" },
+            new([.. ann, "defrag"]) { KnownDifference = "the code of a refused defragmentation" },
             new(
                 [
                     .. root,

@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>etcdctl prints the same for the same commands on this store and on a real etcd.</summary>
+/// <summary>Verifies that etcdctl prints the same output for PaxosStore and etcd.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public partial class EtcdctlTests(ITestOutputHelper output)
@@ -14,7 +14,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData("3.4", 1)]
     [InlineData("3.5", 2)]
-    public async Task Every_command_prints_and_ends_as_with_a_real_etcd(string version, int otherEndpoint)
+    public async Task Every_command_has_the_same_output_and_exit_code_as_with_etcd(string version, int otherEndpoint)
     {
         var etcd = EtcdctlCommands.Versions[version];
         Programs.Require(etcd.Tool("etcdctl"));
@@ -38,13 +38,15 @@ public partial class EtcdctlTests(ITestOutputHelper output)
                 foreach (var batch in Batches(steps))
                 {
                     var results = await Task.WhenAll(
-                        batch.Select(async s => (s, await Task.WhenAll(ours.RunAsync(s), OnceHealthyAsync(theirs, s))))
+                        batch.Select(async s =>
+                            (s, await Task.WhenAll(ours.RunAsync(s), RunWhenHealthyAsync(theirs, s)))
+                        )
                     );
-                    foreach (var (step, said) in results)
+                    foreach (var (step, printed) in results)
                     {
-                        if (said[0] != said[1])
+                        if (printed[0] != printed[1])
                         {
-                            differences.Add($"{step}\n  ours: {said[0]}\n  etcd: {said[1]}");
+                            differences.Add($"{step}\n  ours: {printed[0]}\n  etcd: {printed[1]}");
                         }
                     }
                 }
@@ -56,18 +58,18 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     /// Runs a step and retries <c>member add</c>, which etcd rejects until its peers have been connected for five
     /// seconds.
     /// </summary>
-    private static async Task<string> OnceHealthyAsync(EtcdctlSession etcd, EtcdctlStep step)
+    private static async Task<string> RunWhenHealthyAsync(EtcdctlSession etcd, EtcdctlStep step)
     {
         for (var attempt = 1; ; attempt++, await Task.Delay(250))
         {
-            var said = await etcd.RunAsync(step);
+            var printed = await etcd.RunAsync(step);
             if (
                 attempt == 40
-                || !said.Contains("unhealthy cluster", StringComparison.Ordinal)
+                || !printed.Contains("unhealthy cluster", StringComparison.Ordinal)
                 || step.Arguments is not ["member", "add", ..]
             )
             {
-                return said;
+                return printed;
             }
         }
     }
@@ -78,7 +80,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
         var batch = new List<EtcdctlStep>();
         foreach (var step in steps)
         {
-            if (batch.Count > 0 && !(step.IsOnlooker && batch[0].IsOnlooker))
+            if (batch.Count > 0 && !(step.IsReadOnlyWatch && batch[0].IsReadOnlyWatch))
             {
                 yield return batch;
                 batch = [];
@@ -95,9 +97,12 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     /// checks).
     /// </summary>
     [SkippableFact]
-    public async Task Checks_come_to_their_verdict()
+    public async Task Checks_of_performance_and_data_scale_pass()
     {
-        Skip.If(Amount.From("PAXOSSTORE_ETCDCTL_CHECKS", usual: 0) == 0, "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it");
+        Skip.If(
+            TestSize.FromEnvironment("PAXOSSTORE_ETCDCTL_CHECKS", defaultValue: 0) == 0,
+            "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it"
+        );
         Programs.Require("etcdctl");
         await using var subject = await TestCluster.StartAsync("etcdctl-checks");
         await subject.RunAsync(async () =>
@@ -117,9 +122,12 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     /// and etcd.
     /// </summary>
     [SkippableFact]
-    public async Task Checks_with_the_largest_load_are_told_beside_a_real_etcd()
+    public async Task Checks_with_the_largest_load_are_reported_for_PaxosStore_and_etcd()
     {
-        Skip.If(Amount.From("PAXOSSTORE_ETCDCTL_CHECKS", usual: 0) == 0, "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it");
+        Skip.If(
+            TestSize.FromEnvironment("PAXOSSTORE_ETCDCTL_CHECKS", defaultValue: 0) == 0,
+            "PAXOSSTORE_ETCDCTL_CHECKS=1 runs it"
+        );
         Programs.Require("etcd");
         Programs.Require("etcdctl");
         foreach (var target in (Target[])[Target.PaxosStore, Target.Etcd, Target.PaxosStore, Target.Etcd])
@@ -149,7 +157,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
             .Where(l =>
                 l.StartsWith("PASS", StringComparison.Ordinal) || l.StartsWith("FAIL", StringComparison.Ordinal)
             );
-        Figures.Tell(
+        Measurements.Report(
             output,
             $"etcdctl {string.Join(' ', check)} on {cluster.Target.Name}: {string.Join("; ", verdicts)}"
         );
@@ -159,7 +167,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task No_command_and_no_flag_is_forgotten(string version)
+    public async Task The_steps_cover_every_command_and_flag(string version)
     {
         var etcd = EtcdctlCommands.Versions[version];
         Programs.Require(etcd.Tool("etcdctl"));

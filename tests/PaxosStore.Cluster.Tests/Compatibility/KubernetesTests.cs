@@ -18,7 +18,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     private const int Objects = 10_000;
     private const int Clients = 16;
     private const string Path = "/api/v1/namespaces/default/configmaps";
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
     private readonly ConcurrentDictionary<string, int> _failures = new();
 
     [SkippableFact]
@@ -31,7 +31,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync("kubernetes");
         await cluster.RunAsync(async () =>
         {
-            using var server = await KubeApiServer.StartAsync(cluster, Limit);
+            using var server = await KubeApiServer.StartAsync(cluster, Timeout);
             var start = (await server.TryAsync(HttpMethod.Get, Path)).Version;
             using var end = new CancellationTokenSource();
             var events = new ConcurrentQueue<KubeEvent>();
@@ -56,19 +56,20 @@ public sealed class KubernetesTests(ITestOutputHelper output)
             );
 
             var maxWait = Stopwatch.StartNew();
-            while (events.Count(e => e.Type == "DELETED") < Objects && maxWait.Elapsed < Limit && !watching.IsCompleted)
+            while (
+                events.Count(e => e.Type == "DELETED") < Objects && maxWait.Elapsed < Timeout && !watching.IsCompleted
+            )
             {
                 await Task.Delay(100);
             }
 
             await end.CancelAsync();
             await watching;
-            Judge([.. events], created, patched);
-            Figures.Tell(
+            AssertEvents([.. events], created, patched);
+            var retries = _failures.IsEmpty ? "none" : string.Join(", ", _failures.Select(f => $"{f.Value} x {f.Key}"));
+            Measurements.Report(
                 output,
-                $"kubernetes: {events.Count} events, none missing or out of order; answers that were no "
-                    + "success, each tried again: "
-                    + $"{(_failures.IsEmpty ? "none" : string.Join(", ", _failures.Select(f => $"{f.Value} x {f.Key}")))}"
+                $"kubernetes: {events.Count} events, none missing or out of order; retried failures: {retries}"
             );
         });
     }
@@ -85,17 +86,17 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     )
     {
         var versions = new ConcurrentDictionary<string, long>();
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var killed = KillAsync();
         await Parallel.ForEachAsync(
             Enumerable.Range(0, Objects),
             new ParallelOptions { MaxDegreeOfParallelism = Clients },
             async (i, _) => versions[$"o{i:00000}"] = await act($"o{i:00000}")
         );
-        Figures.Tell(
+        Measurements.Report(
             output,
-            $"kubernetes: {Objects} objects {done} in {watch.Elapsed.TotalSeconds:F1} "
-                + $"s{(kill ? ", the leader killed on the way" : "")}"
+            $"kubernetes: {Objects} objects {done} in {stopwatch.Elapsed.TotalSeconds:F1} "
+                + $"s{(kill ? ", the leader was killed during this phase" : "")}"
         );
         await killed;
         return versions;
@@ -112,7 +113,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
                 await Task.Delay(20);
             }
 
-            cluster.Nodes[await cluster.LeaderAsync(Limit)].Kill();
+            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
             while (versions.Count < Objects / 2)
             {
                 await Task.Delay(20);
@@ -126,7 +127,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     private async Task<long> SendAsync(KubeApiServer server, HttpMethod method, string path, string name, string? body)
     {
         var maxWait = Stopwatch.StartNew();
-        for (var first = true; maxWait.Elapsed < Limit; first = false)
+        for (var first = true; maxWait.Elapsed < Timeout; first = false)
         {
             var reply = await server.TryAsync(
                 method,
@@ -144,10 +145,9 @@ public sealed class KubernetesTests(ITestOutputHelper output)
                 return 0;
             }
 
+            var alreadyCreated = !first && method == HttpMethod.Post && reply.Status == HttpStatusCode.Conflict;
             if (
-                !first
-                && method == HttpMethod.Post
-                && reply.Status == HttpStatusCode.Conflict
+                alreadyCreated
                 && await server.TryAsync(HttpMethod.Get, $"{path}/{name}") is { Status: HttpStatusCode.OK } found
             )
             {
@@ -158,7 +158,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
             await Task.Delay(100);
         }
 
-        throw new TimeoutException($"{method} {path} was not acknowledged within {Limit.TotalSeconds} s");
+        throw new TimeoutException($"{method} {path} was not acknowledged within {Timeout.TotalSeconds} s");
 
         static string Reason(KubeReply reply) =>
             reply.Body.StartsWith('{')
@@ -232,7 +232,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         }
     }
 
-    private static void Judge(
+    private static void AssertEvents(
         IReadOnlyList<KubeEvent> events,
         IReadOnlyDictionary<string, long> created,
         IReadOnlyDictionary<string, long> patched

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>One port serves gRPC, JSON, probes and metrics to etcdctl and curl.</summary>
+/// <summary>Verifies that one port serves gRPC, JSON, health probes and metrics.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class OnePortTests
@@ -116,8 +116,8 @@ public class OnePortTests
             Assert.Equal(
                 10,
                 pages[0][
-                    "grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\",grpc_service=\"etcdserve"
-                        + "rpb.KV\",grpc_type=\"unary\"}"
+                    "grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\","
+                        + "grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"}"
                 ]
             );
         });

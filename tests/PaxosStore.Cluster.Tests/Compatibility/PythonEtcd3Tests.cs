@@ -8,10 +8,10 @@ namespace PaxosStore.Cluster.Tests.Compatibility;
 public class PythonEtcd3Tests
 {
     private const string Python = "/usr/bin/python3";
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     [SkippableFact]
-    public async Task Everything_but_users()
+    public async Task The_client_works_without_authentication()
     {
         await RequireAsync();
         await using var cluster = await TestCluster.StartAsync("python");
@@ -56,7 +56,7 @@ public class PythonEtcd3Tests
             part,
             .. cluster.Nodes.Select(n => $"{n.Ports.Client}"),
         ];
-        var result = await Programs.RunAsync(Python, arguments, environment: environment, timeout: Limit);
+        var result = await Programs.RunAsync(Python, arguments, environment: environment, timeout: Timeout);
         Assert.True(result.ExitCode == 0 && result.Output == $"{part}: ok\n", $"{part}: {result}");
     }
 

@@ -9,43 +9,44 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 
 /// <summary>The result of a fuzzing run.</summary>
 /// <param name="Requests">The number of requests or connections sent to the API.</param>
-/// <param name="SlowestAnswer">The slowest non-blocking request of the fuzzer.</param>
-/// <param name="SlowestHonest">The slowest request of the well-behaved client.</param>
-/// <param name="HonestCalls">The number of calls that the well-behaved client made.</param>
+/// <param name="SlowestFuzzedCall">The slowest non-blocking request of the fuzzer.</param>
+/// <param name="SlowestValidCall">The slowest request of the well-behaved client.</param>
+/// <param name="ValidCalls">The number of calls that the well-behaved client made.</param>
 /// <param name="PeakMegabytes">The node's peak resident memory during the run.</param>
 internal sealed record FuzzResult(
     long Requests,
-    Wait SlowestAnswer,
-    Wait SlowestHonest,
-    long HonestCalls,
+    RequestTiming SlowestFuzzedCall,
+    RequestTiming SlowestValidCall,
+    long ValidCalls,
     double PeakMegabytes
 );
 
 /// <summary>
 /// The duration, name and completion time of a request. Use the time to find the request in the node's log.
 /// </summary>
-internal readonly record struct Wait(TimeSpan Took, string What, DateTimeOffset At)
+internal readonly record struct RequestTiming(TimeSpan Duration, string Request, DateTimeOffset CompletedAt)
 {
-    public override string ToString() => $"{Took.TotalMilliseconds:F0} ms ({What}, until {At:HH:mm:ss.fff})";
+    public override string ToString() =>
+        $"{Duration.TotalMilliseconds:F0} ms ({Request}, until {CompletedAt:HH:mm:ss.fff})";
 }
 
 /// <summary>Fuzzes one API of a node while a well-behaved client runs, and measures the node's memory usage.</summary>
-internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, Api api, int seed)
+internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOptions trust, Fuzzer fuzzer, int seed)
 {
     private const int Attackers = 3;
     private const int MinRequests = 40;
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
     private readonly Lock _gate = new();
-    private Wait _slowestAnswer;
-    private Wait _slowestHonest;
+    private RequestTiming _slowestFuzzedCall;
+    private RequestTiming _slowestValidCall;
     private long _requests;
     private double _peak;
 
     public async Task<FuzzResult> RunAsync(TimeSpan duration)
     {
         using var stop = new CancellationTokenSource();
-        var honest = Task.Run(() => BeHonestAsync(stop.Token));
+        var validClient = Task.Run(() => RunValidClientAsync(stop.Token));
         var watching = Task.Run(() => WatchMemoryAsync(stop.Token));
         var attackers = Enumerable
             .Range(0, Attackers)
@@ -60,41 +61,41 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
             await stop.CancelAsync();
         }
 
-        var calls = await honest;
+        var calls = await validClient;
         await watching;
-        return new FuzzResult(_requests, _slowestAnswer, _slowestHonest, calls, _peak);
+        return new FuzzResult(_requests, _slowestFuzzedCall, _slowestValidCall, calls, _peak);
     }
 
     private async Task AttackAsync(Random random, TimeSpan duration)
     {
         // The test expects some authorized requests to succeed, even on a slow machine.
-        var minRequests = api.CountsGrants ? MinRequests : 1;
-        var watch = Stopwatch.StartNew();
-        for (var sent = 0; sent < minRequests || watch.Elapsed < duration; sent++)
+        var minRequests = fuzzer.CountsGrants ? MinRequests : 1;
+        var stopwatch = Stopwatch.StartNew();
+        for (var sent = 0; sent < minRequests || stopwatch.Elapsed < duration; sent++)
         {
             var start = Stopwatch.GetTimestamp();
-            var what = await api.AttackAsync(random);
+            var what = await fuzzer.AttackAsync(random);
             Interlocked.Increment(ref _requests);
             if (what is not null)
             {
-                Note(ref _slowestAnswer, what, start);
+                RecordIfSlowest(ref _slowestFuzzedCall, what, start);
             }
         }
     }
 
-    private void Note(ref Wait slowest, string what, long start)
+    private void RecordIfSlowest(ref RequestTiming slowest, string what, long start)
     {
         var took = Stopwatch.GetElapsedTime(start);
         lock (_gate)
         {
-            slowest = took > slowest.Took ? new Wait(took, what, DateTimeOffset.UtcNow) : slowest;
+            slowest = took > slowest.Duration ? new RequestTiming(took, what, DateTimeOffset.UtcNow) : slowest;
         }
     }
 
     // Writes and reads on the plain port, and occasionally over a new TLS connection.
-    private async Task<long> BeHonestAsync(CancellationToken stop)
+    private async Task<long> RunValidClientAsync(CancellationToken stop)
     {
-        using var client = prey.Connect();
+        using var client = fuzzTarget.Connect();
         var calls = 0L;
         while (!stop.IsCancellationRequested)
         {
@@ -102,35 +103,35 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
             {
                 using var secure = new NodeClient(
                     "honest",
-                    $"https://127.0.0.1:{prey.SecurePort}",
+                    $"https://127.0.0.1:{fuzzTarget.SecurePort}",
                     trust,
-                    () => prey.RootToken,
-                    Limit
+                    () => fuzzTarget.RootToken,
+                    Timeout
                 );
                 await UseAsync(secure, "over a new connection with TLS");
             }
             else
             {
-                await UseAsync(client, "in the clear");
+                await UseAsync(client, "without TLS");
             }
 
             calls++;
-            await Task.WhenAny(Task.Delay(Pace, stop));
+            await Task.WhenAny(Task.Delay(Interval, stop));
         }
 
         return calls;
     }
 
-    private async Task UseAsync(NodeClient client, string how)
+    private async Task UseAsync(NodeClient client, string transport)
     {
         var key = ByteString.CopyFromUtf8("honest");
         try
         {
-            await TimeAsync($"put {how}", () =>
-                client.Kv.PutAsync(new PutRequest { Key = key, Value = key }, deadline: NodeClient.Within(Limit))
+            await TimeAsync($"put {transport}", () =>
+                client.Kv.PutAsync(new PutRequest { Key = key, Value = key }, deadline: NodeClient.Within(Timeout))
             );
-            await TimeAsync($"get {how}", () =>
-                client.Kv.RangeAsync(new RangeRequest { Key = key }, deadline: NodeClient.Within(Limit))
+            await TimeAsync($"get {transport}", () =>
+                client.Kv.RangeAsync(new RangeRequest { Key = key }, deadline: NodeClient.Within(Timeout))
             );
         }
         catch (RpcException e) when (e.StatusCode is StatusCode.ResourceExhausted or StatusCode.DataLoss)
@@ -162,16 +163,16 @@ internal sealed class FuzzRun(Prey prey, SslClientAuthenticationOptions trust, A
         }
         finally
         {
-            Note(ref _slowestHonest, what, start);
+            RecordIfSlowest(ref _slowestValidCall, what, start);
         }
     }
 
     private async Task WatchMemoryAsync(CancellationToken stop)
     {
-        while (!stop.IsCancellationRequested && prey.Node.IsRunning)
+        while (!stop.IsCancellationRequested && fuzzTarget.Node.IsRunning)
         {
-            _peak = Math.Max(_peak, prey.Node.ResidentMegabytes);
-            await Task.WhenAny(Task.Delay(Pace, stop));
+            _peak = Math.Max(_peak, fuzzTarget.Node.ResidentMegabytes);
+            await Task.WhenAny(Task.Delay(Interval, stop));
         }
     }
 }

@@ -28,12 +28,12 @@ public class FuzzTests(ITestOutputHelper output)
     [InlineData("consul")]
     [InlineData("zookeeper")]
     [InlineData("dns")]
-    public async Task A_node_bears_what_comes_in_by(string api)
+    public async Task A_node_survives_fuzzing(string api)
     {
-        Skip.If(Target.UnderTest.IsEtcd, "the words of the log are this server's");
-        var seconds = Amount.From("PAXOSSTORE_FUZZ_SECONDS", 3);
-        var seed = Amount.From("PAXOSSTORE_FUZZ_SEED", 20);
-        var longest = TimeSpan.FromMilliseconds(Amount.From("PAXOSSTORE_FUZZ_WAIT_MS", 5000));
+        Skip.If(Target.UnderTest.IsEtcd, "the test checks PaxosStore's log messages");
+        var seconds = TestSize.FromEnvironment("PAXOSSTORE_FUZZ_SECONDS", 3);
+        var seed = TestSize.FromEnvironment("PAXOSSTORE_FUZZ_SEED", 20);
+        var longest = TimeSpan.FromMilliseconds(TestSize.FromEnvironment("PAXOSSTORE_FUZZ_WAIT_MS", 5000));
         using var certificates = new TestCertificates();
         var secure = FreePorts.One();
         var consul = FreePorts.One();
@@ -57,41 +57,44 @@ public class FuzzTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[0];
-            var prey = new Prey(node, secure, consul, dns, zooKeeper);
-            using var attack = await Api.OpenAsync(api, prey);
+            var fuzzTarget = new FuzzTarget(node, secure, consul, dns, zooKeeper);
+            using var attack = await Fuzzer.CreateFuzzerAsync(api, fuzzTarget);
 
             // The first run loads and compiles code, so it does not count.
-            await new FuzzRun(prey, certificates.Client, attack, seed - 1).RunAsync(TimeSpan.FromSeconds(1));
+            await new FuzzRun(fuzzTarget, certificates.Client, attack, seed - 1).RunAsync(TimeSpan.FromSeconds(1));
             var before = node.ResidentMegabytes;
             var phases = Enum.GetValues<Access>();
             var title = $"fuzz {api}: seed {seed}, {seconds} s";
             attack.TakeGrants();
             foreach (var access in phases)
             {
-                await prey.EnterAsync(access);
+                await fuzzTarget.EnterAsync(access);
                 await attack.PrepareAsync();
-                var run = new FuzzRun(prey, certificates.Client, attack, seed + (100 * (int)access));
+                var run = new FuzzRun(fuzzTarget, certificates.Client, attack, seed + (100 * (int)access));
                 var result = await run.RunAsync(TimeSpan.FromSeconds(seconds) / phases.Length);
-                using (var client = prey.Connect())
+                using (var client = fuzzTarget.Connect())
                 {
                     await CompactAsync(client);
                 }
 
                 var after = await SettleAsync(node, before + KeptMegabytes);
                 var grants = attack.TakeGrants();
-                Figures.Tell(
+                Measurements.Report(
                     output,
                     $"{title}, {access}: {result.Requests} "
                         + $"requests{(attack.CountsGrants ? $", {grants} grants" : "")}, slowest answer "
-                        + $"{result.SlowestAnswer}; honest client: {result.HonestCalls} calls, slowest "
-                        + $"{result.SlowestHonest}; resident {before:F0} MB before, {result.PeakMegabytes:F0} MB at "
+                        + $"{result.SlowestFuzzedCall}; honest client: {result.ValidCalls} calls, slowest "
+                        + $"{result.SlowestValidCall}; resident {before:F0} MB before, {result.PeakMegabytes:F0} MB at "
                         + $"most, {after:F0} MB after"
                 );
 
                 Assert.True(node.IsRunning, "the node died");
-                Assert.True(result.Requests > 0 && result.HonestCalls > 0, "nothing was tried");
-                Assert.True(result.SlowestHonest.Took < longest, $"an honest client waited {result.SlowestHonest}");
-                Assert.True(result.SlowestAnswer.Took < longest, $"an answer took {result.SlowestAnswer}");
+                Assert.True(result.Requests > 0 && result.ValidCalls > 0, "nothing was tried");
+                Assert.True(
+                    result.SlowestValidCall.Duration < longest,
+                    $"an honest client waited {result.SlowestValidCall}"
+                );
+                Assert.True(result.SlowestFuzzedCall.Duration < longest, $"an answer took {result.SlowestFuzzedCall}");
                 Assert.True(result.PeakMegabytes < CapMegabytes, $"the node used {result.PeakMegabytes:F0} MB");
                 Assert.True(
                     after < before + KeptMegabytes,
@@ -101,11 +104,11 @@ public class FuzzTests(ITestOutputHelper output)
                 Assert.True(expectsGrants ? grants > 0 : grants == 0, $"{grants} grants in the phase {access}");
             }
 
-            var slot = await prey.SnapshotAsync();
+            var slot = await fuzzTarget.SnapshotAsync();
             Assert.Empty(Faults(node.LogSinceStart));
-            var hash = await prey.RestartAndCompareAsync(slot);
+            var hash = await fuzzTarget.RestartAndCompareAsync(slot);
             Assert.Empty(Faults(node.LogSinceStart));
-            Figures.Tell(output, $"{title}, restart from a snapshot: same hash at revision {hash.HashRevision}");
+            Measurements.Report(output, $"{title}, restart from a snapshot: same hash at revision {hash.HashRevision}");
         });
     }
 
@@ -123,7 +126,7 @@ public class FuzzTests(ITestOutputHelper output)
     // The runtime returns memory to the system with a delay.
     private static async Task<double> SettleAsync(NodeProcess node, double enough)
     {
-        for (var watch = Stopwatch.StartNew(); node.ResidentMegabytes > enough && watch.Elapsed < Return; )
+        for (var stopwatch = Stopwatch.StartNew(); node.ResidentMegabytes > enough && stopwatch.Elapsed < Return; )
         {
             await Task.Delay(200);
         }

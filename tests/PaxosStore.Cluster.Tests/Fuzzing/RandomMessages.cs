@@ -52,7 +52,7 @@ internal static class RandomMessages
     ];
 
     /// <summary>Returns whether a call to the method may block.</summary>
-    public static bool Waits(MethodDescriptor method) =>
+    public static bool MayBlock(MethodDescriptor method) =>
         method.IsServerStreaming || method.IsClientStreaming || method.Name is "Lock" or "Campaign";
 
     public static IMessage Create(MessageDescriptor type, Random random, int depth = 0)
@@ -94,7 +94,7 @@ internal static class RandomMessages
             ),
             FieldType.Bool => random.Next(2) == 0,
             FieldType.Bytes => random.Next(4) == 0
-                ? ByteString.CopyFrom(Damage.Noise(random, random.Next(200)))
+                ? ByteString.CopyFrom(Mutator.RandomBytes(random, random.Next(200)))
                 : ByteString.CopyFromUtf8(Text(random)),
             FieldType.String => Text(random),
             FieldType.Int64 => number,

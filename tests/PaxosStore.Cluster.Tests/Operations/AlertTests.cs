@@ -14,11 +14,11 @@ namespace PaxosStore.Cluster.Tests.Operations;
 [Trait("Suite", "Long")]
 public class AlertTests
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan Look = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ScrapeInterval = TimeSpan.FromSeconds(2);
 
     [SkippableFact]
-    public async Task Slow_links_slow_disks_and_lost_members_are_told_apart()
+    public async Task Slow_links_slow_disks_and_lost_members_fire_different_alerts()
     {
         Programs.Require("promtool");
         Programs.Require("strace");
@@ -28,10 +28,10 @@ public class AlertTests
         await cluster.RunAsync(async () =>
         {
             await cluster.StartAllAsync();
-            var leader = await cluster.LeaderAsync(Limit);
+            var leader = await cluster.LeaderAsync(Timeout);
             var others = cluster.Nodes.RemoveAt(leader);
             Task FiringAsync(params string[] alerts) =>
-                Alerts.WaitFiringAsync(cluster.Nodes, () => WorkAsync(cluster.Clients[leader]), Limit, alerts);
+                Alerts.WaitFiringAsync(cluster.Nodes, () => WorkAsync(cluster.Clients[leader]), Timeout, alerts);
 
             await FiringAsync();
             using (
@@ -63,8 +63,8 @@ public class AlertTests
             others[1].Kill();
             await Alerts.WaitFiringAsync(
                 cluster.Nodes,
-                () => Task.Delay(Look),
-                Limit,
+                () => Task.Delay(ScrapeInterval),
+                Timeout,
                 "etcdInsufficientMembers",
                 "etcdMembersDown",
                 "etcdNoLeader"
@@ -73,8 +73,8 @@ public class AlertTests
             // One member reports lost members that Prometheus does not scrape.
             await Alerts.WaitFiringAsync(
                 [cluster.Nodes[leader]],
-                () => Task.Delay(Look),
-                Limit,
+                () => Task.Delay(ScrapeInterval),
+                Timeout,
                 "etcdMembersDown",
                 "etcdNoLeader"
             );
@@ -84,10 +84,7 @@ public class AlertTests
     [SkippableTheory]
     [InlineData("16777216", "etcdDatabaseQuotaLowSpace")]
     [InlineData("-1")]
-    public async Task A_quota_that_is_nearly_used_up_is_told_until_the_history_is_compacted(
-        string quota,
-        params string[] alerts
-    )
+    public async Task The_low_space_alert_fires_until_history_is_compacted(string quota, params string[] alerts)
     {
         Programs.Require("promtool");
         await using var cluster = await TestCluster.StartAsync("quota-alert", 1, "--quota-backend-bytes", quota);
@@ -105,15 +102,15 @@ public class AlertTests
                 revision = (await client.Kv.PutAsync(put)).Header.Revision;
             }
 
-            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(Look), Limit, alerts);
+            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(ScrapeInterval), Timeout, alerts);
 
             await client.Kv.CompactAsync(new CompactionRequest { Revision = revision });
-            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(Look), Limit);
+            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(ScrapeInterval), Timeout);
         });
     }
 
     [SkippableFact]
-    public async Task Prometheus_reads_both_ports_of_a_member_that_waits_for_the_others()
+    public async Task Prometheus_scrapes_both_ports_of_a_member_without_a_quorum()
     {
         Programs.Require("prometheus");
         using var certificates = new TestCertificates();
@@ -152,14 +149,14 @@ public class AlertTests
                     static_configs = new[] { new { targets = new[] { $"127.0.0.1:{metrics}" } } },
                 }
             );
-            await prometheus.WaitAsync("count(etcd_server_has_leader == 0)", "2", Limit);
+            await prometheus.WaitAsync("count(etcd_server_has_leader == 0)", "2", Timeout);
         });
     }
 
     /// <summary>Generates normal client traffic: writes, reads and short-lived watches.</summary>
     private static async Task WorkAsync(NodeClient client)
     {
-        using var end = new CancellationTokenSource(Look);
+        using var end = new CancellationTokenSource(ScrapeInterval);
         await Task.WhenAll(
             Enumerable
                 .Range(0, 4)

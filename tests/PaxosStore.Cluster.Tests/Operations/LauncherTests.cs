@@ -9,14 +9,14 @@ namespace PaxosStore.Cluster.Tests.Operations;
 [Trait("Suite", "Long")]
 public sealed class LauncherTests : IDisposable
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private static readonly string Launcher = Path.Combine(Repository.Root, "scripts", "etcd");
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-launcher-").FullName;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [SkippableFact]
-    public async Task It_tells_the_version_as_etcd_does()
+    public async Task The_launcher_prints_the_version_in_etcd_format()
     {
         Target.PaxosStore.RequirePresent();
 
@@ -27,7 +27,7 @@ public sealed class LauncherTests : IDisposable
 
     /// <summary>Uses the flags with which Patroni's own tests start etcd.</summary>
     [SkippableFact]
-    public async Task It_serves_whoever_spawns_etcd()
+    public async Task The_launcher_starts_a_server_with_etcd_flags()
     {
         Target.PaxosStore.RequirePresent();
         Programs.Require("etcdctl");
@@ -84,7 +84,7 @@ public sealed class LauncherTests : IDisposable
     private static async Task WaitAsync(int port)
     {
         var etcdctl = new Dictionary<string, string> { ["ETCDCTL_API"] = "3" };
-        for (var watch = Stopwatch.StartNew(); ; )
+        for (var stopwatch = Stopwatch.StartNew(); ; )
         {
             var result = await Programs.RunAsync(
                 "etcdctl",
@@ -106,7 +106,7 @@ public sealed class LauncherTests : IDisposable
                 return;
             }
 
-            Assert.True(watch.Elapsed < Limit, result.ToString());
+            Assert.True(stopwatch.Elapsed < Timeout, result.ToString());
         }
     }
 }

@@ -7,7 +7,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>
-/// Snapshots move data from a real etcd to PaxosStore and back, and all three clusters give the same answers.
+/// Verifies that snapshots migrate data from etcd to PaxosStore and back without changing query results.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -15,13 +15,13 @@ public sealed class MigrationTests
 {
     private const int Keys = 100_000;
     private const int Leases = 50;
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
     private static readonly ByteString All = ByteString.CopyFrom(0);
 
     [SkippableFact]
-    public async Task Everything_goes_from_etcd_to_PaxosStore_and_back()
+    public async Task All_data_migrates_from_etcd_to_PaxosStore_and_back()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "needs both");
+        Skip.If(Target.UnderTest.IsEtcd, "the test requires both PaxosStore and etcd");
         Programs.Require("etcd");
         Programs.Require("etcdctl");
         var token = "";
@@ -102,7 +102,7 @@ public sealed class MigrationTests
                 node.Start();
             }
 
-            await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Limit)));
+            await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Timeout)));
             token = await SignInAsync(cluster.Clients[0], "root", "secret");
             await cluster.StartAllAsync();
         }
@@ -110,9 +110,9 @@ public sealed class MigrationTests
 
     /// <summary>The database of a killed etcd lacks the last writes, which are only in its log.</summary>
     [SkippableFact]
-    public async Task The_directory_of_a_stopped_etcd_is_taken_and_that_of_a_killed_one_refused()
+    public async Task Restore_accepts_an_etcd_directory_after_a_clean_stop_but_not_after_a_kill()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "needs both");
+        Skip.If(Target.UnderTest.IsEtcd, "the test requires both PaxosStore and etcd");
         Programs.Require("etcd");
         await using var etcd = await TestCluster.StartAsync(
             new ClusterPlan("directory", 1, "--backend-batch-interval", "1h") { Target = Target.Etcd }
@@ -141,8 +141,8 @@ public sealed class MigrationTests
             Assert.Equal(0, (await RestoreAsync("killed", "--ignore-log")).ExitCode);
 
             await etcd.StartAllAsync();
-            await client.Kv.PutAsync(new PutRequest { Key = Key(3) }, deadline: NodeClient.Within(Limit));
-            await node.StopAsync(Limit);
+            await client.Kv.PutAsync(new PutRequest { Key = Key(3) }, deadline: NodeClient.Within(Timeout));
+            await node.StopAsync(Timeout);
             var stopped = await RestoreAsync("stopped");
             Assert.True(stopped.ExitCode == 0, $"{stopped}");
             Assert.Contains("holds revision 4 with its history", stopped.Output, StringComparison.Ordinal);
@@ -159,7 +159,7 @@ public sealed class MigrationTests
                         Path.Combine(etcd.Directory, directory),
                         .. more,
                     ],
-                    timeout: Limit
+                    timeout: Timeout
                 );
         });
     }
@@ -224,13 +224,15 @@ public sealed class MigrationTests
                 },
             })
         );
-        return await client.Kv.TxnAsync(txn, deadline: NodeClient.Within(Limit));
+        return await client.Kv.TxnAsync(txn, deadline: NodeClient.Within(Timeout));
     }
 
     /// <summary>Runs a fixed set of queries and returns the results by query name. Long results are hashed.</summary>
     private static async Task<Dictionary<string, string>> AnswersAsync(NodeClient client, long compacted)
     {
-        var newest = (await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) }, deadline: NodeClient.Within(Limit)))
+        var newest = (
+            await client.Kv.RangeAsync(new RangeRequest { Key = Key(0) }, deadline: NodeClient.Within(Timeout))
+        )
             .Header
             .Revision;
         var answers = new Dictionary<string, string> { ["revision"] = $"{newest}" };
@@ -248,7 +250,7 @@ public sealed class MigrationTests
                         RangeEnd = All,
                         Revision = revision,
                     },
-                    deadline: NodeClient.Within(Limit)
+                    deadline: NodeClient.Within(Timeout)
                 );
                 reply.Header = null;
                 return $"{reply.Count} keys, {Convert.ToHexString(SHA256.HashData(reply.ToByteArray()))}";
@@ -260,7 +262,7 @@ public sealed class MigrationTests
         {
             var reply = await client.Lease.LeaseTimeToLiveAsync(
                 new LeaseTimeToLiveRequest { ID = lease, Keys = true },
-                deadline: NodeClient.Within(Limit)
+                deadline: NodeClient.Within(Timeout)
             );
             answers[$"lease {lease}"] =
                 $"{reply.GrantedTTL} "
@@ -283,7 +285,7 @@ public sealed class MigrationTests
     private static async Task<string> ChangesAsync(NodeClient client, long from, long to)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        using var call = client.Watch.Watch(deadline: NodeClient.Within(Limit));
+        using var call = client.Watch.Watch(deadline: NodeClient.Within(Timeout));
         await call.RequestStream.WriteAsync(
             new WatchRequest
             {
@@ -336,7 +338,7 @@ public sealed class MigrationTests
         (
             await client.Auth.AuthenticateAsync(
                 new AuthenticateRequest { Name = name, Password = password },
-                deadline: NodeClient.Within(Limit)
+                deadline: NodeClient.Within(Timeout)
             )
         ).Token;
 
@@ -362,7 +364,7 @@ public sealed class MigrationTests
             program,
             arguments,
             environment: new Dictionary<string, string> { ["ETCDCTL_API"] = "3" },
-            timeout: Limit
+            timeout: Timeout
         );
         Assert.True(result.ExitCode == 0, $"{program} {string.Join(' ', arguments)}: {result}");
     }

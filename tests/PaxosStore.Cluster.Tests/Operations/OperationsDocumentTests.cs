@@ -11,7 +11,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 public class OperationsDocumentTests
 {
     private const int Keys = 200;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [SkippableFact]
     public async Task Every_procedure_works_as_it_is_written()
@@ -21,66 +21,66 @@ public class OperationsDocumentTests
             "paxosctl is not built"
         );
         Programs.Require("etcdctl");
-        await using var world = DocumentedWorld.Open("operations.md");
-        await world.RunAsync(async () =>
+        await using var runner = DocumentRunner.Open("operations.md");
+        await runner.RunAsync(async () =>
         {
-            var left = world.Procedures.ToHashSet();
+            var left = runner.Procedures.ToHashSet();
             async Task FollowAsync(string procedure)
             {
-                await world.RunAsync(procedure);
+                await runner.RunAsync(procedure);
                 left.Remove(procedure);
             }
 
             left.Remove("environment");
-            world.Configure();
-            await world.ShellAsync("for n in n1 n2 n3; do systemctl start paxosstore@$n; done");
-            await ServesAsync(world.Client("10.0.0.1"));
-            await WriteAsync(world.Client("10.0.0.1"), "first");
+            runner.Configure();
+            await runner.ShellAsync("for n in n1 n2 n3; do systemctl start paxosstore@$n; done");
+            await WaitServingAsync(runner.Client("10.0.0.1"));
+            await WriteAsync(runner.Client("10.0.0.1"), "first");
 
-            world.Lose("n3");
-            await ServesAsync(world.Client("10.0.0.1"));
+            runner.DestroyNode("n3");
+            await WaitServingAsync(runner.Client("10.0.0.1"));
             await FollowAsync("replace");
-            await AssertVotersAsync(world.Client("10.0.0.3"), "n1", "n2", "n3");
-            await AssertHoldsAsync(world.Client("10.0.0.3"), "first");
+            await AssertVotersAsync(runner.Client("10.0.0.3"), "n1", "n2", "n3");
+            await AssertHasKeysAsync(runner.Client("10.0.0.3"), "first");
             await FollowAsync("add");
-            await AssertVotersAsync(world.Client("10.0.0.4"), "n1", "n2", "n3", "n4");
-            await AssertHoldsAsync(world.Client("10.0.0.4"), "first");
+            await AssertVotersAsync(runner.Client("10.0.0.4"), "n1", "n2", "n3", "n4");
+            await AssertHasKeysAsync(runner.Client("10.0.0.4"), "first");
             await FollowAsync("remove");
-            await AssertVotersAsync(world.Client("10.0.0.1"), "n1", "n2", "n3");
+            await AssertVotersAsync(runner.Client("10.0.0.1"), "n1", "n2", "n3");
             await FollowAsync("rolling");
             await FollowAsync("nospace");
-            await UsersAsync(world, FollowAsync, left);
+            await UsersAsync(runner, FollowAsync, left);
 
-            await WriteAsync(world.Client("10.0.0.2"), "second");
-            var saved = await world.Client("10.0.0.2").ReadRevisionAsync(Limit);
+            await WriteAsync(runner.Client("10.0.0.2"), "second");
+            var saved = await runner.Client("10.0.0.2").ReadRevisionAsync(Timeout);
             await FollowAsync("backup");
-            await WriteAsync(world.Client("10.0.0.3"), "third");
+            await WriteAsync(runner.Client("10.0.0.3"), "third");
             await FollowAsync("restore");
             foreach (var i in (int[])[2, 3])
             {
-                await world.RunAsync("restore", "r1", $"r{i}", "10.0.0.11", $"10.0.0.1{i}");
+                await runner.RunAsync("restore", "r1", $"r{i}", "10.0.0.11", $"10.0.0.1{i}");
             }
 
             for (var i = 1; i <= 3; i++)
             {
-                await AssertRestoredAsync(world.Client($"10.0.0.1{i}"), saved);
+                await AssertRestoredAsync(runner.Client($"10.0.0.1{i}"), saved);
             }
 
-            await AssertVotersAsync(world.Client("10.0.0.12"), "r1", "r2", "r3");
+            await AssertVotersAsync(runner.Client("10.0.0.12"), "r1", "r2", "r3");
 
-            await CaughtUpAsync(world.Client("10.0.0.3"), await world.Client("10.0.0.1").ReadRevisionAsync(Limit));
-            world.Lose("n1");
-            world.Lose("n2");
+            await CaughtUpAsync(runner.Client("10.0.0.3"), await runner.Client("10.0.0.1").ReadRevisionAsync(Timeout));
+            runner.DestroyNode("n1");
+            runner.DestroyNode("n2");
             await FollowAsync("lost-majority");
-            await AssertVotersAsync(world.Client("10.0.0.3"), "n3");
-            await AssertHoldsAsync(world.Client("10.0.0.3"), "first", "second", "third");
+            await AssertVotersAsync(runner.Client("10.0.0.3"), "n3");
+            await AssertHasKeysAsync(runner.Client("10.0.0.3"), "first", "second", "third");
             Assert.True(left.Count == 0, $"these procedures of the page are not tested: {string.Join(", ", left)}");
         });
     }
 
-    private static async Task ServesAsync(NodeClient client)
+    private static async Task WaitServingAsync(NodeClient client)
     {
-        var end = NodeClient.Within(Limit);
+        var end = NodeClient.Within(Timeout);
         while (true)
         {
             try
@@ -99,7 +99,7 @@ public class OperationsDocumentTests
     /// Runs the authentication procedures. They run only on PaxosStore, because etcd cannot disable authentication
     /// without the root password.
     /// </summary>
-    private static async Task UsersAsync(DocumentedWorld world, Func<string, Task> followAsync, HashSet<string> left)
+    private static async Task UsersAsync(DocumentRunner runner, Func<string, Task> followAsync, HashSet<string> left)
     {
         left.ExceptWith(["auth", "auth-off"]);
         if (Target.UnderTest.IsEtcd)
@@ -108,16 +108,18 @@ public class OperationsDocumentTests
         }
 
         await followAsync("auth");
-        await AssertCheckedAsync(world.Client("10.0.0.3"));
+        await AssertAuthRequiredAsync(runner.Client("10.0.0.3"));
         await followAsync("auth-off");
-        await AssertCheckedAsync(world.Client("10.0.0.1"));
-        await world.ShellAsync("ETCDCTL_API=3 etcdctl --endpoints 10.0.0.3:2379 --user root:third-secret auth disable");
-        await ServesAsync(world.Client("10.0.0.1"));
+        await AssertAuthRequiredAsync(runner.Client("10.0.0.1"));
+        await runner.ShellAsync(
+            "ETCDCTL_API=3 etcdctl --endpoints 10.0.0.3:2379 --user root:third-secret auth disable"
+        );
+        await WaitServingAsync(runner.Client("10.0.0.1"));
     }
 
-    private static async Task AssertCheckedAsync(NodeClient client)
+    private static async Task AssertAuthRequiredAsync(NodeClient client)
     {
-        var refused = await Assert.ThrowsAsync<RpcException>(() => client.ReadRevisionAsync(Limit));
+        var refused = await Assert.ThrowsAsync<RpcException>(() => client.ReadRevisionAsync(Timeout));
         Assert.Equal("etcdserver: user name is empty", refused.Status.Detail);
     }
 
@@ -130,13 +132,13 @@ public class OperationsDocumentTests
                 Key = ByteString.CopyFromUtf8($"{prefix}/{i}"),
                 Value = ByteString.CopyFromUtf8($"{prefix} {i}"),
             };
-            await client.Kv.PutAsync(request, deadline: NodeClient.Within(Limit));
+            await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout));
         }
     }
 
-    private static async Task AssertHoldsAsync(NodeClient client, params string[] prefixes)
+    private static async Task AssertHasKeysAsync(NodeClient client, params string[] prefixes)
     {
-        await ServesAsync(client);
+        await WaitServingAsync(client);
         foreach (var prefix in prefixes)
         {
             var request = new RangeRequest
@@ -144,7 +146,7 @@ public class OperationsDocumentTests
                 Key = ByteString.CopyFromUtf8(prefix + "/"),
                 RangeEnd = ByteString.CopyFromUtf8(prefix + "0"),
             };
-            var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(Limit));
+            var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(Timeout));
             var expected = Enumerable.Range(0, Keys).Select(i => ($"{prefix}/{i}", $"{prefix} {i}")).Order();
             Assert.Equal(expected, reply.Kvs.Select(kv => (kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8())).Order());
         }
@@ -152,10 +154,10 @@ public class OperationsDocumentTests
 
     private static async Task AssertVotersAsync(NodeClient client, params string[] names)
     {
-        await ServesAsync(client);
+        await WaitServingAsync(client);
         var list = await client.Cluster.MemberListAsync(
             new MemberListRequest { Linearizable = true },
-            deadline: NodeClient.Within(Limit)
+            deadline: NodeClient.Within(Timeout)
         );
         Assert.Equal(names, list.Members.Where(m => !m.IsLearner).Select(m => m.Name).Order());
     }
@@ -166,10 +168,10 @@ public class OperationsDocumentTests
     /// </summary>
     private static async Task AssertRestoredAsync(NodeClient client, long saved)
     {
-        await AssertHoldsAsync(client, "first", "second");
+        await AssertHasKeysAsync(client, "first", "second");
         var reply = await client.Kv.RangeAsync(
             new RangeRequest { Key = ByteString.CopyFromUtf8("third/0") },
-            deadline: NodeClient.Within(Limit)
+            deadline: NodeClient.Within(Timeout)
         );
         Assert.Empty(reply.Kvs);
         if (Target.UnderTest.IsEtcd)
@@ -178,7 +180,7 @@ public class OperationsDocumentTests
         }
 
         Assert.True(reply.Header.Revision > saved, $"restored at revision {reply.Header.Revision}, saved at {saved}");
-        using var watch = client.Watch.Watch(deadline: NodeClient.Within(Limit));
+        using var watch = client.Watch.Watch(deadline: NodeClient.Within(Timeout));
         var create = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("first/0"), StartRevision = saved };
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
         do
@@ -197,7 +199,7 @@ public class OperationsDocumentTests
 
     private static async Task CaughtUpAsync(NodeClient client, long revision)
     {
-        var end = NodeClient.Within(Limit);
+        var end = NodeClient.Within(Timeout);
         while (
             (await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("x"), Serializable = true }))
                 .Header

@@ -8,7 +8,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 public class TlsDocumentTests
 {
     [SkippableFact]
-    public async Task Certificates_made_as_the_page_says_serve_a_cluster()
+    public async Task The_documented_commands_create_working_certificates()
     {
         foreach (var program in (string[])["openssl", "curl", "etcdctl"])
         {
@@ -19,27 +19,28 @@ public class TlsDocumentTests
             Target.UnderTest.IsEtcd || Programs.Found(File.Exists(Target.ControlAssembly()), Target.ControlAssembly()),
             "paxosctl is not built"
         );
-        await using var world = DocumentedWorld.Open("tls.md");
-        await world.RunAsync(async () =>
+        await using var runner = DocumentRunner.Open("tls.md");
+        await runner.RunAsync(async () =>
         {
-            Assert.Equal(["certificates", "environment", "renew", "use"], world.Procedures.Order());
-            world.Configure();
-            await world.RunAsync("certificates");
-            await world.ShellAsync(
+            Assert.Equal(["certificates", "environment", "renew", "use"], runner.Procedures.Order());
+            runner.Configure();
+            await runner.RunAsync("certificates");
+            await runner.ShellAsync(
                 "for n in n1 n2 n3; do systemctl start paxosstore@$n; done\nuntil etcdctl endpoint health; "
                     + "do sleep 1; done"
             );
-            await world.RunAsync("use");
-            await world.ShellAsync("openssl x509 -noout -serial -in /etc/paxosstore/tls/n1.crt >$WORLD/before");
-            await world.RunAsync("renew");
-            await world.ShellAsync(
+            await runner.RunAsync("use");
+            await runner.ShellAsync("openssl x509 -noout -serial -in /etc/paxosstore/tls/n1.crt >$WORLD/before");
+            await runner.RunAsync("renew");
+            await runner.ShellAsync(
                 """
-                shown() { openssl s_client -connect 10.0.0.1:2379 -cert $ETCDCTL_CERT -key $ETCDCTL_KEY </dev/null 2>/dev/null | openssl x509 -noout -serial; }
+                shown() { openssl s_client -connect 10.0.0.1:2379 -cert $ETCDCTL_CERT -key $ETCDCTL_KEY \
+                    </dev/null 2>/dev/null | openssl x509 -noout -serial; }
                 until [ "$(shown)" = "$(openssl x509 -noout -serial -in /etc/paxosstore/tls/n1.crt)" ]; do sleep 1; done
                 [ "$(shown)" != "$(cat $WORLD/before)" ]
                 """
             );
-            await world.RunAsync("use");
+            await runner.RunAsync("use");
         });
     }
 }

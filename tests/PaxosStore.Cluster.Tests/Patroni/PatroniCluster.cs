@@ -87,7 +87,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     public async Task<PatroniMember> WaitFailoverAsync(PatroniMember former, TimeSpan limit)
     {
         PatroniMember? leader = null;
-        await UntilAsync($"another leader than {former.Name}", limit, async () =>
+        await UntilAsync($"a leader other than {former.Name}", limit, async () =>
             (leader = await LeaderAsync()) is not null && leader != former
         );
         return leader!;
@@ -107,7 +107,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
             }
         }
 
-        Assert.True(primaries.Count <= 1, $"two take writes: {string.Join(' ', primaries.Select(p => p.Name))}");
+        Assert.True(primaries.Count <= 1, $"multiple primaries: {string.Join(' ', primaries.Select(p => p.Name))}");
         return primaries is [var one] ? one : null;
     }
 
@@ -116,12 +116,12 @@ internal sealed class PatroniCluster : IAsyncDisposable
     /// </summary>
     public static async Task StaysLeaderAsync(PatroniMember leader, TimeSpan time)
     {
-        for (var watch = Stopwatch.StartNew(); watch.Elapsed < time; await Task.Delay(Poll))
+        for (var stopwatch = Stopwatch.StartNew(); stopwatch.Elapsed < time; await Task.Delay(Poll))
         {
             var result = await leader.SqlAsync("INSERT INTO t DEFAULT VALUES");
             Assert.True(
                 result.ExitCode == 0,
-                $"{leader.Name} lost its role after {watch.Elapsed.TotalSeconds:F1} s: {result}"
+                $"{leader.Name} lost its role after {stopwatch.Elapsed.TotalSeconds:F1} s: {result}"
             );
         }
     }
@@ -135,9 +135,9 @@ internal sealed class PatroniCluster : IAsyncDisposable
 
     public static async Task UntilAsync(string what, TimeSpan limit, Func<Task<bool>> holds)
     {
-        for (var watch = Stopwatch.StartNew(); !await holds(); await Task.Delay(Poll))
+        for (var stopwatch = Stopwatch.StartNew(); !await holds(); await Task.Delay(Poll))
         {
-            if (watch.Elapsed > limit)
+            if (stopwatch.Elapsed > limit)
             {
                 throw new TimeoutException($"did not happen within {limit.TotalSeconds} s: {what}");
             }

@@ -20,11 +20,11 @@ internal sealed class PatroniMember(string name, string folder, string configura
     public const string Programs = "/usr/lib/postgresql/15/bin";
     public const string Scope = "demo";
 
-    private static readonly TimeSpan Answer = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(5);
     private readonly HttpClient _rest = new()
     {
         BaseAddress = new Uri($"http://127.0.0.1:{restPort}"),
-        Timeout = Answer,
+        Timeout = RequestTimeout,
     };
     private Process? _process;
 

@@ -17,7 +17,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
     private static readonly TimeSpan Recovery = PatroniCluster.Ttl + TimeSpan.FromSeconds(40);
 
     [SkippableFact]
-    public async Task PostgreSQL_fails_over_by_this_store_and_only_when_it_must()
+    public async Task PostgreSQL_fails_over_through_the_etcd_API_only_when_necessary()
     {
         PatroniCluster.RequirePrograms();
         using var certificates = new TestCertificates();
@@ -30,7 +30,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
         await using var store = await TestCluster.StartAsync(plan);
         await store.RunAsync(async () =>
         {
-            await CheckCallersAsync(store);
+            await EnableAuthAsync(store);
             await using var patroni = new PatroniCluster("etcd3", (folder, _) => Store(store, certificates, folder));
             await patroni.RunAsync(async () =>
             {
@@ -40,14 +40,14 @@ public sealed class PatroniTests(ITestOutputHelper output)
                 await SurvivesTheLossOfTheLeaderAsync(patroni);
                 await KeepsItsRoleWhileTheStoreChangesLeadersAsync(store, patroni);
                 await DemotesWithoutTheStoreAsync(store, patroni);
-                await RunsOnWithoutTheStoreInFailsafeModeAsync(store, patroni);
+                await StaysPrimaryInFailsafeModeAsync(store, patroni);
             });
         });
     }
 
     /// <summary>Each Patroni member uses one node as its local Consul agent.</summary>
     [SkippableFact]
-    public async Task PostgreSQL_fails_over_by_Consuls_API_too()
+    public async Task PostgreSQL_fails_over_through_the_Consul_API()
     {
         PatroniCluster.RequirePrograms();
         Skip.IfNot(
@@ -70,7 +70,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
                 await SwitchesOverAsync(patroni);
                 await SurvivesTheLossOfTheLeaderAsync(patroni);
                 var leader = await patroni.WaitHealthyAsync(Recovery);
-                await LeadAwayFromAsync(store, patroni.Members.ToList().IndexOf(leader));
+                await MoveLeaderAwayAsync(store, patroni.Members.ToList().IndexOf(leader));
                 await KeepsItsRoleWithoutTheStoresLeaderAsync(store, leader);
             });
         });
@@ -78,7 +78,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
 
     /// <summary>Patroni authenticates with a client certificate, and its ACLs refer to that certificate.</summary>
     [SkippableFact]
-    public async Task PostgreSQL_fails_over_by_ZooKeepers_protocol_too()
+    public async Task PostgreSQL_fails_over_through_the_ZooKeeper_API()
     {
         PatroniCluster.RequirePrograms();
         Kazoo.Require();
@@ -94,7 +94,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
         );
         await store.RunAsync(async () =>
         {
-            await CheckCallersAsync(store);
+            await EnableAuthAsync(store);
             await using var patroni = new PatroniCluster("zookeeper", (folder, _) =>
                 [
                     $"hosts: {string.Join(',', hosts)}",
@@ -139,7 +139,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
     /// Enables authentication and adds a user that can access only Patroni's keys. The test's clients authenticate by
     /// certificate.
     /// </summary>
-    private static async Task CheckCallersAsync(TestCluster store)
+    private static async Task EnableAuthAsync(TestCluster store)
     {
         var auth = store.Clients[0].Auth;
         var service = new Permission
@@ -179,7 +179,7 @@ public sealed class PatroniTests(ITestOutputHelper output)
     {
         var leader = await patroni.WaitHealthyAsync(Recovery);
         var candidate = patroni.Members.First(m => m != leader);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var result = await patroni.ControlAsync(
             "switchover",
             PatroniMember.Scope,
@@ -192,19 +192,19 @@ public sealed class PatroniTests(ITestOutputHelper output)
             result.ToString()
         );
         Assert.Equal(candidate, await patroni.WaitHealthyAsync(Recovery));
-        Figures.Tell(output, $"patroni: switched over after {watch.Elapsed.TotalSeconds:F1} s");
+        Measurements.Report(output, $"patroni: switched over after {stopwatch.Elapsed.TotalSeconds:F1} s");
     }
 
     private async Task SurvivesTheLossOfTheLeaderAsync(PatroniCluster patroni)
     {
         var leader = await patroni.WaitHealthyAsync(Recovery);
         var rows = (await leader.SqlAsync("SELECT count(*) FROM t")).Output;
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         leader.Kill();
         var successor = await patroni.WaitFailoverAsync(leader, Recovery);
-        Figures.Tell(
+        Measurements.Report(
             output,
-            $"patroni: failed over {watch.Elapsed.TotalSeconds:F1} s after kill -9 of the leader (TTL "
+            $"patroni: failed over {stopwatch.Elapsed.TotalSeconds:F1} s after kill -9 of the leader (TTL "
                 + $"{PatroniCluster.Ttl.TotalSeconds} s)"
         );
         Assert.Equal(rows, (await successor.SqlAsync("SELECT count(*) FROM t")).Output);
@@ -230,17 +230,17 @@ public sealed class PatroniTests(ITestOutputHelper output)
         await store.StartAllAsync();
     }
 
-    /// <summary>Transfers leadership to another node if the node at <paramref name="place"/> is the leader.</summary>
-    private static async Task LeadAwayFromAsync(TestCluster store, int place)
+    /// <summary>Transfers leadership to another node if the node at <paramref name="index"/> is the leader.</summary>
+    private static async Task MoveLeaderAwayAsync(TestCluster store, int index)
     {
-        if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != place)
+        if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != index)
         {
             return;
         }
 
-        var next = await store.Clients[(place + 1) % store.Clients.Length].Maintenance.StatusAsync(new StatusRequest());
+        var next = await store.Clients[(index + 1) % store.Clients.Length].Maintenance.StatusAsync(new StatusRequest());
         await store
-            .Clients[place]
+            .Clients[index]
             .Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = next.Header.MemberId });
     }
 
@@ -252,29 +252,32 @@ public sealed class PatroniTests(ITestOutputHelper output)
             node.Kill();
         }
 
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         await PatroniCluster.UntilAsync("the leader demotes itself", Recovery, async () =>
             await leader.IsPrimaryAsync() == false
         );
-        Figures.Tell(output, $"patroni: demoted {watch.Elapsed.TotalSeconds:F1} s after the store lost its quorum");
+        Measurements.Report(
+            output,
+            $"patroni: demoted {stopwatch.Elapsed.TotalSeconds:F1} s after the store lost its quorum"
+        );
         Assert.Null(await patroni.LeaderAsync());
-        watch.Restart();
+        stopwatch.Restart();
         await store.StartAllAsync();
         await patroni.WaitHealthyAsync(Recovery);
-        Figures.Tell(
+        Measurements.Report(
             output,
-            $"patroni: healthy again {watch.Elapsed.TotalSeconds:F1} s after the store's nodes were started"
+            $"patroni: healthy again {stopwatch.Elapsed.TotalSeconds:F1} s after the store's nodes were started"
         );
     }
 
-    private static async Task RunsOnWithoutTheStoreInFailsafeModeAsync(TestCluster store, PatroniCluster patroni)
+    private static async Task StaysPrimaryInFailsafeModeAsync(TestCluster store, PatroniCluster patroni)
     {
         var leader = await patroni.WaitHealthyAsync(Recovery);
         await leader.ConfigureAsync("""{ "failsafe_mode": true }""");
 
         // The leader writes this key, with the list of members, once it uses the mode.
         var key = ByteString.CopyFromUtf8($"/service/{PatroniMember.Scope}/failsafe");
-        await PatroniCluster.UntilAsync("the leader has taken the failsafe mode up", Recovery, async () =>
+        await PatroniCluster.UntilAsync("the leader has enabled failsafe mode", Recovery, async () =>
             (await store.Clients[0].Kv.RangeAsync(new RangeRequest { Key = key })).Count == 1
         );
         foreach (var node in store.Nodes.Take(2))

@@ -19,9 +19,9 @@ public class ForwardedAuthTests
     private static readonly ByteString Everything = ByteString.CopyFrom(0);
 
     [SkippableFact]
-    public async Task Who_asks_a_member_that_does_not_lead_is_judged_alike()
+    public async Task A_follower_authorizes_requests_like_the_leader()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "the rows tell of this server");
+        Skip.If(Target.UnderTest.IsEtcd, "the expected results are specific to PaxosStore");
         await using var cluster = await TestCluster.StartAsync(new ClusterPlan("forwarded", 3, ["--bcrypt-cost=4"]));
         await cluster.RunAsync(async () =>
         {
@@ -29,16 +29,16 @@ public class ForwardedAuthTests
             var differences = new List<string>();
             foreach (var row in AuthMatrix.Rows)
             {
-                await AuthPeople.SettleAsync(clients[0]);
+                await AuthTestUsers.CreateAsync(clients[0]);
                 var (asked, other) = await FollowersAsync(clients);
-                var actual = await JudgeAsync(row, asked, other);
+                var actual = await EvaluateAsync(row, asked, other);
                 var expected = row.Expected.Remove(ChangingUsers, 1);
                 if (actual != expected)
                 {
                     differences.Add($"{row}: {actual} instead of {expected}");
                 }
 
-                await ForgetAsync(clients[0]);
+                await ResetStoreAsync(clients[0]);
             }
 
             foreach (var client in clients)
@@ -50,10 +50,10 @@ public class ForwardedAuthTests
         });
     }
 
-    private static async Task<string> JudgeAsync(AuthRow row, EtcdClient asked, EtcdClient other)
+    private static async Task<string> EvaluateAsync(AuthRow row, EtcdClient asked, EtcdClient other)
     {
         var verdicts = new List<char>();
-        var root = await SignInAsync(other, AuthPeople.Root);
+        var root = await SignInAsync(other, AuthTestUsers.Root);
 
         // Let the follower catch up, so that serializable reads see the new users.
         await asked.Kv.RangeAsync(new RangeRequest { Key = Everything }, root);
@@ -65,18 +65,18 @@ public class ForwardedAuthTests
                 ]
         )
         {
-            verdicts.Add(await row.JudgeAsync(asked, credential));
+            verdicts.Add(await row.EvaluateAsync(asked, credential));
         }
 
         var users = new List<Metadata>();
-        foreach (var user in AuthPeople.Users)
+        foreach (var user in AuthTestUsers.Users)
         {
             users.Add(await SignInAsync(other, user));
         }
 
         foreach (var credential in (Metadata[])[.. users, root])
         {
-            verdicts.Add(await row.JudgeAsync(asked, credential));
+            verdicts.Add(await row.EvaluateAsync(asked, credential));
         }
 
         return string.Concat(verdicts);
@@ -84,7 +84,7 @@ public class ForwardedAuthTests
 
     private static async Task<(EtcdClient Asked, EtcdClient Other)> FollowersAsync(EtcdClient[] clients)
     {
-        var root = await SignInAsync(clients[0], AuthPeople.Root);
+        var root = await SignInAsync(clients[0], AuthTestUsers.Root);
         var followers = new List<EtcdClient>();
         foreach (var client in clients)
         {
@@ -99,11 +99,11 @@ public class ForwardedAuthTests
     }
 
     /// <summary>Empties the store and disables authentication.</summary>
-    private static async Task ForgetAsync(EtcdClient client)
+    private static async Task ResetStoreAsync(EtcdClient client)
     {
         if ((await client.Auth.AuthStatusAsync(new AuthStatusRequest())).Enabled)
         {
-            await client.Auth.AuthDisableAsync(new AuthDisableRequest(), await SignInAsync(client, AuthPeople.Root));
+            await client.Auth.AuthDisableAsync(new AuthDisableRequest(), await SignInAsync(client, AuthTestUsers.Root));
         }
 
         foreach (var user in (await client.Auth.UserListAsync(new AuthUserListRequest())).Users)

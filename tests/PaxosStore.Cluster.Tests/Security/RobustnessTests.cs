@@ -15,19 +15,19 @@ public class RobustnessTests
     private const int Rounds = 4;
 
     [SkippableFact]
-    public async Task A_node_bears_what_is_thrown_at_its_ports()
+    public async Task A_node_survives_malformed_traffic_on_its_ports()
     {
         await using var cluster = await TestCluster.StartAsync("robustness");
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[await cluster.LeaderAsync(TimeSpan.FromSeconds(5))];
             await ServesAsync(cluster);
-            await OnslaughtAsync(node, seed: 0);
+            await AttackPortsAsync(node, seed: 0);
             await ServesAsync(cluster);
             var before = node.ResidentMegabytes;
             for (var round = 1; round <= Rounds; round++)
             {
-                await OnslaughtAsync(node, round);
+                await AttackPortsAsync(node, round);
             }
 
             await ServesAsync(cluster);
@@ -36,7 +36,7 @@ public class RobustnessTests
     }
 
     [SkippableFact]
-    public async Task Requests_that_are_not_understood_get_clear_errors()
+    public async Task Invalid_requests_get_clear_errors()
     {
         await using var cluster = await TestCluster.StartAsync("bad-requests", size: 1);
         await cluster.RunAsync(async () =>
@@ -73,7 +73,7 @@ public class RobustnessTests
         });
     }
 
-    private static async Task OnslaughtAsync(NodeProcess node, int seed)
+    private static async Task AttackPortsAsync(NodeProcess node, int seed)
     {
         foreach (var port in (int[])[node.Ports.Client, node.Ports.Peer])
         {

@@ -13,11 +13,11 @@ namespace PaxosStore.Cluster.Tests.Security;
 [Trait("Suite", "Long")]
 public class TlsTests
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private static readonly Dictionary<string, string> Etcdctl = new() { ["ETCDCTL_API"] = "3" };
 
     [SkippableFact]
-    public async Task Three_nodes_with_certificates_serve_clients_with_certificates_and_nobody_else()
+    public async Task A_TLS_cluster_serves_only_clients_with_trusted_certificates()
     {
         Programs.Require("etcdctl");
         Programs.Require("curl");
@@ -70,27 +70,27 @@ public class TlsTests
     }
 
     [SkippableFact]
-    public async Task A_new_certificate_is_shown_without_a_restart_and_a_broken_one_never()
+    public async Task A_renewed_certificate_is_reloaded_and_an_invalid_one_is_ignored()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "the words of the log are this server's");
+        Skip.If(Target.UnderTest.IsEtcd, "the test checks PaxosStore's log messages");
         using var certificates = new TestCertificates();
         await using var cluster = await TestCluster.StartAsync(Plan(certificates, "rotation", 1, peers: false));
         await cluster.RunAsync(async () =>
         {
             var node = cluster.Nodes[0];
-            var before = await ShownAsync(certificates, node);
+            var before = await GetServerSerialAsync(certificates, node);
             await WriteAsync(cluster.Clients[0]);
 
             var whole = await File.ReadAllTextAsync(certificates.At("server.crt"));
             await File.WriteAllTextAsync(certificates.At("server.crt"), whole[..(whole.Length / 2)]);
             await WaitAsync(
-                () => ShownAsync(certificates, node),
+                () => GetServerSerialAsync(certificates, node),
                 _ => node.LogSinceStart.Contains("keeping the previous ones: --cert-file", StringComparison.Ordinal)
             );
-            Assert.Equal(before, await ShownAsync(certificates, node));
+            Assert.Equal(before, await GetServerSerialAsync(certificates, node));
 
             var renewed = certificates.Renew("server");
-            await WaitAsync(() => ShownAsync(certificates, node), serial => serial == renewed);
+            await WaitAsync(() => GetServerSerialAsync(certificates, node), serial => serial == renewed);
             await WriteAsync(cluster.Clients[0]);
             Assert.Single(node.LogSinceStart.Split('\n'), line =>
                 line.Contains("keeping the previous ones", StringComparison.Ordinal)
@@ -99,7 +99,7 @@ public class TlsTests
     }
 
     [SkippableFact]
-    public async Task Nodes_that_make_their_certificates_themselves_speak_to_each_other()
+    public async Task Nodes_with_self_signed_certificates_form_a_cluster()
     {
         Programs.Require("etcdctl");
         using var certificates = new TestCertificates();
@@ -199,7 +199,7 @@ public class TlsTests
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Peer);
         await using var tls = new SslStream(tcp.GetStream());
-        using var limit = new CancellationTokenSource(Limit);
+        using var limit = new CancellationTokenSource(Timeout);
         using var certificate = identity is null
             ? null
             : X509Certificate2.CreateFromPemFile(identity + ".crt", identity + ".key");
@@ -224,8 +224,8 @@ public class TlsTests
     {
         var node = cluster.Nodes[2];
         var others = cluster.Nodes.Take(2).ToArray();
-        await node.StopAsync(Limit);
-        certificates.Spoil("peer");
+        await node.StopAsync(Timeout);
+        certificates.ReplaceWithUntrusted("peer");
         node.Start();
         await WaitAsync(
             () => Task.FromResult(others[0].LogSinceStart + others[1].LogSinceStart),
@@ -238,18 +238,18 @@ public class TlsTests
         node.Kill();
         certificates.Renew("peer");
         node.Start();
-        await node.WaitReadyAsync(Limit);
-        await cluster.WaitServingAsync(node, Limit);
+        await node.WaitReadyAsync(Timeout);
+        await cluster.WaitServingAsync(node, Timeout);
     }
 
     private static async Task WriteAsync(NodeClient client)
     {
         var request = new PutRequest { Key = ByteString.CopyFromUtf8("alive"), Value = ByteString.CopyFromUtf8("yes") };
-        await client.Kv.PutAsync(request, deadline: NodeClient.Within(Limit));
+        await client.Kv.PutAsync(request, deadline: NodeClient.Within(Timeout));
     }
 
     /// <summary>Returns the serial number of the node's certificate, as a new connection sees it.</summary>
-    private static async Task<string> ShownAsync(TestCertificates certificates, NodeProcess node)
+    private static async Task<string> GetServerSerialAsync(TestCertificates certificates, NodeProcess node)
     {
         using var tcp = new TcpClient("127.0.0.1", node.Ports.Client);
         await using var tls = new SslStream(tcp.GetStream());
@@ -259,12 +259,12 @@ public class TlsTests
         return ((X509Certificate2)tls.RemoteCertificate!).SerialNumber;
     }
 
-    private static async Task WaitAsync(Func<Task<string>> read, Func<string, bool> enough)
+    private static async Task WaitAsync(Func<Task<string>> read, Func<string, bool> condition)
     {
-        var end = NodeClient.Within(Limit);
-        while (!enough(await read()))
+        var end = NodeClient.Within(Timeout);
+        while (!condition(await read()))
         {
-            Assert.True(NodeClient.Within(TimeSpan.Zero) < end, "the expected state did not come in time");
+            Assert.True(NodeClient.Within(TimeSpan.Zero) < end, "timed out waiting for the expected state");
             await Task.Delay(100);
         }
     }

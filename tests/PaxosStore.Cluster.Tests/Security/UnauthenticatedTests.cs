@@ -55,7 +55,7 @@ public sealed class UnauthenticatedTests
         });
 
     [Fact]
-    public Task Unfinished_requests_on_all_ports_share_one_budget_that_spares_signed_in_clients() =>
+    public Task Unfinished_requests_on_all_ports_share_a_budget_that_exempts_authenticated_clients() =>
         AllApisNode.RunAsync(1, [], async node =>
         {
             await node.EnableAuthAsync();

@@ -5,18 +5,18 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Security;
 
-/// <summary>All members share users, roles and tokens.</summary>
+/// <summary>Verifies that all members share users, roles and tokens.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class UserTests
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private static readonly ByteString Key = ByteString.CopyFromUtf8("key");
 
     [SkippableFact]
-    public async Task A_token_works_on_every_member_at_once_and_after_all_were_killed()
+    public async Task A_token_works_on_every_member_immediately_and_after_a_cluster_restart()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "etcd keeps tokens in the memory of the member that gave them");
+        Skip.If(Target.UnderTest.IsEtcd, "etcd keeps tokens in the memory of the member that issued them");
         await using var cluster = await TestCluster.StartAsync("users");
         await cluster.RunAsync(async () =>
         {
@@ -34,31 +34,35 @@ public class UserTests
                 await other.Kv.PutAsync(
                     new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8($"{round}") },
                     root,
-                    NodeClient.Within(Limit)
+                    NodeClient.Within(Timeout)
                 );
                 await cluster
                     .Clients[(round + 2) % 3]
-                    .Kv.RangeAsync(new RangeRequest { Key = Key, Serializable = true }, root, NodeClient.Within(Limit));
+                    .Kv.RangeAsync(
+                        new RangeRequest { Key = Key, Serializable = true },
+                        root,
+                        NodeClient.Within(Timeout)
+                    );
 
                 // Role changes must not invalidate the token on any member.
                 await other.Auth.RoleAddAsync(
                     new AuthRoleAddRequest { Name = $"role{round}" },
                     root,
-                    NodeClient.Within(Limit)
+                    NodeClient.Within(Timeout)
                 );
                 await cluster
                     .Clients[round % 3]
                     .Auth.RoleDeleteAsync(
                         new AuthRoleDeleteRequest { Role = $"role{round}" },
                         root,
-                        NodeClient.Within(Limit)
+                        NodeClient.Within(Timeout)
                     );
             }
 
             foreach (var client in cluster.Clients)
             {
                 var refused = await Assert.ThrowsAsync<RpcException>(async () =>
-                    await client.Kv.PutAsync(new PutRequest { Key = Key }, deadline: NodeClient.Within(Limit))
+                    await client.Kv.PutAsync(new PutRequest { Key = Key }, deadline: NodeClient.Within(Timeout))
                 );
                 Assert.Equal("etcdserver: user name is empty", refused.Status.Detail);
             }
@@ -70,7 +74,7 @@ public class UserTests
 
             foreach (var node in cluster.Nodes)
             {
-                await node.WaitExitAsync(Limit);
+                await node.WaitExitAsync(Timeout);
             }
 
             foreach (var node in cluster.Nodes)
@@ -78,10 +82,14 @@ public class UserTests
                 node.Start();
             }
 
-            await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Limit)));
+            await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Timeout)));
             foreach (var client in cluster.Clients)
             {
-                var reply = await client.Kv.RangeAsync(new RangeRequest { Key = Key }, root, NodeClient.Within(Limit));
+                var reply = await client.Kv.RangeAsync(
+                    new RangeRequest { Key = Key },
+                    root,
+                    NodeClient.Within(Timeout)
+                );
                 Assert.Equal("9", reply.Kvs[0].Value.ToStringUtf8());
             }
         });
@@ -91,7 +99,7 @@ public class UserTests
     {
         var reply = await client.Auth.AuthenticateAsync(
             new AuthenticateRequest { Name = "root", Password = "secret" },
-            deadline: NodeClient.Within(Limit)
+            deadline: NodeClient.Within(Timeout)
         );
         return new Metadata { { "token", reply.Token } };
     }

@@ -1,5 +1,5 @@
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -7,8 +7,8 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Data is damaged or lost on a minority. The node repairs itself from its peers, or refuses to start and says what to
-/// do. It never serves wrong data, and never votes without its old promises.
+/// Verifies that a node with damaged or missing data either recovers from its peers, or refuses to start and logs
+/// recovery instructions. It must never serve wrong data or vote without its earlier promises.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
@@ -16,11 +16,11 @@ public class DamagedDataTests(ITestOutputHelper output)
 {
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan WriteLimit = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
     [SkippableFact]
-    public async Task A_node_whose_data_is_damaged_or_gone_repairs_itself_or_names_the_way_back()
+    public async Task A_node_with_damaged_or_missing_data_recovers_or_logs_recovery_instructions()
     {
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("damage", 3, "--snapshot-count", "300");
@@ -29,7 +29,7 @@ public class DamagedDataTests(ITestOutputHelper output)
             var membership = new Membership(cluster);
             await using (var load = new LoadGenerator(cluster, recorder, seed: 41, clients: 4))
             {
-                await load.WaitAcknowledgedAsync(2_000, Limit);
+                await load.WaitAcknowledgedAsync(2_000, Timeout);
                 if (!cluster.Target.IsEtcd)
                 {
                     foreach (var file in (string[])[Journal, Snapshots])
@@ -41,23 +41,23 @@ public class DamagedDataTests(ITestOutputHelper output)
                 await DeleteAsync(cluster, membership, load);
             }
 
-            Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 2_100);
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 2_100);
         });
     }
 
     [SkippableFact]
-    public async Task A_journal_with_a_bad_middle_makes_no_node_forget_its_votes()
+    public async Task Corruption_in_the_middle_of_a_journal_loses_no_votes()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "etcd has other files");
+        Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("forgetful");
         await cluster.RunAsync(async () =>
         {
-            var leader = await cluster.LeaderAsync(Limit);
+            var leader = await cluster.LeaderAsync(Timeout);
             NodeProcess other = cluster.Nodes[(leader + 1) % 3],
                 absent = cluster.Nodes[(leader + 2) % 3];
             await WriteAsync(cluster, recorder, leader, "before");
-            await absent.StopAsync(Limit);
+            await absent.StopAsync(Timeout);
             await WriteAsync(cluster, recorder, leader, "without-the-third");
             cluster.Nodes[leader].Kill();
             other.Kill();
@@ -68,16 +68,16 @@ public class DamagedDataTests(ITestOutputHelper output)
             absent.Start();
             await ReadFromSurvivorsAsync(cluster, recorder, leader);
             var outcome = other.IsRunning ? "stays up" : "ended: " + LastError(other);
-            Figures.Tell(output, $"damaged journal where only the dead leader has the rest: {outcome}");
+            Measurements.Report(output, $"damaged journal where only the dead leader has the rest: {outcome}");
             cluster.Nodes[leader].Start();
-            await cluster.WaitServingAsync(leader, Limit);
+            await cluster.WaitServingAsync(leader, Timeout);
             if (!other.IsRunning)
             {
                 cluster.Retire(other);
             }
 
             await cluster.StartAllAsync();
-            Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 40);
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 40);
         });
     }
 
@@ -85,12 +85,12 @@ public class DamagedDataTests(ITestOutputHelper output)
     {
         for (var i = 0; i < 20; i++)
         {
-            await new RecordingClient(recorder).PutAsync(cluster.Clients[node], $"{key}/{i}", WriteLimit);
+            await new RecordingClient(recorder).PutAsync(cluster.Clients[node], $"{key}/{i}", WriteTimeout);
         }
     }
 
     /// <summary>
-    /// Reads from the survivors. The checkers check that answered reads show the acknowledged writes.
+    /// Reads from the survivors. The checkers verify that answered reads show the acknowledged writes.
     /// </summary>
     private static async Task ReadFromSurvivorsAsync(TestCluster cluster, HistoryRecorder recorder, int leader)
     {
@@ -115,42 +115,39 @@ public class DamagedDataTests(ITestOutputHelper output)
         var victim = cluster.Nodes[0];
         victim.Kill();
         DataFiles.FlipBits(DataFiles.Newest(victim.DataDirectory, file), count: 8);
-        await load.WaitAcknowledgedAsync(100, Limit);
+        await load.WaitAcknowledgedAsync(100, Timeout);
         victim.Start();
         if (await ComesUpAsync(cluster, victim))
         {
-            Figures.Tell(output, $"8 flipped bits in {file}: repaired");
+            Measurements.Report(output, $"8 flipped bits in {file}: repaired");
         }
         else
         {
-            Figures.Tell(output, $"8 flipped bits in {file}: refused: {LastError(victim)}");
+            Measurements.Report(output, $"8 flipped bits in {file}: refused: {LastError(victim)}");
             await ReplaceAsync(membership, victim);
         }
 
-        await load.WaitAcknowledgedAsync(100, Limit);
+        await load.WaitAcknowledgedAsync(100, Timeout);
     }
 
     private async Task DeleteAsync(TestCluster cluster, Membership membership, LoadGenerator load)
     {
         var victim = cluster.Nodes[0];
-        await victim.StopAsync(Limit);
+        await victim.StopAsync(Timeout);
         Directory.Delete(victim.DataDirectory, recursive: true);
         victim.Start();
-        Assert.False(
-            await ComesUpAsync(cluster, victim),
-            $"a node without its data took part as if nothing had happened\n{victim.LogTail}"
-        );
-        Figures.Tell(output, $"deleted data directory: refused: {LastError(victim)}");
+        Assert.False(await ComesUpAsync(cluster, victim), $"a node rejoined without its data\n{victim.LogTail}");
+        Measurements.Report(output, $"deleted data directory: refused: {LastError(victim)}");
         await ReplaceAsync(membership, victim);
-        await load.WaitAcknowledgedAsync(100, Limit);
+        await load.WaitAcknowledgedAsync(100, Timeout);
     }
 
     private static async Task<bool> ComesUpAsync(TestCluster cluster, NodeProcess node)
     {
         try
         {
-            await node.WaitReadyAsync(Limit);
-            await cluster.WaitServingAsync(node, Limit);
+            await node.WaitReadyAsync(Timeout);
+            await cluster.WaitServingAsync(node, Timeout);
             return true;
         }
         catch (Exception e) when (e is InvalidOperationException or TimeoutException && !node.IsRunning)
@@ -168,8 +165,8 @@ public class DamagedDataTests(ITestOutputHelper output)
             Assert.NotEqual(0, code);
         }
 
-        var way = Target.UnderTest.IsEtcd ? "has already been bootstrapped" : "member remove";
-        Assert.Contains(way, victim.LogSinceStart, StringComparison.Ordinal);
+        var expectedMessage = Target.UnderTest.IsEtcd ? "has already been bootstrapped" : "member remove";
+        Assert.Contains(expectedMessage, victim.LogSinceStart, StringComparison.Ordinal);
         await membership.AddAsync();
     }
 

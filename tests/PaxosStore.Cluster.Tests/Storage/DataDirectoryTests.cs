@@ -78,7 +78,7 @@ public class DataDirectoryTests
     }
 
     [SkippableFact]
-    public async Task SIGTERM_ends_open_watches_and_stops_all_the_same()
+    public async Task SIGTERM_stops_a_node_with_open_watches()
     {
         await using var cluster = await TestCluster.StartAsync("stop-with-watch", size: 1);
         await cluster.RunAsync(async () =>

@@ -1,18 +1,18 @@
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// A node stops at the first failed write or flush, and has everything that it acknowledged when it starts again.
+/// Verifies that a node exits at the first failed write or flush, and that no acknowledged write is lost.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class DiskFaultTests
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [SkippableTheory]
     [InlineData("fsync,fdatasync", "EIO")]
@@ -26,25 +26,26 @@ public class DiskFaultTests
         {
             await using (var load = new LoadGenerator(cluster, recorder, seed: 4))
             {
-                await load.WaitAcknowledgedAsync(200, Limit);
-                var leader = cluster.Nodes[await cluster.LeaderAsync(Limit)];
+                await load.WaitAcknowledgedAsync(200, Timeout);
+                var leader = cluster.Nodes[await cluster.LeaderAsync(Timeout)];
                 using (var strace = Strace.Inject(leader, $"{calls}:error={error}", leader.LogFile + ".strace"))
                 {
-                    var exit = leader.WaitExitAsync(Limit);
-                    var said = strace.StandardError.ReadToEndAsync();
-                    await Task.WhenAny(exit, said);
-                    var refused = said.IsCompleted && (await said).Contains("attach", StringComparison.Ordinal);
-                    Skip.IfNot(Programs.Found(!refused, "the right to attach strace"), "strace may not attach here");
+                    var exit = leader.WaitExitAsync(Timeout);
+                    var errorOutput = strace.StandardError.ReadToEndAsync();
+                    await Task.WhenAny(exit, errorOutput);
+                    var refused =
+                        errorOutput.IsCompleted && (await errorOutput).Contains("attach", StringComparison.Ordinal);
+                    Skip.IfNot(Programs.Found(!refused, "permission to attach strace"), "strace may not attach here");
                     Assert.NotEqual(0, await exit);
                     await strace.WaitForExitAsync();
                 }
 
-                await load.WaitAcknowledgedAsync(200, Limit);
+                await load.WaitAcknowledgedAsync(200, Timeout);
                 await cluster.StartAllAsync();
-                await load.WaitAcknowledgedAsync(200, Limit);
+                await load.WaitAcknowledgedAsync(200, Timeout);
             }
 
-            Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 600);
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 600);
         });
     }
 }

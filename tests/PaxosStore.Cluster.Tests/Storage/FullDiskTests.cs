@@ -1,30 +1,28 @@
 using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>
-/// A node with a full disk stays up, serves reads, and votes again automatically when there is space.
-/// </summary>
+/// <summary>Verifies that a node with a full disk keeps serving reads and resumes voting when space is freed.</summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class FullDiskTests(ITestOutputHelper output)
 {
     private const int PaddingBytes = 100_000;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan WriteLimit = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
     private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
 
     [SkippableFact]
-    public async Task Full_disks_keep_reads_up_and_recover_without_a_restart()
+    public async Task Nodes_with_full_disks_serve_reads_and_recover_without_a_restart()
     {
-        Skip.If(Target.UnderTest.IsEtcd, "etcd ends where its disk is full");
+        Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
         await SmallDisk.RequireAsync();
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync(
@@ -34,29 +32,29 @@ public class FullDiskTests(ITestOutputHelper output)
         {
             await using (var load = new LoadGenerator(cluster, recorder, seed: 31))
             {
-                await load.WaitAcknowledgedAsync(200, Limit);
+                await load.WaitAcknowledgedAsync(200, Timeout);
                 await OneFullAsync(cluster, load);
                 await AllFullAsync(cluster, recorder, load);
             }
 
-            Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 600);
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 600);
         });
     }
 
     /// <summary>Fills the leader's disk. The others continue, and the old leader catches up later.</summary>
     private async Task OneFullAsync(TestCluster cluster, LoadGenerator load)
     {
-        var leader = await cluster.LeaderAsync(Limit);
+        var leader = await cluster.LeaderAsync(Timeout);
         await SmallDisk.FillAsync(cluster.Nodes[leader]);
-        await load.WaitAcknowledgedAsync(1_000, Limit);
+        await load.WaitAcknowledgedAsync(1_000, Timeout);
         await AssertReadsAsync(cluster.Clients[leader]);
         await AssertProbesAsync(cluster, leader);
         SmallDisk.Free(cluster.Nodes[leader]);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         await CaughtUpAsync(cluster, leader);
-        Figures.Tell(
+        Measurements.Report(
             output,
-            $"disk of the leader full, then freed: it has caught up after {watch.Elapsed.TotalSeconds:F1} s"
+            $"disk of the leader full, then freed: it has caught up after {stopwatch.Elapsed.TotalSeconds:F1} s"
         );
     }
 
@@ -101,12 +99,12 @@ public class FullDiskTests(ITestOutputHelper output)
             SmallDisk.Free(node);
         }
 
-        var watch = Stopwatch.StartNew();
-        await load.WaitAcknowledgedAsync(200, Limit);
-        await Task.WhenAll(cluster.Nodes.Select(n => cluster.WaitServingAsync(n, Limit)));
-        Figures.Tell(
+        var stopwatch = Stopwatch.StartNew();
+        await load.WaitAcknowledgedAsync(200, Timeout);
+        await Task.WhenAll(cluster.Nodes.Select(n => cluster.WaitServingAsync(n, Timeout)));
+        Measurements.Report(
             output,
-            $"all disks full: \"{refusal}\"; freed: writes go on after {watch.Elapsed.TotalSeconds:F1} s"
+            $"all disks full: \"{refusal}\"; freed: writes resume after {stopwatch.Elapsed.TotalSeconds:F1} s"
         );
         Assert.All(cluster.Nodes, n => Assert.True(n.IsRunning, n.LogTail));
     }
@@ -120,7 +118,7 @@ public class FullDiskTests(ITestOutputHelper output)
         var client = new RecordingClient(recorder);
         for (var i = 0; i < 300; i++)
         {
-            var done = await client.PutAsync(cluster.Clients[i % 3], $"large/{i}", WriteLimit, PaddingBytes);
+            var done = await client.PutAsync(cluster.Clients[i % 3], $"large/{i}", WriteTimeout, PaddingBytes);
             if (done.Outcome != Outcome.Ok)
             {
                 return done.Error!;
@@ -139,14 +137,14 @@ public class FullDiskTests(ITestOutputHelper output)
             Limit = 10,
             Serializable = true,
         };
-        var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(WriteLimit));
+        var reply = await client.Kv.RangeAsync(request, deadline: NodeClient.Within(WriteTimeout));
         Assert.Equal(10, reply.Kvs.Count);
     }
 
     private static async Task CaughtUpAsync(TestCluster cluster, int index)
     {
-        var goal = await cluster.Clients[(index + 1) % 3].ReadRevisionAsync(WriteLimit);
-        var watch = Stopwatch.StartNew();
+        var goal = await cluster.Clients[(index + 1) % 3].ReadRevisionAsync(WriteTimeout);
+        var stopwatch = Stopwatch.StartNew();
         while (true)
         {
             var request = new RangeRequest
@@ -155,16 +153,16 @@ public class FullDiskTests(ITestOutputHelper output)
                 Limit = 1,
                 Serializable = true,
             };
-            var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: NodeClient.Within(WriteLimit));
+            var reply = await cluster.Clients[index].Kv.RangeAsync(request, deadline: NodeClient.Within(WriteTimeout));
             if (reply.Header.Revision >= goal)
             {
                 return;
             }
 
             Assert.True(
-                watch.Elapsed < Limit,
+                stopwatch.Elapsed < Timeout,
                 $"{cluster.Nodes[index]} is at revision {reply.Header.Revision} of {goal} after "
-                    + $"{watch.Elapsed.TotalSeconds:F0} s"
+                    + $"{stopwatch.Elapsed.TotalSeconds:F0} s"
             );
             await Task.Delay(20);
         }

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -8,17 +8,17 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// A node that dies at any write or flush, even the first, has everything that it acknowledged when it starts again.
-/// Frequent snapshots make sure that the kills also hit snapshots and truncations of the log.
+/// Verifies that a node loses no acknowledged write when it is killed at any write or flush. Frequent snapshots ensure
+/// that the kills also interrupt snapshots and log truncation.
 /// </summary>
 [Collection(ProcessCollection.Name)]
 [Trait("Suite", "Long")]
 public class KillSweepTests(ITestOutputHelper output)
 {
-    private const int AtOnce = 2;
-    private static readonly int[] Usual = [1, 2, 4, 7, 23, 71, 140, 290];
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan WriteLimit = TimeSpan.FromSeconds(3);
+    private const int Parallelism = 2;
+    private static readonly int[] DefaultCalls = [1, 2, 4, 7, 23, 71, 140, 290];
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>
     /// With PAXOSSTORE_KILL_SWEEP=N, the test kills a node at each of the first N calls instead of at a sample of them.
@@ -28,13 +28,13 @@ public class KillSweepTests(ITestOutputHelper output)
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd makes its system calls without the C library");
         using var kill = await KillAtCall.PrepareAsync();
-        var all = Amount.From("PAXOSSTORE_KILL_SWEEP", usual: 0);
+        var all = TestSize.FromEnvironment("PAXOSSTORE_KILL_SWEEP", defaultValue: 0);
         var acknowledged = new ConcurrentDictionary<int, int>();
-        var options = new ParallelOptions { MaxDegreeOfParallelism = AtOnce };
-        await Parallel.ForEachAsync(all > 0 ? Enumerable.Range(1, all) : Usual, options, async (call, _) =>
-            acknowledged[call] = await KillAndReturnAsync(kill, call)
+        var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism };
+        await Parallel.ForEachAsync(all > 0 ? Enumerable.Range(1, all) : DefaultCalls, options, async (call, _) =>
+            acknowledged[call] = await KillAndRestartAsync(kill, call)
         );
-        Figures.Tell(
+        Measurements.Report(
             output,
             $"killed at each of {acknowledged.Count} durable calls up to number {acknowledged.Keys.Max()}; "
                 + $"{acknowledged.Values.Sum()} acknowledged writes, none lost"
@@ -45,7 +45,7 @@ public class KillSweepTests(ITestOutputHelper output)
         );
     }
 
-    private static async Task<int> KillAndReturnAsync(KillAtCall kill, int call)
+    private static async Task<int> KillAndRestartAsync(KillAtCall kill, int call)
     {
         var recorder = new HistoryRecorder();
         await using var cluster = TestCluster.Prepare(
@@ -55,7 +55,7 @@ public class KillSweepTests(ITestOutputHelper output)
         {
             var node = cluster.Nodes[0];
             node.Start();
-            var end = node.WaitExitAsync(Limit);
+            var end = node.WaitExitAsync(Timeout);
             var writers = Enumerable
                 .Range(0, 2)
                 .Select(i => WriteUntilAsync(end, cluster.Clients[0], recorder, $"kill/{i}"))
@@ -65,7 +65,7 @@ public class KillSweepTests(ITestOutputHelper output)
 
             node.Wrapper = [];
             await cluster.StartAllAsync();
-            Court.Judge(recorder, await cluster.DumpAsync(), atLeast: 0);
+            HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 0);
         });
         return recorder.Acknowledged;
     }
@@ -77,8 +77,8 @@ public class KillSweepTests(ITestOutputHelper output)
         while (!end.IsCompleted)
         {
             var done = last is null
-                ? await client.PutAsync(node, key, WriteLimit)
-                : await client.CompareAndSetAsync(node, key, last, WriteLimit);
+                ? await client.PutAsync(node, key, WriteTimeout)
+                : await client.CompareAndSetAsync(node, key, last, WriteTimeout);
             last = done is { Outcome: Outcome.Ok, Kind: OperationKind.Put } or { Outcome: Outcome.Ok, Succeeded: true }
                 ? done.Value
                 : null;

@@ -49,14 +49,14 @@ public sealed class Ensemble : IAsyncLifetime
     /// <summary>Retries while the node is not listening yet or closes connections because it has no leader.</summary>
     internal static async Task<T> RetryAsync<T>(Func<Task<T>> attempt)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (true)
         {
             try
             {
                 return await attempt();
             }
-            catch (IOException) when (watch.Elapsed < MaxWait)
+            catch (IOException) when (stopwatch.Elapsed < MaxWait)
             {
                 await Task.Delay(50);
             }

@@ -17,7 +17,7 @@ public sealed class ZooKeeperAccessTests : IDisposable
     private readonly int _secure = FreePorts.One();
 
     [SkippableFact]
-    public async Task TLS_certificates_and_users_decide_who_reaches_a_znode()
+    public async Task TLS_certificates_and_users_control_access_to_znodes()
     {
         string[] flags =
         [

@@ -15,7 +15,7 @@ public sealed partial class ZooKeeperTests
     [SkippableFact]
     public async Task Pipelined_creates_leave_a_prefix_when_the_leader_is_killed()
     {
-        for (var round = 0; round < Amount.From("PAXOSSTORE_ZOOKEEPER_KILLS", 2); round++)
+        for (var round = 0; round < TestSize.FromEnvironment("PAXOSSTORE_ZOOKEEPER_KILLS", 2); round++)
         {
             await ensemble.RunAsync(async leader =>
             {
@@ -44,7 +44,7 @@ public sealed partial class ZooKeeperTests
                 }
 
                 var place = isAtLeader ? "the leader" : "a follower";
-                Figures.Tell(
+                Measurements.Report(
                     output,
                     $"zookeeper: pipeline to {place}, leader killed after {killAt} creates: {replies.Count} "
                         + $"answered, {paths.Length} exist"

@@ -11,7 +11,7 @@ namespace PaxosStore.Cluster.Tests.ZooKeeper;
 public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper output) : IClassFixture<Ensemble>
 {
     [SkippableFact]
-    public Task Every_command_of_zkCli_prints_what_it_prints_with_ZooKeeper() =>
+    public Task Every_zkCli_command_has_the_same_output_as_with_ZooKeeper() =>
         ensemble.RunAsync(async leader =>
         {
             Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());
@@ -49,7 +49,7 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
     public Task Kazoos_recipes_stay_correct_while_the_leader_is_killed() =>
         ensemble.RunAsync(async leader =>
         {
-            Figures.Tell(
+            Measurements.Report(
                 output,
                 await Kazoo.RunAsync("kazoo-recipes.py", ensemble.Hosts(leader), $"{ensemble.Node(leader).Pid}")
             );

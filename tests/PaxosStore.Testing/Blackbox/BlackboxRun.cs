@@ -17,8 +17,8 @@ public sealed class BlackboxRun
     private readonly RunOptions _options;
     private readonly FaultCounts _counts = new();
     private readonly HistoryRecorder _recorder = new();
-    private readonly LogBook _book = new();
-    private readonly LeaderWatch _leaders = new();
+    private readonly LogRecorder _logRecorder = new();
+    private readonly LeaderTracker _leaders = new();
     private readonly Credentials _credentials = new();
     private readonly List<string> _findings = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -32,10 +32,10 @@ public sealed class BlackboxRun
     }
 
     /// <summary>Generates the plan for a seed.</summary>
-    public static RunPlan PlanOf(int seed) => PlanMaker.FromSeed(seed);
+    public static RunPlan PlanOf(int seed) => PlanGenerator.FromSeed(seed);
 
     /// <summary>Gets descriptions of the faults that this machine cannot inject.</summary>
-    public static IReadOnlyList<string> Missing => [.. Tools.Missing()];
+    public static IReadOnlyList<string> Missing => [.. FaultTools.Missing()];
 
     /// <summary>Executes a plan.</summary>
     public static Task<RunOutcome> RunAsync(RunPlan plan, RunOptions options) =>
@@ -50,8 +50,8 @@ public sealed class BlackboxRun
             cluster = TestCluster.Prepare(ClusterPlan(network));
             var started = cluster;
             network.Serve(() => started.Created);
-            var evidence = await LiveAsync(cluster, network);
-            return await EndAsync(cluster, evidence);
+            var recording = await RunClusterAsync(cluster, network);
+            return await EndAsync(cluster, recording);
         }
         finally
         {
@@ -69,18 +69,20 @@ public sealed class BlackboxRun
             Token = () => _credentials.Token,
             Wrapper = node =>
                 [
-                    .. _plan.Has("full-disk") && Tools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(node) : [],
-                    .. node.Name == _plan.ClockNode && Tools.FakeTime is not null ? NodeFaults.ClockWrapper(node) : [],
+                    .. _plan.Has("full-disk") && FaultTools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(node) : [],
+                    .. node.Name == _plan.ClockNode && FaultTools.FakeTime is not null
+                        ? NodeFaults.ClockWrapper(node)
+                        : [],
                 ],
         };
 
     /// <summary>
     /// Runs the cluster under load and faults until the clients stop. Exceptions are recorded as findings.
     /// </summary>
-    private async Task<Evidence> LiveAsync(TestCluster cluster, PeerNetwork network)
+    private async Task<RunRecording> RunClusterAsync(TestCluster cluster, PeerNetwork network)
     {
-        var world = new World(cluster, network, _leaders, _counts, _plan.Seed) { Credentials = _credentials };
-        var evidence = new Evidence(_recorder, _book, _leaders, world);
+        var context = new FaultContext(cluster, network, _leaders, _counts, _plan.Seed) { Credentials = _credentials };
+        var recording = new RunRecording(_recorder, _logRecorder, _leaders, context);
         using var stop = new CancellationTokenSource();
         var watching = Task.CompletedTask;
         try
@@ -93,24 +95,24 @@ public sealed class BlackboxRun
 
             watching = Task.WhenAll(
                 _leaders.RunAsync(cluster, stop.Token),
-                world.WatchOverNodesAsync(stop.Token),
+                context.MonitorNodesAsync(stop.Token),
                 CompactAsync(cluster, stop.Token)
             );
-            await using var watchers = new Watchers(cluster, _book, _plan.Seed);
+            await using var watchers = new Watchers(cluster, _logRecorder, _plan.Seed);
             try
             {
-                if (await LoadAsync(world))
+                if (await LoadAsync(context))
                 {
-                    evidence.Dumps = await new Inquest(world, _book, watchers, _findings).RunAsync(
-                        whole: _plan.CompactEvery == 0
+                    recording.Dumps = await new FinalStateChecker(context, _logRecorder, watchers, _findings).RunAsync(
+                        includeNodeLogs: _plan.CompactEvery == 0
                     );
                 }
             }
             finally
             {
                 await watchers.StopAsync();
-                _events = watchers.Told;
-                evidence.Subscriptions = watchers.Subscriptions;
+                _events = watchers.EventCount;
+                recording.Subscriptions = watchers.Subscriptions;
             }
         }
         catch (Exception e)
@@ -124,16 +126,16 @@ public sealed class BlackboxRun
             await watching;
         }
 
-        _findings.AddRange(world.Violations.Select(v => $"node: {v}"));
-        return evidence;
+        _findings.AddRange(context.Violations.Select(v => $"node: {v}"));
+        return recording;
     }
 
     /// <summary>
     /// Applies load before, during and after the faults. Returns false if the throughput before the faults is too low.
     /// </summary>
-    private async Task<bool> LoadAsync(World world)
+    private async Task<bool> LoadAsync(FaultContext context)
     {
-        await using var load = new Workload(world.Cluster, _recorder, _plan.Seed, _plan.Clients);
+        await using var load = new Workload(context.Cluster, _recorder, _plan.Seed, _plan.Clients);
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));
         _rate = (_recorder.Acknowledged - before.Operations) / before.Clock.Elapsed.TotalSeconds;
@@ -142,8 +144,8 @@ public sealed class BlackboxRun
             return false;
         }
 
-        await InjectAsync(world);
-        await HealAsync(world);
+        await InjectAsync(context);
+        await HealAsync(context);
         var healed = _recorder.Acknowledged;
         await Task.Delay(TimeSpan.FromSeconds(_plan.After));
         if (_recorder.Acknowledged == healed)
@@ -154,39 +156,39 @@ public sealed class BlackboxRun
         return true;
     }
 
-    private async Task InjectAsync(World world)
+    private async Task InjectAsync(FaultContext context)
     {
         using var heal = new CancellationTokenSource();
         var begin = Stopwatch.StartNew();
         var faults = _plan
             .Faults.Select(async fault =>
             {
-                await World.LastAsync(TimeSpan.FromSeconds(fault.At), heal.Token);
-                await FaultTable.InjectAsync(world, fault, heal.Token);
+                await FaultContext.WaitAsync(TimeSpan.FromSeconds(fault.At), heal.Token);
+                await FaultTable.InjectAsync(context, fault, heal.Token);
             })
             .ToArray();
         var all = Task.WhenAll(faults);
         await Task.WhenAny(all, Task.Delay(TimeSpan.FromSeconds(_plan.Faulty)));
         await heal.CancelAsync();
         await all;
-        world.Mark("faults", "", HistoryRecorder.Now - (long)begin.Elapsed.TotalNanoseconds);
+        context.Mark("faults", "", HistoryRecorder.Now - (long)begin.Elapsed.TotalNanoseconds);
     }
 
     /// <summary>Waits until every member serves requests. The faults have already been reverted.</summary>
-    private async Task HealAsync(World world)
+    private async Task HealAsync(FaultContext context)
     {
         var from = HistoryRecorder.Now;
         if (_plan.Has("auth"))
         {
-            await AdminFaults.FreeAsync(world);
+            await AdminFaults.DisableAuthAsync(context);
         }
 
-        foreach (var node in world.Cluster.Nodes)
+        foreach (var node in context.Cluster.Nodes)
         {
-            await world.Cluster.WaitServingAsync(node, _options.HealLimit);
+            await context.Cluster.WaitServingAsync(node, _options.RecoveryTimeout);
         }
 
-        world.Mark("healing", "", from);
+        context.Mark("healing", "", from);
     }
 
     /// <summary>Periodically compacts the revisions that the log recorder already has.</summary>
@@ -197,13 +199,13 @@ public sealed class BlackboxRun
         while (_plan.CompactEvery > 0 && !stop.IsCancellationRequested)
         {
             await Task.WhenAny(Task.Delay(_plan.CompactEvery, stop));
-            var revision = _book.Contiguous - random.Next(20);
+            var revision = _logRecorder.Contiguous - random.Next(20);
             if (revision <= last)
             {
                 continue;
             }
 
-            _book.Compact(revision);
+            _logRecorder.Compact(revision);
             try
             {
                 var client = cluster.Clients[random.Next(cluster.Clients.Length)];
@@ -224,22 +226,20 @@ public sealed class BlackboxRun
         }
     }
 
-    private async Task<RunOutcome> EndAsync(TestCluster cluster, Evidence evidence)
+    private async Task<RunOutcome> EndAsync(TestCluster cluster, RunRecording recording)
     {
         var isValid = _rate >= _options.MinRateOf(_plan) || _findings.Count > 0;
         if (isValid)
         {
-            _findings.AddRange(evidence.Judge());
+            _findings.AddRange(recording.Check());
         }
 
         var operations = _recorder.Snapshot();
+        var verdictWithoutFindings = isValid ? RunVerdict.Passed : RunVerdict.Invalid;
         var outcome = new RunOutcome
         {
             Plan = _plan,
-            Verdict =
-                _findings.Count > 0 ? RunVerdict.Failed
-                : isValid ? RunVerdict.Passed
-                : RunVerdict.Invalid,
+            Verdict = _findings.Count > 0 ? RunVerdict.Failed : verdictWithoutFindings,
             Findings = [.. _findings],
             Operations = operations.Count,
             Acknowledged = _recorder.Acknowledged,
@@ -262,7 +262,7 @@ public sealed class BlackboxRun
 
         return outcome with
         {
-            Directory = await evidence.SaveAsync(outcome, cluster, _options.Failures),
+            Directory = await recording.SaveAsync(outcome, cluster, _options.Failures),
         };
     }
 
@@ -273,7 +273,7 @@ public sealed class BlackboxRun
             node.Kill();
         }
 
-        if (_plan.Has("full-disk") && Tools.OwnNamespaces)
+        if (_plan.Has("full-disk") && FaultTools.OwnNamespaces)
         {
             foreach (var node in cluster.Created)
             {

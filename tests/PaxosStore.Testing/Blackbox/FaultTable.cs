@@ -3,7 +3,7 @@ using PaxosStore.Testing.Blackbox.Faults;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>Injects a fault, and reverts it when its duration elapses or the fault phase ends.</summary>
-internal delegate Task Injection(World world, PlannedFault fault, CancellationToken heal);
+internal delegate Task Injection(FaultContext context, PlannedFault fault, CancellationToken heal);
 
 /// <summary>Maps each fault kind to its implementation.</summary>
 internal static class FaultTable
@@ -13,7 +13,7 @@ internal static class FaultTable
         ["kill"] = (NodeFaults.KillAsync, Always),
         ["pause"] = (NodeFaults.PauseAsync, Always),
         ["rolling"] = (NodeFaults.RollAsync, Always),
-        ["clock"] = (NodeFaults.ShiftClockAsync, () => Tools.FakeTime is not null),
+        ["clock"] = (NodeFaults.ShiftClockAsync, () => FaultTools.FakeTime is not null),
         ["members"] = (AdminFaults.ReplaceMemberAsync, Always),
         ["auth"] = (AdminFaults.ToggleAuthAsync, Always),
         ["move-leader"] = (AdminFaults.MoveLeaderAsync, Always),
@@ -23,28 +23,28 @@ internal static class FaultTable
         ["delay"] = (LinkFaults.DelayAsync, Always),
         ["reset"] = (LinkFaults.ResetAsync, Always),
         ["bandwidth"] = (LinkFaults.ThrottleAsync, Always),
-        ["packet-loss"] = (LinkFaults.LosePacketsAsync, () => Tools.PacketFilter),
-        ["disk-error"] = (DiskFaults.FailAsync, () => Tools.Strace),
-        ["disk-no-space"] = (DiskFaults.FailAsync, () => Tools.Strace),
-        ["kill-at-sync"] = (DiskFaults.KillAtSyncAsync, () => Tools.Strace),
-        ["slow-disk"] = (DiskFaults.SlowAsync, () => Tools.Strace),
-        ["full-disk"] = (DiskFaults.FillAsync, () => Tools.OwnNamespaces),
+        ["packet-loss"] = (LinkFaults.LosePacketsAsync, () => FaultTools.PacketFilter),
+        ["disk-error"] = (DiskFaults.FailAsync, () => FaultTools.Strace),
+        ["disk-no-space"] = (DiskFaults.FailAsync, () => FaultTools.Strace),
+        ["kill-at-sync"] = (DiskFaults.KillAtSyncAsync, () => FaultTools.Strace),
+        ["slow-disk"] = (DiskFaults.SlowAsync, () => FaultTools.Strace),
+        ["full-disk"] = (DiskFaults.FillAsync, () => FaultTools.OwnNamespaces),
     };
 
     /// <summary>Gets the names of all kinds.</summary>
     public static IReadOnlyCollection<string> Kinds => Table.Keys;
 
     /// <summary>Injects one fault, or counts it as skipped if this machine does not support it.</summary>
-    public static async Task InjectAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task InjectAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var (inject, isPossible) = Table[fault.Kind];
         if (!isPossible())
         {
-            world.Counts.Add($"skipped: {fault.Kind}", 1);
+            context.Counts.Add($"skipped: {fault.Kind}", 1);
         }
         else
         {
-            await inject(world, fault, heal);
+            await inject(context, fault, heal);
         }
     }
 

@@ -12,29 +12,29 @@ internal sealed class PeerConnection(
     PeerNetwork network,
     FaultCounts counts,
     NodeProcess caller,
-    NodeProcess called,
+    NodeProcess callee,
     Socket incoming,
     Socket outgoing
 ) : IDisposable
 {
     private const int ChunkBytes = 16 * 1024;
     private const int Queue = 64;
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(5);
     private readonly CancellationTokenSource _closed = new();
 
     /// <summary>Gets the node that opened the connection.</summary>
     public NodeProcess Caller => caller;
 
     /// <summary>Gets the node that accepted the connection.</summary>
-    public NodeProcess Called => called;
+    public NodeProcess Callee => callee;
 
     /// <summary>Forwards data until one side closes the connection.</summary>
     public async Task RunAsync()
     {
         Task[] directions =
         [
-            ForwardAsync(incoming, outgoing, caller, called),
-            ForwardAsync(outgoing, incoming, called, caller),
+            ForwardAsync(incoming, outgoing, caller, callee),
+            ForwardAsync(outgoing, incoming, callee, caller),
         ];
         await Task.WhenAny(directions);
         Close(reset: false);
@@ -66,7 +66,7 @@ internal sealed class PeerConnection(
         {
             await foreach (var (bytes, due) in queue.Reader.ReadAllAsync(_closed.Token))
             {
-                await PassAsync(bytes.Length, due, sender, receiver);
+                await ApplyRuleAsync(bytes.Length, due, sender, receiver);
                 await to.SendAsync(bytes, _closed.Token);
             }
         }
@@ -111,7 +111,7 @@ internal sealed class PeerConnection(
     }
 
     /// <summary>Applies the link's delay, stall and bandwidth limit to a chunk.</summary>
-    private async Task PassAsync(int bytes, long due, NodeProcess sender, NodeProcess receiver)
+    private async Task ApplyRuleAsync(int bytes, long due, NodeProcess sender, NodeProcess receiver)
     {
         if (due - HistoryRecorder.Now is var wait and > 0)
         {
@@ -126,7 +126,7 @@ internal sealed class PeerConnection(
 
         while (network.RuleFor(sender, receiver).Stalled)
         {
-            await Task.Delay(Look, _closed.Token);
+            await Task.Delay(PollInterval, _closed.Token);
         }
 
         if (rule.BytesPerSecond > 0)

@@ -62,7 +62,7 @@ internal sealed class PeerNetwork : IDisposable
         var broken = 0;
         foreach (
             var connection in _connections.Keys.Where(c =>
-                (from(c.Caller) && to(c.Called)) || (from(c.Called) && to(c.Caller))
+                (from(c.Caller) && to(c.Callee)) || (from(c.Callee) && to(c.Caller))
             )
         )
         {
@@ -122,15 +122,15 @@ internal sealed class PeerNetwork : IDisposable
     {
         using var incoming = socket;
         var nodes = _nodes();
-        var called = nodes.FirstOrDefault(n => n.Ports.Peer == port);
+        var callee = nodes.FirstOrDefault(n => n.Ports.Peer == port);
         var caller = SocketOwners.Of(((IPEndPoint)incoming.RemoteEndPoint!).Port, nodes);
-        if (caller is null || called is null)
+        if (caller is null || callee is null)
         {
             _counts.Add("connections of unknown origin", 1);
             return;
         }
 
-        if (RuleFor(caller, called).Refused || RuleFor(called, caller).Refused)
+        if (RuleFor(caller, callee).Refused || RuleFor(callee, caller).Refused)
         {
             _counts.Add("connections refused", 1);
             return;
@@ -147,7 +147,7 @@ internal sealed class PeerNetwork : IDisposable
             return; // the node is down; the caller sees its connection end
         }
 
-        using var connection = new PeerConnection(this, _counts, caller, called, incoming, outgoing);
+        using var connection = new PeerConnection(this, _counts, caller, callee, incoming, outgoing);
         _connections[connection] = true;
         await connection.RunAsync();
         _connections.TryRemove(connection, out _);

@@ -74,5 +74,5 @@ public sealed record RunOptions
     public bool KeepAll { get; init; }
 
     /// <summary>Gets the time within which all nodes must serve again after the faults.</summary>
-    public TimeSpan HealLimit { get; init; } = TimeSpan.FromSeconds(60);
+    public TimeSpan RecoveryTimeout { get; init; } = TimeSpan.FromSeconds(60);
 }

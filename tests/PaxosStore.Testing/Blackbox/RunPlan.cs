@@ -37,13 +37,13 @@ public sealed record RunPlan
     /// <summary>Gets the flags of all nodes.</summary>
     public required IReadOnlyList<string> Flags { get; init; }
 
-    /// <summary>Gets the seconds of load before the faults.</summary>
+    /// <summary>Gets the duration, in seconds, of the load before the faults.</summary>
     public double Before { get; init; } = 5;
 
-    /// <summary>Gets the seconds of load with faults. At the end all faults are healed.</summary>
+    /// <summary>Gets the duration, in seconds, of the load with faults. At the end all faults are healed.</summary>
     public required double Faulty { get; init; }
 
-    /// <summary>Gets the seconds of load after all faults are healed.</summary>
+    /// <summary>Gets the duration, in seconds, of the load after all faults are healed.</summary>
     public double After { get; init; } = 5;
 
     /// <summary>Gets the milliseconds between compactions, or 0 for none.</summary>
@@ -79,13 +79,14 @@ public sealed record RunPlan
         }
         catch (JsonException e)
         {
-            throw new FormatException($"this is no plan: {e.Message}", e);
+            throw new FormatException($"invalid plan: {e.Message}", e);
         }
 
         if (plan.Faults.FirstOrDefault(f => !FaultTable.Kinds.Contains(f.Kind)) is { } unknown)
         {
             throw new FormatException(
-                $"the plan has a fault of unknown kind {unknown.Kind}; there are: {string.Join(", ", FaultTable.Kinds)}"
+                $"the plan has a fault of unknown kind {unknown.Kind}; valid values: "
+                    + $"{string.Join(", ", FaultTable.Kinds)}"
             );
         }
 

@@ -9,9 +9,8 @@ internal static class SocketOwners
     /// <summary>Returns the node that connected from <paramref name="port"/>, or null.</summary>
     public static NodeProcess? Of(int port, IEnumerable<NodeProcess> nodes)
     {
-        var link = (string[])["/proc/net/tcp", "/proc/net/tcp6"] is var tables
-            ? tables.Select(t => Inode(t, port)).FirstOrDefault(i => i is not null)
-            : null;
+        string[] tables = ["/proc/net/tcp", "/proc/net/tcp6"];
+        var link = tables.Select(t => Inode(t, port)).FirstOrDefault(i => i is not null);
         return link is null ? null : nodes.FirstOrDefault(n => n.IsRunning && Holds(n.Pid, $"socket:[{link}]"));
     }
 

@@ -47,13 +47,15 @@ internal static class Timeline
         var height = top + (lanes.Count + 1) * LaneHeight + 20;
         var svg = new StringBuilder();
         svg.Append(
-            Inv(
+            Invariant(
                 $"<svg xmlns='http://www.w3.org/2000/svg' width='{X(end) + 60:F0}' height='{height}' font-family='monospace' font-size='10'>"
             )
         );
         for (var second = 0; begin + second * 1_000_000_000L < end; second++)
         {
-            svg.Append(Inv($"<text x='{X(begin + second * 1_000_000_000L):F0}' y='12' fill='#888'>{second} s</text>"));
+            svg.Append(
+                Invariant($"<text x='{X(begin + second * 1_000_000_000L):F0}' y='12' fill='#888'>{second} s</text>")
+            );
         }
 
         foreach (var (mark, i) in bands.Select((m, i) => (m, i)))
@@ -69,7 +71,7 @@ internal static class Timeline
         foreach (var change in leaders)
         {
             svg.Append(
-                Inv(
+                Invariant(
                     $"<line x1='{X(change.Time):F1}' x2='{X(change.Time):F1}' y1='16' y2='{height}' stroke='#7030a0'/><text x='{X(change.Time) + 2:F1}' y='{height - 4}' fill='#7030a0'>{change.Node} leads</text>"
                 )
             );
@@ -108,17 +110,19 @@ internal static class Timeline
     private static void DrawBand(StringBuilder svg, FaultMark mark, double from, double to, int y, int height)
     {
         svg.Append(
-            Inv(
+            Invariant(
                 $"<rect x='{from:F1}' y='{y}' width='{Math.Max(2, to - from):F1}' height='{height - y}' fill='#f08060' opacity='0.07'/>"
             )
         );
         svg.Append(
-            Inv(
+            Invariant(
                 $"<rect x='{from:F1}' y='{y}' width='{Math.Max(2, to - from):F1}' height='{LaneHeight - 3}' fill='#f08060'/>"
             )
         );
         svg.Append(
-            Inv($"<text x='{from + 2:F1}' y='{y + 9}'>{WebUtility.HtmlEncode($"{mark.What} {mark.Nodes}")}</text>")
+            Invariant(
+                $"<text x='{from + 2:F1}' y='{y + 9}'>{WebUtility.HtmlEncode($"{mark.What} {mark.Nodes}")}</text>"
+            )
         );
     }
 
@@ -131,7 +135,7 @@ internal static class Timeline
         long end
     )
     {
-        svg.Append(Inv($"<text x='4' y='{y + 9}' fill='#888'>client {lane}</text>"));
+        svg.Append(Invariant($"<text x='4' y='{y + 9}' fill='#888'>client {lane}</text>"));
         foreach (var (_, colour, matches) in Colours)
         {
             var path = new StringBuilder();
@@ -140,7 +144,7 @@ internal static class Timeline
                 // An unanswered operation gets a fixed width.
                 var until = o.Return == Operation.Never ? Math.Min(end, o.Call + 200_000_000) : o.Return;
                 path.Append(
-                    Inv(
+                    Invariant(
                         $"M{x(o.Call):F1} {y}h{Math.Max(0.6, x(until) - x(o.Call)):F1}v{LaneHeight - 4}H{x(o.Call):F1}z"
                     )
                 );
@@ -148,7 +152,7 @@ internal static class Timeline
 
             if (path.Length > 0)
             {
-                svg.Append(Inv($"<path d='{path}' fill='{colour}'/>"));
+                svg.Append(Invariant($"<path d='{path}' fill='{colour}'/>"));
             }
         }
     }
@@ -157,23 +161,23 @@ internal static class Timeline
     {
         var page = new StringBuilder();
         page.Append(
-            Inv(
+            Invariant(
                 $"<!doctype html><meta charset='utf-8'><title>seed {outcome.Plan.Seed}</title><body style='font-family:sans-serif'>"
             )
         );
         page.Append(
-            Inv(
+            Invariant(
                 $"<h2>Seed {outcome.Plan.Seed}: {outcome.Verdict}, {outcome.Acknowledged} of {outcome.Operations} operations answered, {outcome.Rate:F0}/s before the faults</h2><ul>"
             )
         );
         foreach (var finding in outcome.Findings.Take(20))
         {
-            page.Append(Inv($"<li style='color:#b00'>{WebUtility.HtmlEncode(finding)}</li>"));
+            page.Append(Invariant($"<li style='color:#b00'>{WebUtility.HtmlEncode(finding)}</li>"));
         }
 
         foreach (var fault in outcome.Plan.Faults)
         {
-            page.Append(Inv($"<li>{WebUtility.HtmlEncode(fault.ToString())}</li>"));
+            page.Append(Invariant($"<li>{WebUtility.HtmlEncode(fault.ToString())}</li>"));
         }
 
         page.Append("</ul><p>")
@@ -182,5 +186,5 @@ internal static class Timeline
         return page.Append(svg).Append("</div></body>").ToString();
     }
 
-    private static string Inv(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+    private static string Invariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

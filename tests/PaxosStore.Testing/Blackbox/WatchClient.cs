@@ -9,7 +9,7 @@ namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>The options of a watch client.</summary>
 /// <param name="Prefix">The key prefix to watch, or an empty string for all keys.</param>
-internal sealed record WatchHabit(string Prefix)
+internal sealed record WatchClientOptions(string Prefix)
 {
     /// <summary>Gets a value indicating whether the client requests previous values.</summary>
     public bool Previous { get; init; }
@@ -21,47 +21,54 @@ internal sealed record WatchHabit(string Prefix)
     public bool Fragment { get; init; }
 
     /// <summary>Gets a value indicating whether the client periodically requests progress notifications.</summary>
-    public bool AsksProgress { get; init; }
+    public bool RequestsProgress { get; init; }
 
     /// <summary>
     /// Gets the maximum time, in milliseconds, before the client reconnects to a random node, or 0 for no limit.
     /// </summary>
-    public int LeavesAfter { get; init; }
+    public int MaxStreamMilliseconds { get; init; }
 
     /// <summary>
     /// Gets a value indicating whether each stream starts a new subscription at a random past, current or future
     /// revision.
     /// </summary>
-    public bool Wanders { get; init; }
+    public bool StartsAtRandomRevision { get; init; }
 
     /// <summary>Gets a value indicating whether the client passes its events to the log recorder.</summary>
-    public bool Scribe { get; init; }
+    public bool RecordsLog { get; init; }
 }
 
 /// <summary>A watch client that reconnects after faults and records every reply.</summary>
 internal sealed class WatchClient
 {
     private const int ProgressEvery = 300;
-    private static readonly TimeSpan AfterError = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(3);
     private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
     private readonly TestCluster _cluster;
-    private readonly LogBook _book;
-    private readonly WatchHabit _habit;
+    private readonly LogRecorder _logRecorder;
+    private readonly WatchClientOptions _options;
     private readonly Random _random;
     private readonly CancellationToken _stop;
     private readonly int _id;
     private readonly List<Subscription> _subscriptions = [];
     private long _next = 2;
-    private long _told;
+    private long _eventCount;
     private long _covered;
     private volatile bool _finishing;
 
-    public WatchClient(TestCluster cluster, LogBook book, WatchHabit habit, int id, int seed, CancellationToken stop)
+    public WatchClient(
+        TestCluster cluster,
+        LogRecorder logRecorder,
+        WatchClientOptions options,
+        int id,
+        int seed,
+        CancellationToken stop
+    )
     {
         _cluster = cluster;
-        _book = book;
-        _habit = habit;
+        _logRecorder = logRecorder;
+        _options = options;
         _id = id;
         _stop = stop;
         _random = new Random(seed);
@@ -76,7 +83,7 @@ internal sealed class WatchClient
     public IReadOnlyList<Subscription> Subscriptions => _subscriptions;
 
     /// <summary>Gets the number of events received so far.</summary>
-    public long Told => Interlocked.Read(ref _told);
+    public long EventCount => Interlocked.Read(ref _eventCount);
 
     /// <summary>Gets the revision up to which the client has received all events.</summary>
     public long Covered => Interlocked.Read(ref _covered);
@@ -84,13 +91,13 @@ internal sealed class WatchClient
     /// <summary>
     /// Gets a value indicating whether the client must have received all events by the end of the run.
     /// </summary>
-    public bool FollowsToTheEnd => !_habit.Wanders;
+    public bool FollowsToTheEnd => !_options.StartsAtRandomRevision;
 
     /// <summary>Starts requesting progress notifications. Call this method after the load stops.</summary>
     public void Finish() => _finishing = true;
 
     private Subscription NewSubscription() =>
-        new(_id, _habit.Prefix, _habit.Previous, _habit.NoPut, _habit.NoDelete, _habit.Fragment)
+        new(_id, _options.Prefix, _options.Previous, _options.NoPut, _options.NoDelete, _options.Fragment)
         {
             ToTheEnd = FollowsToTheEnd,
         };
@@ -101,9 +108,9 @@ internal sealed class WatchClient
         var start = _next;
         while (!_stop.IsCancellationRequested)
         {
-            if (_habit.Wanders)
+            if (_options.StartsAtRandomRevision)
             {
-                start = Wander();
+                start = SubscribeAtRandomRevision();
             }
 
             var node = connections.Any(_random);
@@ -116,7 +123,7 @@ internal sealed class WatchClient
             catch (Exception e)
                 when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
             {
-                await Task.WhenAny(Task.Delay(AfterError, _stop));
+                await Task.WhenAny(Task.Delay(RetryDelay, _stop));
             }
 
             start = _next;
@@ -124,10 +131,10 @@ internal sealed class WatchClient
     }
 
     /// <summary>Begins a new subscription from the current, a past or a future revision.</summary>
-    private long Wander()
+    private long SubscribeAtRandomRevision()
     {
         _subscriptions.Add(NewSubscription());
-        var known = _book.Contiguous;
+        var known = _logRecorder.Contiguous;
         return _next = _random.Next(3) switch
         {
             0 => 0,
@@ -139,26 +146,26 @@ internal sealed class WatchClient
     private async Task FollowAsync(NodeClient client, WatchStream stream)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stop);
-        if (_habit.LeavesAfter > 0)
+        if (_options.MaxStreamMilliseconds > 0)
         {
-            limit.CancelAfter(_random.Next(50, _habit.LeavesAfter));
+            limit.CancelAfter(_random.Next(50, _options.MaxStreamMilliseconds));
         }
 
         using var call = client.Watch.Watch(cancellationToken: limit.Token);
         var create = new WatchCreateRequest
         {
-            Key = _habit.Prefix.Length == 0 ? FromFirstKey : ByteString.CopyFromUtf8(_habit.Prefix),
-            RangeEnd = _habit.Prefix.Length == 0 ? FromFirstKey : RecordingClient.PrefixEnd(_habit.Prefix),
+            Key = _options.Prefix.Length == 0 ? FromFirstKey : ByteString.CopyFromUtf8(_options.Prefix),
+            RangeEnd = _options.Prefix.Length == 0 ? FromFirstKey : RecordingClient.PrefixEnd(_options.Prefix),
             StartRevision = stream.Start,
-            PrevKv = _habit.Previous,
-            Fragment = _habit.Fragment,
+            PrevKv = _options.Previous,
+            Fragment = _options.Fragment,
         };
-        if (_habit.NoPut)
+        if (_options.NoPut)
         {
             create.Filters.Add(WatchCreateRequest.Types.FilterType.Noput);
         }
 
-        if (_habit.NoDelete)
+        if (_options.NoDelete)
         {
             create.Filters.Add(WatchCreateRequest.Types.FilterType.Nodelete);
         }
@@ -172,10 +179,10 @@ internal sealed class WatchClient
             while (
                 await call
                     .ResponseStream.MoveNext(limit.Token)
-                    .WaitAsync(_habit.AsksProgress ? Silence : Timeout.InfiniteTimeSpan, limit.Token)
+                    .WaitAsync(_options.RequestsProgress ? IdleTimeout : Timeout.InfiniteTimeSpan, limit.Token)
             )
             {
-                if (!Take(call.ResponseStream.Current, stream))
+                if (!RecordReply(call.ResponseStream.Current, stream))
                 {
                     return;
                 }
@@ -202,7 +209,7 @@ internal sealed class WatchClient
             while (true)
             {
                 await Task.Delay(_random.Next(ProgressEvery), stop);
-                if (!_habit.AsksProgress && !_finishing)
+                if (!_options.RequestsProgress && !_finishing)
                 {
                     continue;
                 }
@@ -227,7 +234,7 @@ internal sealed class WatchClient
     }
 
     /// <summary>Records a reply. Returns false if the watch was canceled.</summary>
-    private bool Take(WatchResponse response, WatchStream stream)
+    private bool RecordReply(WatchResponse response, WatchStream stream)
     {
         var reply = Translate(response);
         stream.Replies.Add(reply);
@@ -237,10 +244,10 @@ internal sealed class WatchClient
                 _next = stream.Start == 0 ? reply.Revision + 1 : stream.Start;
                 break;
             case WatchReplyKind.Events:
-                Interlocked.Add(ref _told, reply.Events.Count);
-                if (_habit.Scribe)
+                Interlocked.Add(ref _eventCount, reply.Events.Count);
+                if (_options.RecordsLog)
                 {
-                    _book.Add(reply);
+                    _logRecorder.Add(reply);
                 }
 
                 // After a fragment, the next stream asks for the whole revision again.
@@ -272,11 +279,13 @@ internal sealed class WatchClient
                 e.Kv.Version
             ))
             .ToArray();
-        var kind =
-            response.Canceled ? WatchReplyKind.Canceled
-            : response.Created ? WatchReplyKind.Created
-            : events.Length > 0 ? WatchReplyKind.Events
-            : WatchReplyKind.Progress;
+        var kind = response switch
+        {
+            { Canceled: true } => WatchReplyKind.Canceled,
+            { Created: true } => WatchReplyKind.Created,
+            { Events.Count: > 0 } => WatchReplyKind.Events,
+            _ => WatchReplyKind.Progress,
+        };
         return new WatchReply(
             HistoryRecorder.Now,
             kind,

@@ -6,25 +6,25 @@ namespace PaxosStore.Testing.Blackbox;
 /// <summary>Runs eight watch clients with different options, plus one client per node that records the log.</summary>
 internal sealed class Watchers : IAsyncDisposable
 {
-    private static readonly WatchHabit[] Habits =
+    private static readonly WatchClientOptions[] ClientOptions =
     [
-        new("") { Previous = true, AsksProgress = true },
+        new("") { Previous = true, RequestsProgress = true },
         new("") { Fragment = true },
         new("load/") { Previous = true },
-        new("load/") { NoDelete = true, AsksProgress = true },
+        new("load/") { NoDelete = true, RequestsProgress = true },
         new("load/")
         {
             NoPut = true,
             Previous = true,
-            LeavesAfter = 3_000,
+            MaxStreamMilliseconds = 3_000,
         },
-        new("lease/") { Previous = true, AsksProgress = true },
-        new("") { LeavesAfter = 800 },
+        new("lease/") { Previous = true, RequestsProgress = true },
+        new("") { MaxStreamMilliseconds = 800 },
         new("")
         {
-            Wanders = true,
-            LeavesAfter = 1_500,
-            AsksProgress = true,
+            StartsAtRandomRevision = true,
+            MaxStreamMilliseconds = 1_500,
+            RequestsProgress = true,
         },
     ];
 
@@ -32,19 +32,23 @@ internal sealed class Watchers : IAsyncDisposable
     private readonly WatchClient[] _clients;
 
     /// <summary>Starts all watch clients.</summary>
-    public Watchers(TestCluster cluster, LogBook book, int seed)
+    public Watchers(TestCluster cluster, LogRecorder logRecorder, int seed)
     {
-        var scribes = cluster.Nodes.Select(_ => new WatchHabit("") { Scribe = true, AsksProgress = true });
+        var recorders = cluster.Nodes.Select(_ => new WatchClientOptions("")
+        {
+            RecordsLog = true,
+            RequestsProgress = true,
+        });
         _clients =
         [
-            .. Habits
-                .Concat(scribes)
-                .Select((h, i) => new WatchClient(cluster, book, h, i, unchecked(seed * 17 + i), _stop.Token)),
+            .. ClientOptions
+                .Concat(recorders)
+                .Select((h, i) => new WatchClient(cluster, logRecorder, h, i, unchecked(seed * 17 + i), _stop.Token)),
         ];
     }
 
     /// <summary>Gets the number of events that all watchers received.</summary>
-    public long Told => _clients.Sum(c => c.Told);
+    public long EventCount => _clients.Sum(c => c.EventCount);
 
     /// <summary>Gets the recorded replies. Read them only after <see cref="StopAsync"/>.</summary>
     public IReadOnlyList<Subscription> Subscriptions => [.. _clients.SelectMany(c => c.Subscriptions)];
@@ -53,7 +57,7 @@ internal sealed class Watchers : IAsyncDisposable
     /// Waits until every continuous watcher has received all events up to a revision. Returns false if
     /// <paramref name="limit"/> elapses first.
     /// </summary>
-    public async Task<bool> KnowAsync(long revision, TimeSpan limit)
+    public async Task<bool> WaitForRevisionAsync(long revision, TimeSpan limit)
     {
         var end = HistoryRecorder.Now + (long)limit.TotalNanoseconds;
         foreach (var client in _clients)

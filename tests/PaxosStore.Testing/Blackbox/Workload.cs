@@ -11,11 +11,11 @@ namespace PaxosStore.Testing.Blackbox;
 /// </summary>
 internal sealed class Workload : IAsyncDisposable
 {
-    private const int KeysAtOnce = 10;
+    private const int KeysPerSet = 10;
     private const int OperationsPerKeySet = 3_000;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(4);
-    private static readonly TimeSpan AfterError = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(4);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(25);
     private readonly CancellationTokenSource _stop = new();
     private readonly TestCluster _cluster;
     private readonly HistoryRecorder _recorder;
@@ -58,11 +58,16 @@ internal sealed class Workload : IAsyncDisposable
         {
             var set = Interlocked.Increment(ref _operations) / OperationsPerKeySet;
             var done = await client.StepAsync(connections.Any(random, except: avoided), $"load/{set:D4}/");
-            avoided =
-                done.Outcome == Outcome.Info ? done.Node
-                : random.Next(20) == 0 ? null
-                : avoided;
-            await Task.Delay(done.Outcome == Outcome.Ok ? Pace : AfterError);
+            if (done.Outcome == Outcome.Info)
+            {
+                avoided = done.Node;
+            }
+            else if (random.Next(20) == 0)
+            {
+                avoided = null;
+            }
+
+            await Task.Delay(done.Outcome == Outcome.Ok ? Interval : RetryDelay);
         }
     }
 
@@ -75,16 +80,16 @@ internal sealed class Workload : IAsyncDisposable
 
         public async Task<Operation> StepAsync(NodeClient node, string prefix)
         {
-            var key = prefix + random.Next(KeysAtOnce);
+            var key = prefix + random.Next(KeysPerSet);
             var done = await (
                 random.Next(100) switch
                 {
-                    < 25 => client.GetAsync(node, key, Limit),
-                    < 35 => client.GetAsync(node, key, Limit, serializable: true),
-                    < 40 => client.RangeAsync(node, prefix, Limit, serializable: random.Next(2) == 0),
-                    < 60 => client.PutAsync(node, key, Limit),
-                    < 80 => client.CompareAndSetAsync(node, key, _known.GetValueOrDefault(key), Limit),
-                    < 88 => client.DeleteAsync(node, key, Limit),
+                    < 25 => client.GetAsync(node, key, Timeout),
+                    < 35 => client.GetAsync(node, key, Timeout, serializable: true),
+                    < 40 => client.RangeAsync(node, prefix, Timeout, serializable: random.Next(2) == 0),
+                    < 60 => client.PutAsync(node, key, Timeout),
+                    < 80 => client.CompareAndSetAsync(node, key, _known.GetValueOrDefault(key), Timeout),
+                    < 88 => client.DeleteAsync(node, key, Timeout),
                     _ => LeaseStepAsync(node),
                 }
             );
@@ -110,7 +115,7 @@ internal sealed class Workload : IAsyncDisposable
             if (_lease == 0)
             {
                 var lease = Interlocked.Increment(ref _leases);
-                var granted = await client.GrantAsync(node, lease, random.Next(1, 4), Limit);
+                var granted = await client.GrantAsync(node, lease, random.Next(1, 4), Timeout);
                 if (granted.Outcome == Outcome.Ok)
                 {
                     _lease = lease;
@@ -124,24 +129,24 @@ internal sealed class Workload : IAsyncDisposable
             switch (random.Next(10))
             {
                 case < 4:
-                    return Ended(await client.PutAsync(node, key, Limit, lease: _lease));
+                    return ForgetLeaseIfEnded(await client.PutAsync(node, key, Timeout, lease: _lease));
                 case < 6:
-                    return await client.GetAsync(node, key, Limit);
+                    return await client.GetAsync(node, key, Timeout);
                 case < 8:
-                    return Ended(await client.KeepAliveAsync(node, _lease, Limit));
+                    return ForgetLeaseIfEnded(await client.KeepAliveAsync(node, _lease, Timeout));
                 case 8:
-                    var revoked = await client.RevokeAsync(node, _lease, Limit);
+                    var revoked = await client.RevokeAsync(node, _lease, Timeout);
                     _lease = 0;
                     return revoked;
                 default:
-                    var last = await client.GetAsync(node, key, Limit);
+                    var last = await client.GetAsync(node, key, Timeout);
                     _lease = 0;
                     return last;
             }
         }
 
         /// <summary>Forgets a lease that has ended.</summary>
-        private Operation Ended(Operation done)
+        private Operation ForgetLeaseIfEnded(Operation done)
         {
             if (
                 done.Outcome == Outcome.Fail

@@ -8,13 +8,13 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>
 /// Changes users, roles and permissions at random on two empty etcd endpoints, reads and writes as several users, some
 /// with wrong credentials or none, and compares replies and errors. The first endpoint defines the expected results,
-/// except for the <see cref="NamedExceptions"/>.
+/// except for the <see cref="KnownDifferences"/>.
 /// </summary>
 public sealed class AuthDifferentialRun
 {
     private const int MaxDifferences = 10;
-    private const string Nobody = "nobody";
-    private const string Stranger = "stranger";
+    private const string Anonymous = "nobody";
+    private const string InvalidTokenUser = "stranger";
     private static readonly string[] Users = ["u0", "u1", "u2", "u3"];
     private static readonly string[] Roles = ["r0", "r1", "r2"];
 
@@ -33,24 +33,24 @@ public sealed class AuthDifferentialRun
         ("k", ""),
     ];
 
-    private readonly string[] endpoints;
-    private readonly int operations;
-    private readonly bool overJson;
-    private readonly Random random;
-    private readonly World world;
-    private readonly Dictionary<(string, Side), string> tokens = [];
-    private readonly Report report;
-    private bool enabled;
+    private readonly string[] _endpoints;
+    private readonly int _operations;
+    private readonly bool _overJson;
+    private readonly Random _random;
+    private readonly GeneratorState _state;
+    private readonly Dictionary<(string, Side), string> _tokens = [];
+    private readonly Report _report;
+    private bool _enabled;
 
     /// <summary>Sets the two endpoints and the size of the run.</summary>
     public AuthDifferentialRun(string endpointA, string endpointB, int seed, int operations, bool overJson = false)
     {
-        endpoints = [endpointA, endpointB];
-        this.operations = operations;
-        this.overJson = overJson;
-        random = new Random(seed);
-        report = new Report(seed);
-        world = new World(report);
+        _endpoints = [endpointA, endpointB];
+        _operations = operations;
+        _overJson = overJson;
+        _random = new Random(seed);
+        _report = new Report(seed);
+        _state = new GeneratorState(_report);
     }
 
     /// <summary>
@@ -58,27 +58,29 @@ public sealed class AuthDifferentialRun
     /// </summary>
     public async Task<Report> RunAsync(CancellationToken cancellation = default)
     {
-        using var reference = new EtcdClient(endpoints[0], overJson);
-        using var tested = new EtcdClient(endpoints[1], overJson);
-        foreach (var operation in Beginning().TakeWhile(_ => report.ReferenceLost is null))
+        using var reference = new EtcdClient(_endpoints[0], _overJson);
+        using var tested = new EtcdClient(_endpoints[1], _overJson);
+        foreach (var operation in SetupOperations().TakeWhile(_ => _report.ReferenceLost is null))
         {
             await CompareAsync(operation, reference, tested);
         }
 
         while (
-            report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null
+            _report.Operations < _operations
+            && _report.Differences.Count < MaxDifferences
+            && _report.ReferenceLost is null
         )
         {
             cancellation.ThrowIfCancellationRequested();
             var operation = Next();
-            report.Begin("Auth");
+            _report.Begin("Auth");
             await CompareAsync(operation, reference, tested);
         }
 
-        return report;
+        return _report;
     }
 
-    private IEnumerable<Operation> Beginning()
+    private IEnumerable<Operation> SetupOperations()
     {
         var root = new AuthUserAddRequest { Name = "root", Password = "root" };
         yield return new Operation("AuthEnable", root, async (c, _) =>
@@ -111,11 +113,11 @@ public sealed class AuthDifferentialRun
     }
 
     private Operation Next() =>
-        random.Next(100) switch
+        _random.Next(100) switch
         {
-            < 2 when !enabled => Switch(enable: true),
-            < 30 when !enabled => Switch(enable: true),
-            0 when random.Next(4) == 0 => Switch(enable: false),
+            < 2 when !_enabled => Switch(enable: true),
+            < 30 when !_enabled => Switch(enable: true),
+            0 when _random.Next(4) == 0 => Switch(enable: false),
             < 8 => Authenticate(),
             < 40 => Manage(),
             _ => UseKeys(),
@@ -123,18 +125,18 @@ public sealed class AuthDifferentialRun
 
     private Operation Switch(bool enable)
     {
-        var who = enable ? Nobody : Anybody();
+        var caller = enable ? Anonymous : RandomCaller();
         return new Operation(
-            "Auth" + (enable ? "Enable" : "Disable") + " as " + who,
+            "Auth" + (enable ? "Enable" : "Disable") + " as " + caller,
             new AuthEnableRequest(),
             async (c, side) =>
             {
                 IMessage reply = enable
-                    ? await c.Auth.AuthEnableAsync(new AuthEnableRequest(), As(who, side))
-                    : await c.Auth.AuthDisableAsync(new AuthDisableRequest(), As(who, side));
+                    ? await c.Auth.AuthEnableAsync(new AuthEnableRequest(), As(caller, side))
+                    : await c.Auth.AuthDisableAsync(new AuthDisableRequest(), As(caller, side));
                 if (side == Side.Tested)
                 {
-                    enabled = enable;
+                    _enabled = enable;
                 }
 
                 return reply;
@@ -144,18 +146,18 @@ public sealed class AuthDifferentialRun
 
     private Operation Authenticate()
     {
-        var user = random.Next(12) switch
+        var user = _random.Next(12) switch
         {
             0 => "nope",
             1 => "np",
             < 5 => "root",
             _ => Pick(Users),
         };
-        var request = new AuthenticateRequest { Name = user, Password = random.Next(12) == 0 ? "wrong" : user };
+        var request = new AuthenticateRequest { Name = user, Password = _random.Next(12) == 0 ? "wrong" : user };
         return new Operation("Authenticate", request, async (c, side) =>
         {
             var reply = await c.Auth.AuthenticateAsync(request);
-            tokens[(user, side)] = reply.Token;
+            _tokens[(user, side)] = reply.Token;
             return new AuthenticateResponse { Header = reply.Header };
         });
     }
@@ -163,25 +165,25 @@ public sealed class AuthDifferentialRun
     private Operation Manage()
     {
         // Usually act as root, because other users cannot make most changes.
-        var who = random.Next(5) == 0 ? Anybody() : "root";
-        var user = random.Next(12) == 0 ? "nope" : Pick([.. Users, "np", "root"]);
-        var role = random.Next(12) == 0 ? "nope" : Pick([.. Roles, "root"]);
-        var (key, end) = Ranges[random.Next(Ranges.Length)];
+        var caller = _random.Next(5) == 0 ? RandomCaller() : "root";
+        var user = _random.Next(12) == 0 ? "nope" : Pick([.. Users, "np", "root"]);
+        var role = _random.Next(12) == 0 ? "nope" : Pick([.. Roles, "root"]);
+        var (key, end) = Ranges[_random.Next(Ranges.Length)];
         var permission = new Permission
         {
-            PermType = (Permission.Types.Type)random.Next(3),
+            PermType = (Permission.Types.Type)_random.Next(3),
             Key = Bytes(key),
             RangeEnd = Bytes(end),
         };
-        return random.Next(30) switch
+        return _random.Next(30) switch
         {
             0 => Call(
-                who,
-                new AuthUserAddRequest { Name = random.Next(8) == 0 ? "" : user, Password = user },
+                caller,
+                new AuthUserAddRequest { Name = _random.Next(8) == 0 ? "" : user, Password = user },
                 (c, q, m) => c.Auth.UserAddAsync(q, m)
             ),
             1 => Call(
-                who,
+                caller,
                 new AuthUserAddRequest
                 {
                     Name = "np",
@@ -189,27 +191,27 @@ public sealed class AuthDifferentialRun
                 },
                 (c, q, m) => c.Auth.UserAddAsync(q, m)
             ),
-            2 => Call(who, new AuthUserDeleteRequest { Name = user }, (c, q, m) => c.Auth.UserDeleteAsync(q, m)),
-            3 => Call(who, new AuthUserChangePasswordRequest { Name = user, Password = user }, (c, q, m) =>
+            2 => Call(caller, new AuthUserDeleteRequest { Name = user }, (c, q, m) => c.Auth.UserDeleteAsync(q, m)),
+            3 => Call(caller, new AuthUserChangePasswordRequest { Name = user, Password = user }, (c, q, m) =>
                 c.Auth.UserChangePasswordAsync(q, m)
             ),
             < 9 => Call(
-                who,
-                new AuthUserGrantRoleRequest { User = user, Role = random.Next(3) == 0 ? role : Pick(Roles) },
+                caller,
+                new AuthUserGrantRoleRequest { User = user, Role = _random.Next(3) == 0 ? role : Pick(Roles) },
                 (c, q, m) => c.Auth.UserGrantRoleAsync(q, m)
             ),
-            < 11 => Call(who, new AuthUserRevokeRoleRequest { Name = user, Role = role }, (c, q, m) =>
+            < 11 => Call(caller, new AuthUserRevokeRoleRequest { Name = user, Role = role }, (c, q, m) =>
                 c.Auth.UserRevokeRoleAsync(q, m)
             ),
-            < 14 => Call(who, new AuthRoleAddRequest { Name = random.Next(10) == 0 ? "" : role }, (c, q, m) =>
+            < 14 => Call(caller, new AuthRoleAddRequest { Name = _random.Next(10) == 0 ? "" : role }, (c, q, m) =>
                 c.Auth.RoleAddAsync(q, m)
             ),
-            14 => Call(who, new AuthRoleDeleteRequest { Role = role }, (c, q, m) => c.Auth.RoleDeleteAsync(q, m)),
-            < 20 => Call(who, new AuthRoleGrantPermissionRequest { Name = role, Perm = permission }, (c, q, m) =>
+            14 => Call(caller, new AuthRoleDeleteRequest { Role = role }, (c, q, m) => c.Auth.RoleDeleteAsync(q, m)),
+            < 20 => Call(caller, new AuthRoleGrantPermissionRequest { Name = role, Perm = permission }, (c, q, m) =>
                 c.Auth.RoleGrantPermissionAsync(q, m)
             ),
             < 22 => Call(
-                who,
+                caller,
                 new AuthRoleRevokePermissionRequest
                 {
                     Role = role,
@@ -218,74 +220,78 @@ public sealed class AuthDifferentialRun
                 },
                 (c, q, m) => c.Auth.RoleRevokePermissionAsync(q, m)
             ),
-            < 24 => Call(Anybody(), new AuthUserGetRequest { Name = user }, (c, q, m) => c.Auth.UserGetAsync(q, m)),
+            < 24 => Call(RandomCaller(), new AuthUserGetRequest { Name = user }, (c, q, m) =>
+                c.Auth.UserGetAsync(q, m)
+            ),
             < 26 => Call(
-                Anybody(),
+                RandomCaller(),
                 new AuthRoleGetRequest { Role = role },
                 (c, q, m) => c.Auth.RoleGetAsync(q, m),
                 Permissions(role)
             ),
-            < 28 => Call(Anybody(), new AuthUserListRequest(), (c, q, m) => c.Auth.UserListAsync(q, m)),
-            _ => Call(Anybody(), new AuthRoleListRequest(), (c, q, m) => c.Auth.RoleListAsync(q, m)),
+            < 28 => Call(RandomCaller(), new AuthUserListRequest(), (c, q, m) => c.Auth.UserListAsync(q, m)),
+            _ => Call(RandomCaller(), new AuthRoleListRequest(), (c, q, m) => c.Auth.RoleListAsync(q, m)),
         };
     }
 
     private Action<IMessage>? Permissions(string role) =>
-        role == "root" ? reply => NamedExceptions.RootRole(world, (AuthRoleGetResponse)reply) : null;
+        role == "root" ? reply => KnownDifferences.RootRole(_state, (AuthRoleGetResponse)reply) : null;
 
     private Operation UseKeys()
     {
-        var who = Anybody();
-        var keys = new KvGenerator(random, world);
-        switch (random.Next(100))
+        var caller = RandomCaller();
+        var keys = new KvGenerator(_random, _state);
+        switch (_random.Next(100))
         {
             case < 35:
                 var range = keys.Range();
-                range.RangeEnd = NamedExceptions.Forward(world, range.Key, range.RangeEnd);
+                range.RangeEnd = KnownDifferences.ValidRangeEnd(_state, range.Key, range.RangeEnd);
                 return Call(
-                    who,
+                    caller,
                     range,
                     (c, q, m) => c.Kv.RangeAsync(q, m),
-                    r => Normaliser.Ties(world, range, (RangeResponse)r)
+                    r => ReplyNormalizer.SortTies(_state, range, (RangeResponse)r)
                 );
             case < 60:
-                return Call(who, NamedExceptions.KeepNothing(world, keys.Put()), (c, q, m) => c.Kv.PutAsync(q, m));
+                return Call(caller, KnownDifferences.ClearIgnoreFlags(_state, keys.Put()), (c, q, m) =>
+                    c.Kv.PutAsync(q, m)
+                );
             case < 70:
                 var delete = keys.Delete();
-                delete.RangeEnd = NamedExceptions.Forward(world, delete.Key, delete.RangeEnd);
-                return Call(who, delete, (c, q, m) => c.Kv.DeleteRangeAsync(q, m));
+                delete.RangeEnd = KnownDifferences.ValidRangeEnd(_state, delete.Key, delete.RangeEnd);
+                return Call(caller, delete, (c, q, m) => c.Kv.DeleteRangeAsync(q, m));
             case < 90:
-                var txn = NamedExceptions.JudgedByEtcd(world, keys);
+                var txn = KnownDifferences.TxnThatEtcdAuthorizes(_state, keys);
                 return Call(
-                    who,
+                    caller,
                     txn,
                     (c, q, m) => c.Kv.TxnAsync(q, m),
-                    r => Normaliser.Ties(world, txn, (TxnResponse)r)
+                    r => ReplyNormalizer.SortTies(_state, txn, (TxnResponse)r)
                 );
-            case < 96 when world.Leases.Count < 20 && Known() is { } holder:
-                var grant = new LeaseGrantRequest { ID = world.NextLease++, TTL = 3600 };
-                world.Leases.Add(grant.ID);
+            case < 96 when _state.Leases.Count < 20 && Known() is { } holder:
+                var grant = new LeaseGrantRequest { ID = _state.NextLease++, TTL = 3600 };
+                _state.Leases.Add(grant.ID);
                 return Call(holder, grant, (c, q, m) => c.Lease.LeaseGrantAsync(q, m));
             default:
-                return Call(Known() ?? Stranger, new LeaseRevokeRequest { ID = Lease() }, (c, q, m) =>
+                return Call(Known() ?? InvalidTokenUser, new LeaseRevokeRequest { ID = Lease() }, (c, q, m) =>
                     c.Lease.LeaseRevokeAsync(q, m)
                 );
         }
     }
 
     private Operation Call<TRequest, TReply>(
-        string who,
+        string caller,
         TRequest request,
         Func<EtcdClient, TRequest, Metadata, AsyncUnaryCall<TReply>> call,
-        Action<IMessage>? normalise = null
+        Action<IMessage>? normalize = null
     )
         where TRequest : IMessage
         where TReply : IMessage =>
         new(
-            $"{typeof(TRequest).Name} as {who}",
+            $"{typeof(TRequest).Name} as {caller}",
             request,
-            async (client, side) => await call(client, request, As(who, side)),
-            normalise
+            async (client, side) => await call(client, request, As(caller, side)),
+            normalize
         );
 
     private async Task CompareAsync(Operation operation, EtcdClient reference, EtcdClient tested)
@@ -293,20 +299,20 @@ public sealed class AuthDifferentialRun
         var expected = await Outcome.OfAsync(operation, reference, Side.Reference);
         if (expected.IsBroken)
         {
-            report.Lose(operation.Name, operation.Request, expected.Text);
+            _report.SetReferenceLost(operation.Name, operation.Request, expected.Text);
             return;
         }
 
         var actual = await Outcome.OfAsync(operation, tested, Side.Tested);
         var name = operation.Name.Split(' ')[0];
-        report.Count(expected.Reply is null ? $"{name} → {expected.Code} {expected.Text}" : name);
+        _report.Count(expected.Reply is null ? $"{name} → {expected.Code} {expected.Text}" : name);
         if (expected.Code != actual.Code || expected.Text != actual.Text)
         {
-            report.Differ(operation.Name, operation.Request, expected.ToString(), actual.ToString());
+            _report.AddDifference(operation.Name, operation.Request, expected.ToString(), actual.ToString());
         }
         else if (expected.Reply is not null && actual.Reply is not null)
         {
-            report.Compare(operation.Name, operation.Request, expected.Reply, actual.Reply);
+            _report.Compare(operation.Name, operation.Request, expected.Reply, actual.Reply);
         }
 
         if (
@@ -314,39 +320,39 @@ public sealed class AuthDifferentialRun
             is ResponseHeader header
         )
         {
-            world.Revision = Math.Max(world.Revision, header.Revision);
+            _state.Revision = Math.Max(_state.Revision, header.Revision);
         }
     }
 
     // A user who has not signed in, or cannot, sends no token. While authentication is disabled, no user sends one,
     // because etcd 3.4 still refuses unknown tokens then.
-    private Metadata As(string who, Side side)
+    private Metadata As(string caller, Side side)
     {
-        if (!enabled)
+        if (!_enabled)
         {
-            if (who != Nobody)
+            if (caller != Anonymous)
             {
-                world.Exempt(NamedExceptions.TokenUnchecked);
+                _state.CountKnownDifference(KnownDifferences.TokenUnchecked);
             }
 
             return [];
         }
 
-        if (who == Stranger)
+        if (caller == InvalidTokenUser)
         {
             return new Metadata { { "token", "abcdefghijklmnop.1" } };
         }
 
-        return tokens.TryGetValue((who, side), out var token)
+        return _tokens.TryGetValue((caller, side), out var token)
             ? new Metadata { { side == Side.Tested ? "authorization" : "token", token } }
             : [];
     }
 
-    private string Anybody() =>
-        random.Next(12) switch
+    private string RandomCaller() =>
+        _random.Next(12) switch
         {
-            0 => Nobody,
-            1 => Stranger,
+            0 => Anonymous,
+            1 => InvalidTokenUser,
             < 4 => "root",
             _ => Pick(Users),
         };
@@ -355,13 +361,13 @@ public sealed class AuthDifferentialRun
     private string? Known() =>
         Users
             .Append("root")
-            .Where(u => tokens.ContainsKey((u, Side.Reference)))
-            .OrderBy(_ => random.Next())
+            .Where(u => _tokens.ContainsKey((u, Side.Reference)))
+            .OrderBy(_ => _random.Next())
             .FirstOrDefault();
 
-    private long Lease() => world.Leases.Count == 0 ? 999 : world.Leases[random.Next(world.Leases.Count)];
+    private long Lease() => _state.Leases.Count == 0 ? 999 : _state.Leases[_random.Next(_state.Leases.Count)];
 
-    private string Pick(string[] items) => items[random.Next(items.Length)];
+    private string Pick(string[] items) => items[_random.Next(items.Length)];
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 }

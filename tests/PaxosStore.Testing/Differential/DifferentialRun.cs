@@ -21,12 +21,12 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         using var tested = new EtcdClient(endpointB, overJson);
         var random = new Random(seed);
         var report = new Report(seed);
-        var world = new World(report);
-        var keys = new KvGenerator(random, world);
-        var leases = new LeaseOperations(random, world);
-        var recipes = new RecipeOperations(random, world);
-        await using var watch0 = new WatchPair(reference, tested, random, keys, world, report);
-        await using var watch1 = new WatchPair(reference, tested, random, keys, world, report);
+        var state = new GeneratorState(report);
+        var keys = new KvGenerator(random, state);
+        var leases = new LeaseOperations(random, state);
+        var recipes = new RecipeOperations(random, state);
+        await using var watch0 = new WatchPair(reference, tested, random, keys, state, report);
+        await using var watch1 = new WatchPair(reference, tested, random, keys, state, report);
         WatchPair[] watches = [watch0, watch1];
         while (
             report.Operations < operations && report.Differences.Count < MaxDifferences && report.ReferenceLost is null
@@ -40,14 +40,14 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
                 continue;
             }
 
-            var operation = Next(random, world, keys, leases, recipes);
+            var operation = Next(random, state, keys, leases, recipes);
             report.Begin(operation.Service);
             if (operation.Request is CompactionRequest)
             {
                 await SettleAsync(watches);
             }
 
-            await RunAsync(operation, reference, tested, world, report);
+            await RunAsync(operation, reference, tested, state, report);
         }
 
         if (report.ReferenceLost is null)
@@ -70,7 +70,7 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
 
     private static Operation Next(
         Random random,
-        World world,
+        GeneratorState state,
         KvGenerator keys,
         LeaseOperations leases,
         RecipeOperations recipes
@@ -84,7 +84,7 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
                 "Range",
                 request,
                 async (c, _) => await c.Kv.RangeAsync(request),
-                r => Normaliser.Ties(world, request, (RangeResponse)r)
+                r => ReplyNormalizer.SortTies(state, request, (RangeResponse)r)
             );
         }
 
@@ -107,7 +107,7 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
                 "Txn",
                 request,
                 async (c, _) => await c.Kv.TxnAsync(request),
-                r => Normaliser.Ties(world, request, (TxnResponse)r)
+                r => ReplyNormalizer.SortTies(state, request, (TxnResponse)r)
             );
         }
 
@@ -124,14 +124,14 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         Operation operation,
         EtcdClient reference,
         EtcdClient tested,
-        World world,
+        GeneratorState state,
         Report report
     )
     {
         var expected = await Outcome.OfAsync(operation, reference, Side.Reference);
         if (expected.IsBroken)
         {
-            report.Lose(operation.Name, operation.Request, expected.Text);
+            report.SetReferenceLost(operation.Name, operation.Request, expected.Text);
             return;
         }
 
@@ -139,7 +139,7 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
         report.Count(expected.Reply is null ? $"{operation.Name} → {expected.Code} {expected.Text}" : operation.Name);
         if (expected.Code != actual.Code || expected.Text != actual.Text)
         {
-            report.Differ(operation.Name, operation.Request, expected.ToString(), actual.ToString());
+            report.AddDifference(operation.Name, operation.Request, expected.ToString(), actual.ToString());
         }
         else if (expected.Reply is not null && actual.Reply is not null)
         {
@@ -151,10 +151,10 @@ public sealed class DifferentialRun(string endpointA, string endpointB, int seed
             return;
         }
 
-        world.Revision = Math.Max(world.Revision, RevisionOf(expected.Reply));
+        state.Revision = Math.Max(state.Revision, RevisionOf(expected.Reply));
         if (operation.Request is CompactionRequest compaction)
         {
-            world.CompactRevision = Math.Max(world.CompactRevision, compaction.Revision);
+            state.CompactRevision = Math.Max(state.CompactRevision, compaction.Revision);
         }
     }
 

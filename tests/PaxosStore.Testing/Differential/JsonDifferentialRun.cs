@@ -30,17 +30,18 @@ public sealed class JsonDifferentialRun(string endpointA, string endpointB, int 
                 var actual = Comparable(await tested.PostAsync(path, body));
                 if (expected.Status == 412)
                 {
-                    report.Exempt(NamedExceptions.PreconditionStatus);
+                    report.CountKnownDifference(KnownDifferences.PreconditionStatus);
                 }
 
-                if (Comparable(expected) is var right && right != actual)
+                var right = Comparable(expected);
+                if (right != actual)
                 {
-                    report.Differ(path, body, right.ToString(), actual.ToString());
+                    report.AddDifference(path, body, right.ToString(), actual.ToString());
                 }
             }
             catch (HttpRequestException e)
             {
-                report.Lose(path, body, e.Message);
+                report.SetReferenceLost(path, body, e.Message);
             }
         }
 

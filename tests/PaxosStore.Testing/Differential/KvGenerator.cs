@@ -12,7 +12,7 @@ namespace PaxosStore.Testing.Differential;
 /// Generates random requests of the KV service, most of them valid. They use few keys and values, so that they affect
 /// each other.
 /// </summary>
-internal sealed class KvGenerator(Random random, World world)
+internal sealed class KvGenerator(Random random, GeneratorState state)
 {
     private static readonly ByteString Zero = ByteString.CopyFrom(0);
     private static readonly string[] Stems = ["a", "a/b", "b", "c/", "k"];
@@ -155,7 +155,7 @@ internal sealed class KvGenerator(Random random, World world)
             }
         }
 
-        NamedExceptions.DeleteThenKeep(world, request);
+        KnownDifferences.ClearIgnoreFlagsAfterDelete(state, request);
         return request;
     }
 
@@ -164,10 +164,10 @@ internal sealed class KvGenerator(Random random, World world)
         {
             Revision = random.Next(10) switch
             {
-                0 => world.Revision + 1 + random.Next(5),
-                1 => world.CompactRevision - random.Next(2),
-                2 => world.Revision,
-                _ => Math.Max(world.CompactRevision + 1, world.Revision - random.Next(1, 400)),
+                0 => state.Revision + 1 + random.Next(5),
+                1 => state.CompactRevision - random.Next(2),
+                2 => state.Revision,
+                _ => Math.Max(state.CompactRevision + 1, state.Revision - random.Next(1, 400)),
             },
             Physical = Chance(50),
         };
@@ -199,10 +199,10 @@ internal sealed class KvGenerator(Random random, World world)
         random.Next(20) switch
         {
             0 => 0,
-            1 => world.Revision + random.Next(1, 4),
-            2 => Math.Max(1, world.CompactRevision - 1),
-            3 => Math.Max(1, world.CompactRevision),
-            _ => Math.Max(1, world.Revision - random.Next(0, 60)),
+            1 => state.Revision + random.Next(1, 4),
+            2 => Math.Max(1, state.CompactRevision - 1),
+            3 => Math.Max(1, state.CompactRevision),
+            _ => Math.Max(1, state.Revision - random.Next(0, 60)),
         };
 
     internal bool Chance(int percent) => random.Next(100) < percent;
@@ -216,7 +216,7 @@ internal sealed class KvGenerator(Random random, World world)
         };
 
     private long Lease() =>
-        Chance(5) || world.Leases.Count == 0 ? 999_999 : world.Leases[random.Next(world.Leases.Count)];
+        Chance(5) || state.Leases.Count == 0 ? 999_999 : state.Leases[random.Next(state.Leases.Count)];
 
     private Compare Condition()
     {

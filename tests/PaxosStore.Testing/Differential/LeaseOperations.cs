@@ -4,7 +4,7 @@ using Google.Protobuf;
 namespace PaxosStore.Testing.Differential;
 
 /// <summary>Generates random Lease requests. The TTLs are long, so that no lease expires during a comparison.</summary>
-internal sealed class LeaseOperations(Random random, World world)
+internal sealed class LeaseOperations(Random random, GeneratorState state)
 {
     private const int MaxLeases = 8;
 
@@ -21,24 +21,24 @@ internal sealed class LeaseOperations(Random random, World world)
 
     private Operation Grant()
     {
-        var request = new LeaseGrantRequest { ID = world.NextLease++, TTL = random.Next(1000, 5000) };
+        var request = new LeaseGrantRequest { ID = state.NextLease++, TTL = random.Next(1000, 5000) };
         switch (random.Next(10))
         {
             case 0:
                 request.TTL = 9_000_000_001;
                 break;
-            case 1 when world.Leases.Count > 0:
+            case 1 when state.Leases.Count > 0:
                 request.ID = Known();
                 break;
             case 2:
                 return GrantShort(random.Next(-1, 3));
             default:
-                if (world.Leases.Count >= MaxLeases)
+                if (state.Leases.Count >= MaxLeases)
                 {
                     return Revoke();
                 }
 
-                world.Leases.Add(request.ID);
+                state.Leases.Add(request.ID);
                 break;
         }
 
@@ -48,7 +48,7 @@ internal sealed class LeaseOperations(Random random, World world)
     // The reply shows the smallest TTL. The operation revokes the lease before it can expire.
     private Operation GrantShort(long ttl)
     {
-        var request = new LeaseGrantRequest { ID = world.NextLease++, TTL = ttl };
+        var request = new LeaseGrantRequest { ID = state.NextLease++, TTL = ttl };
         return new Operation("LeaseGrant+Revoke", request, async (c, _) =>
         {
             var granted = await c.Lease.LeaseGrantAsync(request);
@@ -73,7 +73,7 @@ internal sealed class LeaseOperations(Random random, World world)
     private Operation Revoke()
     {
         var request = new LeaseRevokeRequest { ID = random.Next(8) == 0 ? 777_777 : Known() };
-        world.Leases.Remove(request.ID);
+        state.Leases.Remove(request.ID);
         return new Operation("LeaseRevoke", request, async (c, _) => await c.Lease.LeaseRevokeAsync(request));
     }
 
@@ -106,10 +106,10 @@ internal sealed class LeaseOperations(Random random, World world)
             "LeaseTimeToLive",
             request,
             async (c, _) => await c.Lease.LeaseTimeToLiveAsync(request),
-            Normalise
+            Normalize
         );
 
-        static void Normalise(IMessage message)
+        static void Normalize(IMessage message)
         {
             // Time passes between the two requests, and etcd promises no order of the keys.
             var reply = (LeaseTimeToLiveResponse)message;
@@ -118,7 +118,7 @@ internal sealed class LeaseOperations(Random random, World world)
                 reply.TTL = 1;
             }
 
-            var keys = reply.Keys.Order(Normaliser.Bytes.Order).ToList();
+            var keys = reply.Keys.Order(ReplyNormalizer.Bytes.Order).ToList();
             reply.Keys.Clear();
             reply.Keys.AddRange(keys);
         }
@@ -141,5 +141,5 @@ internal sealed class LeaseOperations(Random random, World world)
         );
     }
 
-    private long Known() => world.Leases.Count == 0 ? 777_777 : world.Leases[random.Next(world.Leases.Count)];
+    private long Known() => state.Leases.Count == 0 ? 777_777 : state.Leases[random.Next(state.Leases.Count)];
 }

@@ -18,12 +18,12 @@ public enum Side
 /// <param name="Name">The name of the operation.</param>
 /// <param name="Request">The request, for the report.</param>
 /// <param name="Call">Sends the request.</param>
-/// <param name="Normalise">Removes the parts of a reply that etcd does not guarantee.</param>
+/// <param name="Normalize">Removes the parts of a reply that etcd does not guarantee.</param>
 internal sealed record Operation(
     string Name,
     IMessage Request,
     Func<EtcdClient, Side, Task<IMessage>> Call,
-    Action<IMessage>? Normalise = null
+    Action<IMessage>? Normalize = null
 )
 {
     /// <summary>Gets the service name under which the report counts the operation.</summary>
@@ -50,8 +50,8 @@ internal sealed record Outcome(StatusCode Code, string Text, IMessage? Reply)
         try
         {
             var reply = await operation.Call(client, side);
-            Normaliser.Headers(reply);
-            operation.Normalise?.Invoke(reply);
+            ReplyNormalizer.Headers(reply);
+            operation.Normalize?.Invoke(reply);
             return new Outcome(StatusCode.OK, "", reply);
         }
         catch (RpcException e)
@@ -62,10 +62,10 @@ internal sealed record Outcome(StatusCode Code, string Text, IMessage? Reply)
 }
 
 /// <summary>The parts of the servers' state that the generators need for valid requests.</summary>
-internal sealed class World(Report report)
+internal sealed class GeneratorState(Report report)
 {
     /// <summary>Counts an intended difference.</summary>
-    internal void Exempt(string exception) => report.Exempt(exception);
+    internal void CountKnownDifference(string exception) => report.CountKnownDifference(exception);
 
     internal long Revision { get; set; } = 1;
 

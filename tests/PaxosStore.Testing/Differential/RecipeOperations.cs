@@ -8,13 +8,13 @@ namespace PaxosStore.Testing.Differential;
 /// Generates random Lock and Election requests. Each queue holds one lease at a time, so that no request blocks.
 /// Separate scenarios cover blocked requests.
 /// </summary>
-internal sealed class RecipeOperations(Random random, World world)
+internal sealed class RecipeOperations(Random random, GeneratorState state)
 {
     private const int Names = 3;
     private const long UnknownLease = 777_777;
 
-    private readonly long[] holders = new long[2 * Names];
-    private readonly LeaderKey?[] leaders = new LeaderKey?[Names];
+    private readonly long[] _holders = new long[2 * Names];
+    private readonly LeaderKey?[] _leaders = new LeaderKey?[Names];
 
     internal Operation Next() =>
         random.Next(12) switch
@@ -41,11 +41,11 @@ internal sealed class RecipeOperations(Random random, World world)
         var name = random.Next(Names);
         var request = new UnlockRequest
         {
-            Key = random.Next(6) == 0 ? ByteString.Empty : Bytes($"lock{name}/{holders[name]:x}"),
+            Key = random.Next(6) == 0 ? ByteString.Empty : Bytes($"lock{name}/{_holders[name]:x}"),
         };
         if (!request.Key.IsEmpty)
         {
-            holders[name] = 0;
+            _holders[name] = 0;
         }
 
         return new Operation("Unlock", request, async (c, _) => await c.Lock.UnlockAsync(request));
@@ -65,7 +65,7 @@ internal sealed class RecipeOperations(Random random, World world)
             var reply = await c.Election.CampaignAsync(request);
             if (side == Side.Reference)
             {
-                leaders[name] = reply.Leader;
+                _leaders[name] = reply.Leader;
             }
 
             return reply;
@@ -87,11 +87,11 @@ internal sealed class RecipeOperations(Random random, World world)
     private Operation Resign()
     {
         var name = random.Next(Names);
-        var request = new ResignRequest { Leader = leaders[name] };
-        if (leaders[name] is not null)
+        var request = new ResignRequest { Leader = _leaders[name] };
+        if (_leaders[name] is not null)
         {
-            leaders[name] = null;
-            holders[Names + name] = 0;
+            _leaders[name] = null;
+            _holders[Names + name] = 0;
         }
 
         return new Operation("Resign", request, async (c, _) => await c.Election.ResignAsync(request));
@@ -99,7 +99,7 @@ internal sealed class RecipeOperations(Random random, World world)
 
     private LeaderKey? AnyLeader()
     {
-        if (leaders[random.Next(Names)]?.Clone() is not { } leader)
+        if (_leaders[random.Next(Names)]?.Clone() is not { } leader)
         {
             return null;
         }
@@ -120,11 +120,11 @@ internal sealed class RecipeOperations(Random random, World world)
             return UnknownLease;
         }
 
-        if (holders[queue] == 0 && world.Leases.Count > 0)
+        if (_holders[queue] == 0 && state.Leases.Count > 0)
         {
-            holders[queue] = world.Leases[random.Next(world.Leases.Count)];
+            _holders[queue] = state.Leases[random.Next(state.Leases.Count)];
         }
 
-        return holders[queue] == 0 ? UnknownLease : holders[queue];
+        return _holders[queue] == 0 ? UnknownLease : _holders[queue];
     }
 }

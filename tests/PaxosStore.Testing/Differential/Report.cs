@@ -6,10 +6,10 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>The result of a comparison.</summary>
 public sealed class Report
 {
-    private readonly List<string> differences = [];
-    private readonly SortedDictionary<string, int> services = [];
-    private readonly SortedDictionary<string, int> exceptions = [];
-    private readonly SortedDictionary<string, int> counts = [];
+    private readonly List<string> _differences = [];
+    private readonly SortedDictionary<string, int> _services = [];
+    private readonly SortedDictionary<string, int> _exceptions = [];
+    private readonly SortedDictionary<string, int> _counts = [];
 
     internal Report(int seed) => Seed = seed;
 
@@ -23,13 +23,13 @@ public sealed class Report
     public long Events { get; internal set; }
 
     /// <summary>Gets the unintended differences.</summary>
-    public IReadOnlyList<string> Differences => differences;
+    public IReadOnlyList<string> Differences => _differences;
 
     /// <summary>Gets the number of requests by service.</summary>
-    public IReadOnlyDictionary<string, int> Services => services;
+    public IReadOnlyDictionary<string, int> Services => _services;
 
     /// <summary>Gets the number of times that each intended difference was ignored or avoided, by name.</summary>
-    public IReadOnlyDictionary<string, int> Exceptions => exceptions;
+    public IReadOnlyDictionary<string, int> Exceptions => _exceptions;
 
     /// <summary>
     /// Gets the request at which the reference stopped answering, which ended the comparison, or null if it did not.
@@ -42,30 +42,31 @@ public sealed class Report
     {
         Step++;
         Operations++;
-        services[service] = services.GetValueOrDefault(service) + 1;
+        _services[service] = _services.GetValueOrDefault(service) + 1;
         if (what is not null)
         {
             Count(what);
         }
     }
 
-    internal void Count(string what) => counts[what] = counts.GetValueOrDefault(what) + 1;
+    internal void Count(string what) => _counts[what] = _counts.GetValueOrDefault(what) + 1;
 
-    internal void Exempt(string exception) => exceptions[exception] = exceptions.GetValueOrDefault(exception) + 1;
+    internal void CountKnownDifference(string exception) =>
+        _exceptions[exception] = _exceptions.GetValueOrDefault(exception) + 1;
 
-    internal void Lose(string name, object? request, string why) =>
+    internal void SetReferenceLost(string name, object? request, string why) =>
         ReferenceLost = $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}: {why}";
 
     internal void Compare(string name, IMessage? request, IMessage reference, IMessage tested)
     {
         if (!reference.Equals(tested))
         {
-            Differ(name, request, reference.ToString()!, tested.ToString()!);
+            AddDifference(name, request, reference.ToString()!, tested.ToString()!);
         }
     }
 
-    internal void Differ(string name, object? request, string reference, string tested) =>
-        differences.Add(
+    internal void AddDifference(string name, object? request, string reference, string tested) =>
+        _differences.Add(
             $"seed {Seed}, step {Step}, {name} {Short(request?.ToString() ?? "")}\n    reference: "
                 + $"{Short(reference)}\n    tested:    {Short(tested)}"
         );
@@ -75,16 +76,16 @@ public sealed class Report
     {
         var text = new StringBuilder();
         text.AppendLine(
-            $"seed {Seed}: {Operations} operations, {Events} event comparisons, {differences.Count} differences"
+            $"seed {Seed}: {Operations} operations, {Events} event comparisons, {_differences.Count} differences"
         );
-        foreach (var (name, count) in counts)
+        foreach (var (name, count) in _counts)
         {
             text.AppendLine($"  {count, 6} {name}");
         }
 
-        foreach (var (name, count) in exceptions)
+        foreach (var (name, count) in _exceptions)
         {
-            text.AppendLine($"  {count, 6} named exception: {name}");
+            text.AppendLine($"  {count, 6} known difference: {name}");
         }
 
         if (ReferenceLost is { } lost)
@@ -92,7 +93,7 @@ public sealed class Report
             text.AppendLine($"the reference stopped answering at {lost}");
         }
 
-        foreach (var difference in differences)
+        foreach (var difference in _differences)
         {
             text.AppendLine(difference);
         }

@@ -14,25 +14,25 @@ internal sealed class WatchPair(
     EtcdClient tested,
     Random random,
     KvGenerator keys,
-    World world,
+    GeneratorState state,
     Report report
 ) : IAsyncDisposable
 {
     private const int MaxWatchers = 8;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    private readonly WatchSession[] sessions = [new(reference), new(tested)];
-    private readonly List<(long Id, WatchCreateRequest Request)> open = [];
-    private readonly HashSet<WatchCreateRequest> reported = new(ReferenceEqualityComparer.Instance);
-    private readonly List<long> lost = [];
-    private int expectedControl;
-    private int progresses;
+    private readonly WatchSession[] _sessions = [new(reference), new(tested)];
+    private readonly List<(long Id, WatchCreateRequest Request)> _open = [];
+    private readonly HashSet<WatchCreateRequest> _reported = new(ReferenceEqualityComparer.Instance);
+    private readonly List<long> _lost = [];
+    private int _expectedControl;
+    private int _progressCount;
 
     /// <summary>Creates or cancels a watcher, or asks for progress, at random.</summary>
     internal Task StepAsync() =>
         random.Next(10) switch
         {
-            < 6 => open.Count < MaxWatchers ? CreateAsync() : CancelAsync(),
+            < 6 => _open.Count < MaxWatchers ? CreateAsync() : CancelAsync(),
             < 8 => CancelAsync(),
             _ => ProgressAsync(),
         };
@@ -41,29 +41,29 @@ internal sealed class WatchPair(
     {
         var request = Create();
         var message = new WatchRequest { CreateRequest = request };
-        var before = expectedControl;
+        var before = _expectedControl;
         if (!await ExchangeAsync("Watch.Create", message, 1))
         {
             return;
         }
 
-        var created = sessions[0].Control[before];
+        var created = _sessions[0].Control[before];
         if (created.Canceled)
         {
             return;
         }
 
-        open.Add((created.WatchId, request));
-        if (request.StartRevision > 0 && request.StartRevision < world.CompactRevision)
+        _open.Add((created.WatchId, request));
+        if (request.StartRevision > 0 && request.StartRevision < state.CompactRevision)
         {
             if (await ExchangeAsync("Watch.Create(compacted)", null, 1))
             {
                 Close(created.WatchId);
             }
 
-            lost.Add(created.WatchId);
+            _lost.Add(created.WatchId);
         }
-        else if (request.StartRevision > 0 && request.StartRevision <= world.Revision)
+        else if (request.StartRevision > 0 && request.StartRevision <= state.Revision)
         {
             // etcd lets watchers catch up only ten times a second.
             await Task.Delay(250);
@@ -98,10 +98,10 @@ internal sealed class WatchPair(
         request.StartRevision = random.Next(10) switch
         {
             < 5 => 0,
-            5 => Math.Max(1, world.CompactRevision - 1),
-            6 => world.CompactRevision + 1,
-            7 => world.Revision + 1,
-            _ => Math.Max(world.CompactRevision + 1, world.Revision - random.Next(0, 80)),
+            5 => Math.Max(1, state.CompactRevision - 1),
+            6 => state.CompactRevision + 1,
+            7 => state.Revision + 1,
+            _ => Math.Max(state.CompactRevision + 1, state.Revision - random.Next(0, 80)),
         };
         return request;
     }
@@ -109,21 +109,21 @@ internal sealed class WatchPair(
     private async Task CancelAsync()
     {
         await SettleAsync();
-        if (open.Count == 0 || keys.Chance(10))
+        if (_open.Count == 0 || keys.Chance(10))
         {
             await ExchangeAsync("Watch.Cancel(unknown)", Cancel(4711), 0);
             return;
         }
 
-        if (lost.Count > 0 && keys.Chance(30))
+        if (_lost.Count > 0 && keys.Chance(30))
         {
             // A watcher that ended by a compaction keeps its ID until it is cancelled.
-            await ExchangeAsync("Watch.Cancel(compacted)", Cancel(lost[0]), 1);
-            lost.RemoveAt(0);
+            await ExchangeAsync("Watch.Cancel(compacted)", Cancel(_lost[0]), 1);
+            _lost.RemoveAt(0);
             return;
         }
 
-        var id = open[random.Next(open.Count)].Id;
+        var id = _open[random.Next(_open.Count)].Id;
         await ExchangeAsync("Watch.Cancel", Cancel(id), 1);
         Close(id);
     }
@@ -139,36 +139,36 @@ internal sealed class WatchPair(
     // Sends a message to both servers and compares the next replies. Returns whether both replied.
     private async Task<bool> ExchangeAsync(string name, WatchRequest? message, int replies)
     {
-        expectedControl += replies;
-        var came = new bool[2];
+        _expectedControl += replies;
+        var replied = new bool[2];
         for (var i = 0; i < 2; i++)
         {
             if (message is not null)
             {
-                await sessions[i].SendAsync(message);
+                await _sessions[i].SendAsync(message);
             }
 
-            came[i] = await sessions[i].ControlReachesAsync(expectedControl, Limit);
+            replied[i] = await _sessions[i].ControlReachesAsync(_expectedControl, Timeout);
         }
 
-        if (!came[0] || !came[1])
+        if (!replied[0] || !replied[1])
         {
             var detail = string.Join(
                 " / ",
-                sessions.Select(s =>
-                    string.Join(", ", s.Control.Skip(expectedControl - replies).Select(c => c.ToString()))
+                _sessions.Select(s =>
+                    string.Join(", ", s.Control.Skip(_expectedControl - replies).Select(c => c.ToString()))
                 )
             );
-            report.Differ(name, message, $"replied: {came[0]}", $"replied: {came[1]}; {detail}");
+            report.AddDifference(name, message, $"replied: {replied[0]}", $"replied: {replied[1]}; {detail}");
             return false;
         }
 
-        for (var i = expectedControl - replies; i < expectedControl; i++)
+        for (var i = _expectedControl - replies; i < _expectedControl; i++)
         {
-            var a = sessions[0].Control[i].Clone();
-            var b = sessions[1].Control[i].Clone();
-            Normaliser.Headers(a);
-            Normaliser.Headers(b);
+            var a = _sessions[0].Control[i].Clone();
+            var b = _sessions[1].Control[i].Clone();
+            ReplyNormalizer.Headers(a);
+            ReplyNormalizer.Headers(b);
             report.Compare(name, message, a, b);
         }
 
@@ -180,22 +180,22 @@ internal sealed class WatchPair(
     /// </summary>
     internal async Task SettleAsync()
     {
-        var since = Stopwatch.StartNew();
-        for (var heard = sessions[1].Progresses; progresses < heard; progresses++)
+        var stopwatch = Stopwatch.StartNew();
+        for (var received = _sessions[1].ProgressCount; _progressCount < received; _progressCount++)
         {
-            world.Exempt(NamedExceptions.Progress);
+            state.CountKnownDifference(KnownDifferences.Progress);
         }
 
-        foreach (var (id, request) in open)
+        foreach (var (id, request) in _open)
         {
             // Compare what this loop read last, because either stream may grow at any moment.
-            var a = sessions[0].Events(id);
-            var b = sessions[1].Events(id);
-            while (!a.SequenceEqual(b) && since.Elapsed < Limit && !reported.Contains(request))
+            var a = _sessions[0].Events(id);
+            var b = _sessions[1].Events(id);
+            while (!a.SequenceEqual(b) && stopwatch.Elapsed < Timeout && !_reported.Contains(request))
             {
                 await Task.Delay(2);
-                a = sessions[0].Events(id);
-                b = sessions[1].Events(id);
+                a = _sessions[0].Events(id);
+                b = _sessions[1].Events(id);
             }
 
             Compare(request, a, b);
@@ -205,7 +205,7 @@ internal sealed class WatchPair(
     private void Compare(WatchCreateRequest request, Event[] a, Event[] b)
     {
         report.Events += a.Length;
-        if (a.SequenceEqual(b) || !reported.Add(request))
+        if (a.SequenceEqual(b) || !_reported.Add(request))
         {
             return;
         }
@@ -216,7 +216,7 @@ internal sealed class WatchPair(
             at++;
         }
 
-        report.Differ(
+        report.AddDifference(
             "Watch.Events",
             request,
             $"{a.Length} events, at {at}: {(at < a.Length ? a[at].ToString() : "-")}",
@@ -226,8 +226,8 @@ internal sealed class WatchPair(
 
     private void Close(long id)
     {
-        open.RemoveAll(w => w.Id == id);
-        foreach (var session in sessions)
+        _open.RemoveAll(w => w.Id == id);
+        foreach (var session in _sessions)
         {
             session.Forget(id);
         }
@@ -235,7 +235,7 @@ internal sealed class WatchPair(
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var session in sessions)
+        foreach (var session in _sessions)
         {
             await session.DisposeAsync();
         }

@@ -8,41 +8,41 @@ namespace PaxosStore.Testing.Differential;
 /// <summary>A watch stream to one server that records all replies.</summary>
 internal sealed class WatchSession : IAsyncDisposable
 {
-    private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call;
-    private readonly Lock gate = new();
-    private readonly List<WatchResponse> control = [];
-    private readonly Dictionary<long, List<Event>> events = [];
-    private readonly Task reading;
+    private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _call;
+    private readonly Lock _gate = new();
+    private readonly List<WatchResponse> _control = [];
+    private readonly Dictionary<long, List<Event>> _events = [];
+    private readonly Task _reading;
 
     internal WatchSession(EtcdClient client)
     {
-        call = client.Watch.Watch();
-        reading = ReadAsync();
+        _call = client.Watch.Watch();
+        _reading = ReadAsync();
     }
 
-    internal Task SendAsync(WatchRequest request) => call.RequestStream.WriteAsync(request);
+    internal Task SendAsync(WatchRequest request) => _call.RequestStream.WriteAsync(request);
 
     /// <summary>Gets the replies other than events, in order.</summary>
     internal WatchResponse[] Control
     {
         get
         {
-            lock (gate)
+            lock (_gate)
             {
-                return [.. control];
+                return [.. _control];
             }
         }
     }
 
     /// <summary>Gets the number of periodic progress notifications.</summary>
-    internal int Progresses { get; private set; }
+    internal int ProgressCount { get; private set; }
 
     /// <summary>Returns the events of a watcher, in order.</summary>
     internal Event[] Events(long id)
     {
-        lock (gate)
+        lock (_gate)
         {
-            return events.TryGetValue(id, out var list) ? [.. list] : [];
+            return _events.TryGetValue(id, out var list) ? [.. list] : [];
         }
     }
 
@@ -51,9 +51,9 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         get
         {
-            lock (gate)
+            lock (_gate)
             {
-                return events.Values.Sum(l => l.Count);
+                return _events.Values.Sum(l => l.Count);
             }
         }
     }
@@ -63,10 +63,10 @@ internal sealed class WatchSession : IAsyncDisposable
     /// </summary>
     internal async Task<bool> ControlReachesAsync(int count, TimeSpan limit)
     {
-        var since = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (Control.Length < count)
         {
-            if (since.Elapsed > limit || reading.IsCompleted)
+            if (stopwatch.Elapsed > limit || _reading.IsCompleted)
             {
                 return false;
             }
@@ -80,9 +80,9 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>Forgets the events of a watcher that has ended on both servers.</summary>
     internal void Forget(long id)
     {
-        lock (gate)
+        lock (_gate)
         {
-            events.Remove(id);
+            _events.Remove(id);
         }
     }
 
@@ -90,9 +90,9 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         try
         {
-            while (await call.ResponseStream.MoveNext(CancellationToken.None))
+            while (await _call.ResponseStream.MoveNext(CancellationToken.None))
             {
-                Take(call.ResponseStream.Current);
+                RecordReply(_call.ResponseStream.Current);
             }
         }
         catch (RpcException e) when (e.StatusCode == StatusCode.Cancelled)
@@ -101,25 +101,25 @@ internal sealed class WatchSession : IAsyncDisposable
         }
     }
 
-    private void Take(WatchResponse response)
+    private void RecordReply(WatchResponse response)
     {
-        lock (gate)
+        lock (_gate)
         {
-            if (NamedExceptions.IsProgress(response))
+            if (KnownDifferences.IsProgress(response))
             {
-                Progresses++;
+                ProgressCount++;
                 return;
             }
 
             if (response.Events.Count == 0)
             {
-                control.Add(response);
+                _control.Add(response);
                 return;
             }
 
-            if (!events.TryGetValue(response.WatchId, out var list))
+            if (!_events.TryGetValue(response.WatchId, out var list))
             {
-                events[response.WatchId] = list = [];
+                _events[response.WatchId] = list = [];
             }
 
             list.AddRange(response.Events);
@@ -128,7 +128,7 @@ internal sealed class WatchSession : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        call.Dispose();
-        await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _call.Dispose();
+        await _reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -66,7 +66,7 @@ public sealed record Operation
     /// <summary>Gets the kind of operation.</summary>
     public required OperationKind Kind { get; init; }
 
-    /// <summary>Gets the key; for a range the prefix.</summary>
+    /// <summary>Gets the key, or the prefix of a range.</summary>
     public required string Key { get; init; }
 
     /// <summary>
@@ -77,7 +77,7 @@ public sealed record Operation
     /// <summary>Compare-and-set: the value the key must hold; null means the key must not exist.</summary>
     public string? Expected { get; init; }
 
-    /// <summary>Gets the time of the call, by <see cref="HistoryRecorder.Now"/>.</summary>
+    /// <summary>Gets the time of the call, as returned by <see cref="HistoryRecorder.Now"/>.</summary>
     public required long Call { get; init; }
 
     /// <summary>Gets the time of the return, or <see cref="Never"/>.</summary>

@@ -37,7 +37,7 @@ public enum WatchReplyKind
 }
 
 /// <summary>One reply on a watch stream.</summary>
-/// <param name="Time">The time of arrival, by <see cref="HistoryRecorder.Now"/>.</param>
+/// <param name="Time">The time of arrival, as returned by <see cref="HistoryRecorder.Now"/>.</param>
 /// <param name="Kind">The kind of reply.</param>
 /// <param name="Revision">The revision in its header.</param>
 /// <param name="Events">The events, in order.</param>
@@ -61,7 +61,7 @@ public sealed class WatchStream(string node, long start, long call)
     /// <summary>Gets the requested start revision, or 0 for the next one.</summary>
     public long Start { get; } = start;
 
-    /// <summary>Gets the time of the request, by <see cref="HistoryRecorder.Now"/>.</summary>
+    /// <summary>Gets the time of the request, as returned by <see cref="HistoryRecorder.Now"/>.</summary>
     public long Call { get; } = call;
 
     /// <summary>Gets the replies, in order.</summary>

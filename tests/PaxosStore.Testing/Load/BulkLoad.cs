@@ -16,7 +16,7 @@ internal sealed class BulkLoad : IDisposable
     private const int KeysPerTransaction = 64;
     private const int KeysPerPage = 2_000;
     private const int ConnectionsPerNode = 4;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private readonly TestCluster _cluster;
     private readonly byte[] _padding;
     private readonly int[] _acknowledged;
@@ -60,7 +60,7 @@ internal sealed class BulkLoad : IDisposable
                                 .ToArray();
                             var request = new TxnRequest();
                             request.Success.AddRange(keys.Select(k => new RequestOp { RequestPut = Put(k) }));
-                            await Connect(client).Kv.TxnAsync(request, deadline: NodeClient.Within(Limit));
+                            await Connect(client).Kv.TxnAsync(request, deadline: NodeClient.Within(Timeout));
                             Array.ForEach(keys, k => _acknowledged[k] = _attempted[k]);
                         }
                     })
@@ -105,7 +105,7 @@ internal sealed class BulkLoad : IDisposable
     }
 
     /// <summary>Reads all keys at each member and compares them with the acknowledged values.</summary>
-    public async Task AssertAllThereAsync()
+    public async Task AssertNoLostWritesAsync()
     {
         foreach (var client in _cluster.Clients)
         {
@@ -115,7 +115,7 @@ internal sealed class BulkLoad : IDisposable
                 var end = Math.Min(first + KeysPerPage, _acknowledged.Length);
                 var page = await client.Kv.RangeAsync(
                     new RangeRequest { Key = Key(first), RangeEnd = Key(end) },
-                    deadline: NodeClient.Within(Limit)
+                    deadline: NodeClient.Within(Timeout)
                 );
                 var found = page.Kvs.ToDictionary(
                     kv => kv.Key,
@@ -160,7 +160,7 @@ internal sealed class BulkLoad : IDisposable
         var put = Put(key);
         try
         {
-            await client.Kv.PutAsync(put, deadline: NodeClient.Within(Limit));
+            await client.Kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
             _acknowledged[key] = _attempted[key];
             return true;
         }

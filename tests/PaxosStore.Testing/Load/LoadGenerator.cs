@@ -9,10 +9,10 @@ namespace PaxosStore.Testing.Load;
 /// </summary>
 internal sealed class LoadGenerator : IAsyncDisposable
 {
-    private const int KeysAtOnce = 10;
+    private const int KeysPerSet = 10;
     private const int OperationsPerKeySet = 4_000;
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan AfterError = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(25);
     private readonly CancellationTokenSource _stop = new();
     private readonly TestCluster _cluster;
     private readonly HistoryRecorder _recorder;
@@ -88,9 +88,9 @@ internal sealed class LoadGenerator : IAsyncDisposable
         while (!_stop.IsCancellationRequested)
         {
             var set = Interlocked.Increment(ref _operations) / OperationsPerKeySet + Interlocked.Read(ref _shift);
-            var key = $"load/{set:D4}/{random.Next(KeysAtOnce)}";
-            var die = random.Next(100);
-            var done = await StepAsync(client, connections.Any(random), key, known.GetValueOrDefault(key), die);
+            var key = $"load/{set:D4}/{random.Next(KeysPerSet)}";
+            var roll = random.Next(100);
+            var done = await StepAsync(client, connections.Any(random), key, known.GetValueOrDefault(key), roll);
             if (_retryOnce && done.Outcome != Outcome.Ok)
             {
                 done = await RetryAsync(
@@ -98,16 +98,16 @@ internal sealed class LoadGenerator : IAsyncDisposable
                     connections.Any(random, except: done.Node),
                     done,
                     known.GetValueOrDefault(key),
-                    die
+                    roll
                 );
             }
 
             if (done.Outcome == Outcome.Ok)
             {
-                known[key] = Holds(done);
+                known[key] = ValueAfter(done);
             }
 
-            await Task.Delay(done.Outcome == Outcome.Ok ? Pace : AfterError);
+            await Task.Delay(done.Outcome == Outcome.Ok ? Interval : RetryDelay);
         }
     }
 
@@ -116,10 +116,10 @@ internal sealed class LoadGenerator : IAsyncDisposable
         NodeClient node,
         Operation first,
         string? known,
-        int die
+        int roll
     )
     {
-        var second = await StepAsync(client, node, first.Key, known, die);
+        var second = await StepAsync(client, node, first.Key, known, roll);
         if (second.Outcome != Outcome.Ok)
         {
             lock (_failed)
@@ -131,8 +131,8 @@ internal sealed class LoadGenerator : IAsyncDisposable
         return second;
     }
 
-    private Task<Operation> StepAsync(RecordingClient client, NodeClient node, string key, string? known, int die) =>
-        die switch
+    private Task<Operation> StepAsync(RecordingClient client, NodeClient node, string key, string? known, int roll) =>
+        roll switch
         {
             < 40 => client.GetAsync(node, key, _limit),
             < 65 => client.PutAsync(node, key, _limit),
@@ -141,7 +141,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
         };
 
     /// <summary>Returns the value that the client knows the key to have after the operation.</summary>
-    private static string? Holds(Operation done) =>
+    private static string? ValueAfter(Operation done) =>
         done switch
         {
             { Kind: OperationKind.Get } or { Kind: OperationKind.CompareAndSet, Succeeded: false } => done.Seen,

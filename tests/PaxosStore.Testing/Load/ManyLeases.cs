@@ -58,7 +58,7 @@ internal sealed class ManyLeases(NodeProcess node, int ttl) : IDisposable
         var own = _leases.Where((_, i) => i % Streams == stream).ToArray();
         using var call = _clients[stream % _clients.Length].Lease.LeaseKeepAlive();
         var kept = 0L;
-        for (var watch = Stopwatch.StartNew(); watch.Elapsed < duration; )
+        for (var stopwatch = Stopwatch.StartNew(); stopwatch.Elapsed < duration; )
         {
             var round = Task.Delay(pace);
             var reading = ReadAsync(call, own.Length);

@@ -12,7 +12,7 @@ internal sealed class ManyWatchers : IDisposable
 {
     private const int Connections = 10;
     private const int Streams = 100;
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
     private readonly NodeClient[] _clients;
     private readonly List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> _calls = [];
     private readonly List<Task> _reading = [];
@@ -79,16 +79,16 @@ internal sealed class ManyWatchers : IDisposable
 
     private async Task WaitAsync(Func<long> seen, long enough)
     {
-        using var limit = new CancellationTokenSource(Limit);
+        using var limit = new CancellationTokenSource(Timeout);
         while (seen() < enough)
         {
             if (_reading.FirstOrDefault(r => r.IsCompleted) is { } ended)
             {
                 await ended;
-                throw new InvalidOperationException("a watch stream ended by itself");
+                throw new InvalidOperationException("a watch stream ended unexpectedly");
             }
 
-            Assert.False(limit.IsCancellationRequested, $"{seen()} of {enough} after {Limit}");
+            Assert.False(limit.IsCancellationRequested, $"{seen()} of {enough} after {Timeout}");
             await Task.Delay(1);
         }
     }

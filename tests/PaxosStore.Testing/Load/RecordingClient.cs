@@ -187,20 +187,21 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// Returns the outcome after an error. A request that never left this process, or that the store refused, certainly
     /// did not happen. After any other error the outcome is unknown.
     /// </summary>
-    private static Outcome FateOf(RpcException e) =>
-        e.StatusCode
+    private static Outcome OutcomeOf(RpcException e)
+    {
+        var wasRejected =
+            e.StatusCode
             is StatusCode.NotFound
                 or StatusCode.InvalidArgument
                 or StatusCode.Unauthenticated
-                or StatusCode.PermissionDenied
-            ? Outcome.Fail
-        : e.Status.DebugException
-            is HttpRequestException
+                or StatusCode.PermissionDenied;
+        var wasNeverSent =
+            e.Status.DebugException is HttpRequestException
             {
                 InnerException: SocketException { SocketErrorCode: SocketError.ConnectionRefused }
-            }
-            ? Outcome.Fail
-        : Outcome.Info;
+            };
+        return wasRejected || wasNeverSent ? Outcome.Fail : Outcome.Info;
+    }
 
     private Operation Draft(NodeClient node, OperationKind kind, string key) =>
         new()
@@ -228,7 +229,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         }
         catch (RpcException e)
         {
-            done = draft with { Outcome = FateOf(e), Error = $"{e.StatusCode}: {e.Status.Detail}" };
+            done = draft with { Outcome = OutcomeOf(e), Error = $"{e.StatusCode}: {e.Status.Detail}" };
             if (done.Outcome == Outcome.Info)
             {
                 _id = Interlocked.Increment(ref _ids);

@@ -6,7 +6,7 @@ namespace PaxosStore.Testing.Load;
 /// <summary>Detects when nodes write snapshots by polling their snapshot folders for changes.</summary>
 internal sealed class SnapshotActivity : IAsyncDisposable
 {
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
     private readonly CancellationTokenSource _stop = new();
     private readonly List<(long From, long To)> _windows = [];
     private readonly string[] _folders;
@@ -68,7 +68,7 @@ internal sealed class SnapshotActivity : IAsyncDisposable
         var before = _folders.Select(LastWrite).ToArray();
         for (var last = Stopwatch.GetTimestamp(); !_stop.IsCancellationRequested; )
         {
-            await Task.WhenAny(Task.Delay(Pace, _stop.Token));
+            await Task.WhenAny(Task.Delay(Interval, _stop.Token));
             var now = Stopwatch.GetTimestamp();
             var times = _folders.Select(LastWrite).ToArray();
             if (!times.SequenceEqual(before))

@@ -1,8 +1,8 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
-using PaxosStore.Testing.Judges;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Load;
@@ -36,7 +36,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
         await Task.WhenAll(_recordings.Select(r => r.Running));
         foreach (var recording in _recordings)
         {
-            var verdict = WatchWitness.Check(recording.Seen, log);
+            var verdict = WatchChecker.Check(recording.Seen, log);
             Assert.True(verdict.IsClean, $"watcher of {recording.Node}: {verdict}");
         }
     }

@@ -10,8 +10,8 @@ namespace PaxosStore.Testing.Load;
 internal sealed class WriteProbe : IAsyncDisposable
 {
     private const int WritesPerKey = 400;
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
     private readonly CancellationTokenSource _stop = new();
     private readonly List<Task<Operation>> _writes = [];
     private readonly TestCluster _cluster;
@@ -29,7 +29,7 @@ internal sealed class WriteProbe : IAsyncDisposable
     /// <summary>
     /// Stops, waits for the last answers, and returns the longest time without an acknowledged write.
     /// </summary>
-    public async Task<Silence> StopAsync()
+    public async Task<WriteOutage> StopAsync()
     {
         await _stop.CancelAsync();
         await _running;
@@ -40,7 +40,7 @@ internal sealed class WriteProbe : IAsyncDisposable
             .ToArray();
         Assert.True(done.Length > 1, "the probe got no answers");
         var (longest, at) = done.Zip(done.Skip(1)).Select(p => (p.Second - p.First, p.First - done[0])).Max();
-        return new Silence(longest / 1e6, at / 1e9);
+        return new WriteOutage(longest / 1e6, at / 1e9);
     }
 
     public async ValueTask DisposeAsync()
@@ -54,13 +54,13 @@ internal sealed class WriteProbe : IAsyncDisposable
     private async Task RunAsync()
     {
         var connections = new Connections(_cluster);
-        using var timer = new PeriodicTimer(Pace);
+        using var timer = new PeriodicTimer(Interval);
         while (!_stop.IsCancellationRequested)
         {
             var nodes = _cluster.Nodes;
             var client = connections.To(nodes[_writes.Count % nodes.Length]);
             _writes.Add(
-                new RecordingClient(_recorder).PutAsync(client, $"probe/{_writes.Count / WritesPerKey}", Limit)
+                new RecordingClient(_recorder).PutAsync(client, $"probe/{_writes.Count / WritesPerKey}", Timeout)
             );
             await timer.WaitForNextTickAsync();
         }
@@ -71,7 +71,7 @@ internal sealed class WriteProbe : IAsyncDisposable
 }
 
 /// <summary>The longest time without an acknowledged write.</summary>
-internal readonly record struct Silence(double Milliseconds, double AtSecond)
+internal readonly record struct WriteOutage(double Milliseconds, double AtSecond)
 {
     public override string ToString() =>
         $"longest time without an acknowledged write {Milliseconds:F0} ms (at second {AtSecond:F1})";

@@ -47,7 +47,7 @@ internal static class Alerts
 
             if (TimeProvider.System.GetUtcNow() > end)
             {
-                throw new TimeoutException($"other alerts fire than [{string.Join(", ", expected)}]: {result}");
+                throw new TimeoutException($"the firing alerts differ from [{string.Join(", ", expected)}]: {result}");
             }
         }
     }

@@ -19,10 +19,10 @@ internal sealed record EtcdctlStep(
     /// <summary>
     /// Gets the reason for an intended difference in the output (docs/etcd.md). The exit codes must still be equal.
     /// </summary>
-    public string? Meant { get; init; }
+    public string? KnownDifference { get; init; }
 
     /// <summary>Gets the reason for an intended difference from 3.4 only.</summary>
-    public string? Meant34 { get; init; }
+    public string? KnownDifferenceIn34 { get; init; }
 
     /// <summary>Gets a value indicating whether the command or one of its flags is missing in 3.4.</summary>
     public bool Since35 { get; init; }
@@ -33,7 +33,7 @@ internal sealed record EtcdctlStep(
     /// <summary>
     /// Gets a value indicating whether the command only watches, and can therefore run concurrently with other watches.
     /// </summary>
-    public bool IsOnlooker => IsWatch && Arguments.Contains("watch");
+    public bool IsReadOnlyWatch => IsWatch && Arguments.Contains("watch");
 
     public override string ToString() => $"{Tool} {string.Join(' ', Arguments)}";
 }
@@ -45,7 +45,7 @@ internal sealed record EtcdctlStep(
 internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, Target etcd)
 {
     private static readonly Dictionary<string, string> Environment = new() { ["ETCDCTL_API"] = "3" };
-    private static readonly string[] OwnColumns =
+    private static readonly string[] VariableColumns =
     [
         "ID",
         "VERSION",
@@ -76,9 +76,9 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
             _lease = lease.Groups[1].Value;
         }
 
-        if ((step.Meant ?? (etcd == Target.Etcd ? step.Meant34 : null)) is { } meant)
+        if ((step.KnownDifference ?? (etcd == Target.Etcd ? step.KnownDifferenceIn34 : null)) is { } reason)
         {
-            return $"exit {result.ExitCode}, {meant}";
+            return $"exit {result.ExitCode}, {reason}";
         }
 
         var isUnordered = step.Arguments.Any(a => a is "member" or "endpoint" or "alarm" or "defrag");
@@ -167,12 +167,12 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
                 m.Groups[1].Value + Encoding.UTF8.GetString(Convert.FromBase64String(m.Groups[2].Value))
             );
         line = MessageHeader().Replace(line, "$1 4:<own>");
-        line = OwnFields().Replace(line, "$1<own>");
+        line = VariableFields().Replace(line, "$1<own>");
         line = InitialCluster()
             .Replace(line, m =>
                 m.Groups[1].Value + string.Join(',', m.Groups[2].Value.Split(',').Order(StringComparer.Ordinal))
             );
-        line = OwnNumbers().Replace(line, "$1<own>");
+        line = VariableNumbers().Replace(line, "$1<own>");
         line = Remaining().Replace(line, "remaining(<s>)");
         line = Took().Replace(line, "took = <t>");
         line = AttachedKeys()
@@ -209,7 +209,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
         {
             yield return string.Join(
                 " | ",
-                row.Select((cell, i) => i == leader || OwnColumns.Contains(header[i]) ? "" : CleanLine(cell))
+                row.Select((cell, i) => i == leader || VariableColumns.Contains(header[i]) ? "" : CleanLine(cell))
             );
         }
     }
@@ -244,16 +244,20 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint, 
     private static partial Regex MessageHeader();
 
     [GeneratedRegex(
-        @"((?:memberID|cluster_id|member_id|raft_term):|""(?:cluster_id|member_id|raft_term|lease|id|ttl|ID)"":|""(?:ClusterID|MemberID|RaftTerm|Lease)"" : )\d+"
+        @"((?:memberID|cluster_id|member_id|raft_term):|"
+            + @"""(?:cluster_id|member_id|raft_term|lease|id|ttl|ID)"":|"
+            + @"""(?:ClusterID|MemberID|RaftTerm|Lease)"" : )\d+"
     )]
-    private static partial Regex OwnNumbers();
+    private static partial Regex VariableNumbers();
 
     /// <summary>Matches the fields that describe the answering member, in the formats json and fields.</summary>
     [GeneratedRegex(
-        @"(""(?:version|took)"":""|""(?:dbSize|leader|raftIndex|raftTerm|raftAppliedIndex|dbSizeInUse|hash|totalKey|totalSize)"":|""(?:Version|Took)"" : ""?|"
+        @"(""(?:version|took)"":""|"
+            + @"""(?:dbSize|leader|raftIndex|raftTerm|raftAppliedIndex|dbSizeInUse|hash|totalKey|totalSize)"":|"
+            + @"""(?:Version|Took)"" : ""?|"
             + @"""(?:ID|TTL|DBSize|Leader|RaftIndex|RaftAppliedIndex|DBSizeInUse|Hash|Keys|Size)"" : )[\w.]+"
     )]
-    private static partial Regex OwnFields();
+    private static partial Regex VariableFields();
 
     [GeneratedRegex(
         @"^(\S*<client \w+>), [0-9a-f]+, [\d.]+, [\d.]+ [kMG]?B, (?:true|false), (true|false), \d+, \d+, \d+,(.*)$"

@@ -86,10 +86,10 @@ internal sealed class KubeApiServer : IDisposable
         }
 
         var server = new KubeApiServer(Process.Start(start)!, port, At("log"), certificates);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (await server.TryAsync(HttpMethod.Get, "/readyz") is not { Status: HttpStatusCode.OK })
         {
-            if (watch.Elapsed > limit || server._process.HasExited)
+            if (stopwatch.Elapsed > limit || server._process.HasExited)
             {
                 server.Dispose();
                 throw new TimeoutException(
@@ -157,7 +157,7 @@ internal sealed class KubeApiServer : IDisposable
     }
 }
 
-/// <summary>An answer of kube-apiserver.</summary>
+/// <summary>A response from kube-apiserver.</summary>
 internal sealed record KubeReply(HttpStatusCode Status, string Body)
 {
     /// <summary>Gets the version of the object in the answer.</summary>

@@ -7,8 +7,8 @@ namespace PaxosStore.Testing.Processes;
 /// <summary>Adds and removes members of a running cluster, with the calls that etcdctl makes.</summary>
 internal sealed class Membership(TestCluster cluster)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(180);
-    private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// Adds and starts a member, and waits until it votes and serves requests. PaxosStore promotes a new member
@@ -22,14 +22,14 @@ internal sealed class Membership(TestCluster cluster)
         var members = await AddMemberAsync($"{cluster.PeerScheme}://127.0.0.1:{ports.Advertised}", learner);
         var node = cluster.NewNode(ports, members);
         node.Start();
-        await node.WaitReadyAsync(Limit);
+        await node.WaitReadyAsync(Timeout);
         if (learner)
         {
             await PromoteAsync(node);
         }
 
         await WaitVoterAsync(node);
-        await cluster.WaitServingAsync(node, Limit);
+        await cluster.WaitServingAsync(node, Timeout);
         cluster.Enlist(node);
         return node;
     }
@@ -44,7 +44,7 @@ internal sealed class Membership(TestCluster cluster)
             {
                 await client.Cluster.MemberRemoveAsync(
                     new MemberRemoveRequest { ID = id },
-                    deadline: NodeClient.Within(CallLimit)
+                    deadline: NodeClient.Within(CallTimeout)
                 );
             }
             catch (RpcException e) when (e.StatusCode == StatusCode.NotFound)
@@ -55,7 +55,7 @@ internal sealed class Membership(TestCluster cluster)
             return true;
         });
         cluster.Retire(node);
-        return node.WasStarted ? await node.WaitExitAsync(Limit) : 0;
+        return node.WasStarted ? await node.WaitExitAsync(Timeout) : 0;
     }
 
     /// <summary>Returns the node's entry in the list of members.</summary>
@@ -72,7 +72,7 @@ internal sealed class Membership(TestCluster cluster)
                 .. (
                     await client.Cluster.MemberListAsync(
                         new MemberListRequest { Linearizable = true },
-                        deadline: NodeClient.Within(CallLimit)
+                        deadline: NodeClient.Within(CallTimeout)
                     )
                 ).Members,
             ];
@@ -99,7 +99,7 @@ internal sealed class Membership(TestCluster cluster)
             var request = new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = learner };
             members =
             [
-                .. (await client.Cluster.MemberAddAsync(request, deadline: NodeClient.Within(CallLimit))).Members,
+                .. (await client.Cluster.MemberAddAsync(request, deadline: NodeClient.Within(CallTimeout))).Members,
             ];
             return true;
         });
@@ -120,7 +120,7 @@ internal sealed class Membership(TestCluster cluster)
             {
                 await client.Cluster.MemberPromoteAsync(
                     new MemberPromoteRequest { ID = member.ID },
-                    deadline: NodeClient.Within(CallLimit)
+                    deadline: NodeClient.Within(CallTimeout)
                 );
             }
 
@@ -136,7 +136,7 @@ internal sealed class Membership(TestCluster cluster)
     /// </summary>
     private async Task UntilAsync(string what, NodeProcess? avoid, Func<NodeClient, Task<bool>> attempt)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         for (var i = 0; ; i++)
         {
             var candidates = cluster
@@ -157,9 +157,9 @@ internal sealed class Membership(TestCluster cluster)
                 reason = e.Status.ToString();
             }
 
-            if (watch.Elapsed > Limit)
+            if (stopwatch.Elapsed > Timeout)
             {
-                throw new TimeoutException($"could not {what} within {Limit.TotalSeconds} s: {reason}");
+                throw new TimeoutException($"could not {what} within {Timeout.TotalSeconds} s: {reason}");
             }
 
             await Task.Delay(20);

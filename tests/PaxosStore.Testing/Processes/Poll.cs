@@ -7,10 +7,10 @@ internal static class Poll
 {
     public static async Task UntilAsync(string description, Func<Task<bool>> condition)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (!await condition())
         {
-            Assert.True(watch.Elapsed < TimeSpan.FromSeconds(40), $"Timed out waiting until {description}.");
+            Assert.True(stopwatch.Elapsed < TimeSpan.FromSeconds(40), $"Timed out waiting until {description}.");
             await Task.Delay(50);
         }
     }

@@ -7,7 +7,7 @@ namespace PaxosStore.Testing.Processes;
 internal static class Programs
 {
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// Skips the test if <paramref name="program"/> is not on the path, or fails it with PAXOSSTORE_REQUIRE_ALL=1.
@@ -44,7 +44,7 @@ internal static class Programs
         var error = process.StandardError.ReadToEndAsync(CancellationToken.None);
         await process.StandardInput.WriteAsync(input ?? "");
         process.StandardInput.Close();
-        return await ResultAsync(process, output, error, timeout ?? Limit);
+        return await ResultAsync(process, output, error, timeout ?? Timeout);
     }
 
     /// <summary>
@@ -81,7 +81,7 @@ internal static class Programs
             }
         }
 
-        return await ResultAsync(process, output, error, Limit);
+        return await ResultAsync(process, output, error, Timeout);
 
         async Task<string> ReadAsync(StreamReader reader)
         {

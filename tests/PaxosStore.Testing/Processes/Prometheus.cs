@@ -46,7 +46,7 @@ internal sealed class Prometheus : IDisposable
     /// <summary>Waits until a query has one result with this value.</summary>
     public async Task WaitAsync(string query, string value, TimeSpan limit)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (true)
         {
             var answer = await AskAsync(query);
@@ -55,7 +55,7 @@ internal sealed class Prometheus : IDisposable
                 return;
             }
 
-            if (watch.Elapsed > limit)
+            if (stopwatch.Elapsed > limit)
             {
                 throw new TimeoutException($"{query} is not {value}: {answer}\n{await AskAsync("up")}");
             }

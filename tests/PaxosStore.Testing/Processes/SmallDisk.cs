@@ -10,15 +10,15 @@ internal static class SmallDisk
 {
     private const long LastBytes = 6 << 20;
     private const string Mount = "mkdir -p \"$0\" && mount -t tmpfs -o size=64m tmpfs \"$0\" && exec \"$@\"";
-    private static readonly TimeSpan Notice = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DetectionDelay = TimeSpan.FromSeconds(1);
     private static readonly string[] AsRoot = ["unshare", "--mount"];
-    private static readonly string[] AsAnybody = ["unshare", "--map-root-user", "--mount"];
+    private static readonly string[] AsUnprivilegedUser = ["unshare", "--map-root-user", "--mount"];
     private static string[] _unshare = AsRoot;
 
     /// <summary>Skips the test if this machine allows no mount namespaces.</summary>
     public static async Task RequireAsync()
     {
-        foreach (var command in (string[][])[AsRoot, AsAnybody])
+        foreach (var command in (string[][])[AsRoot, AsUnprivilegedUser])
         {
             _unshare = command;
             var result = await Programs.RunAsync(
@@ -31,7 +31,7 @@ internal static class SmallDisk
             }
         }
 
-        Skip.IfNot(Programs.Found(false, "the right to make a mount namespace"), "no mount namespaces here");
+        Skip.IfNot(Programs.Found(false, "permission to create a mount namespace"), "no mount namespaces here");
     }
 
     /// <summary>Returns the wrapper command that mounts the disk and starts the node.</summary>
@@ -56,7 +56,7 @@ internal static class SmallDisk
             await file.WriteAsync(block);
         }
 
-        await Task.Delay(Notice);
+        await Task.Delay(DetectionDelay);
         try
         {
             for (var block = new byte[1 << 12]; ; )

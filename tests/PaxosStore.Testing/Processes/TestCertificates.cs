@@ -76,7 +76,7 @@ internal sealed class TestCertificates : IDisposable
     }
 
     /// <summary>Replaces a certificate with one of an untrusted authority.</summary>
-    public void Spoil(string name) => _other.Issue(name).Write(Directory, name);
+    public void ReplaceWithUntrusted(string name) => _other.Issue(name).Write(Directory, name);
 
     public void Dispose()
     {

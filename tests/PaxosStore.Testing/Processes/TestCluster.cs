@@ -11,7 +11,7 @@ namespace PaxosStore.Testing.Processes;
 /// </summary>
 internal sealed class TestCluster : IAsyncDisposable
 {
-    private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
     private readonly ClusterPlan _plan;
     private readonly List<NodeClient> _connections = [];
     private Roster _roster = new([], []);
@@ -133,8 +133,8 @@ internal sealed class TestCluster : IAsyncDisposable
             node.Start();
         }
 
-        await Task.WhenAll(Nodes.Select(n => n.WaitReadyAsync(StartLimit)));
-        await Task.WhenAll(Nodes.Select(n => WaitServingAsync(n, StartLimit)));
+        await Task.WhenAll(Nodes.Select(n => n.WaitReadyAsync(StartTimeout)));
+        await Task.WhenAll(Nodes.Select(n => WaitServingAsync(n, StartTimeout)));
     }
 
     /// <summary>Waits until node <paramref name="index"/> answers a linearizable read.</summary>
@@ -144,7 +144,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public async Task WaitServingAsync(NodeProcess node, TimeSpan limit)
     {
         using var client = Connect(node);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (true)
         {
             try
@@ -152,7 +152,7 @@ internal sealed class TestCluster : IAsyncDisposable
                 await client.ReadRevisionAsync(TimeSpan.FromSeconds(2));
                 return;
             }
-            catch (RpcException e) when (watch.Elapsed < limit && node.IsRunning)
+            catch (RpcException e) when (stopwatch.Elapsed < limit && node.IsRunning)
             {
                 Trace.WriteLine($"{node}: {e.StatusCode}");
                 await Task.Delay(20);
@@ -160,7 +160,7 @@ internal sealed class TestCluster : IAsyncDisposable
             catch (RpcException e)
             {
                 throw new TimeoutException(
-                    $"{node} does not serve after {watch.Elapsed.TotalSeconds:F1} s: {e.Status}\n{LogTails()}"
+                    $"{node} does not serve after {stopwatch.Elapsed.TotalSeconds:F1} s: {e.Status}\n{LogTails()}"
                 );
             }
         }
@@ -171,7 +171,7 @@ internal sealed class TestCluster : IAsyncDisposable
     /// </summary>
     public async Task<int> LeaderAsync(TimeSpan limit, int except = -1)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         while (true)
         {
             var answers = await Task.WhenAll(
@@ -183,7 +183,7 @@ internal sealed class TestCluster : IAsyncDisposable
                 return leaders.MaxBy(a => a.Status!.RaftTerm).Index;
             }
 
-            if (watch.Elapsed > limit)
+            if (stopwatch.Elapsed > limit)
             {
                 throw new TimeoutException($"no leader within {limit.TotalSeconds} s\n{LogTails()}");
             }

@@ -29,7 +29,7 @@ internal sealed record AuthRow(string Method, string Shape, string Expected, Fun
 
     /// <summary>Sends the request with a credential and returns the letter of its outcome.</summary>
     /// <param name="lenient">Whether a reply without the expected content counts as allowed.</param>
-    internal async Task<char> JudgeAsync(EtcdClient client, Metadata credential, bool lenient = false)
+    internal async Task<char> EvaluateAsync(EtcdClient client, Metadata credential, bool lenient = false)
     {
         try
         {
@@ -84,19 +84,27 @@ internal static class AuthMatrix
         const string service = "/etcdserverpb.KV/";
         yield return Range("one key", Reads, new RangeRequest { Key = Bytes("k/1") });
         yield return Range("serializable", Reads, new RangeRequest { Key = Bytes("k/1"), Serializable = true });
-        yield return Range("all of one's own", Reads, new RangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
+        yield return Range(
+            "whole permitted range",
+            Reads,
+            new RangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") }
+        );
         yield return Range("one key more", RootReads, new RangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0\0") });
         yield return Range("open end", RootReads, new RangeRequest { Key = Bytes("k/1"), RangeEnd = Bytes("\0") });
-        yield return Range("somebody else's", RootReads, new RangeRequest { Key = Bytes("x") });
-        yield return Stream("all of one's own", Reads, new RangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
+        yield return Range("forbidden key", RootReads, new RangeRequest { Key = Bytes("x") });
+        yield return Stream(
+            "whole permitted range",
+            Reads,
+            new RangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") }
+        );
         yield return Stream("open end", RootReads, new RangeRequest { Key = Bytes("k/1"), RangeEnd = Bytes("\0") });
         yield return Put("plain", Writes, new PutRequest { Key = Bytes("k/2") });
         yield return Put("prev_kv", ReadsAndWrites, new PutRequest { Key = Bytes("k/2"), PrevKv = true });
         yield return Put("ignore_value", ReadsAndWrites, new PutRequest { Key = Bytes("k/1"), IgnoreValue = true });
         yield return Put("ignore_lease", ReadsAndWrites, new PutRequest { Key = Bytes("k/1"), IgnoreLease = true });
-        yield return Put("lease of one's own", Writes, new PutRequest { Key = Bytes("k/2"), Lease = 7 });
-        yield return Put("lease of somebody else", RootWrites, new PutRequest { Key = Bytes("k/2"), Lease = 8 });
-        yield return Put("somebody else's", RootWrites, new PutRequest { Key = Bytes("x") });
+        yield return Put("own lease", Writes, new PutRequest { Key = Bytes("k/2"), Lease = 7 });
+        yield return Put("lease of another user", RootWrites, new PutRequest { Key = Bytes("k/2"), Lease = 8 });
+        yield return Put("forbidden key", RootWrites, new PutRequest { Key = Bytes("x") });
         yield return Delete("one key", Writes, new DeleteRangeRequest { Key = Bytes("k/1") });
         yield return Delete("prev_kv", ReadsAndWrites, new DeleteRangeRequest { Key = Bytes("k/1"), PrevKv = true });
         yield return Delete(
@@ -243,14 +251,14 @@ internal static class AuthMatrix
         yield return new AuthRow(service + "LeaseGrant", "plain", "eio+++++", async (c, m) =>
             await c.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, m)
         );
-        yield return Revoke("of one's own", Writes, 7);
-        yield return Revoke("of somebody else", RootWrites, 8);
+        yield return Revoke("own lease", Writes, 7);
+        yield return Revoke("of another user", RootWrites, 8);
         yield return Revoke("unknown", "eio+++++", 9);
-        yield return KeepAlive("of one's own", Writes, 7);
-        yield return KeepAlive("of somebody else", RootWrites, 8);
+        yield return KeepAlive("own lease", Writes, 7);
+        yield return KeepAlive("of another user", RootWrites, 8);
         yield return TimeToLive("without keys", User, 8, keys: false);
-        yield return TimeToLive("keys of one's own", Reads, 7, keys: true);
-        yield return TimeToLive("keys of somebody else", RootReads, 8, keys: true);
+        yield return TimeToLive("own keys", Reads, 7, keys: true);
+        yield return TimeToLive("keys of another user", RootReads, 8, keys: true);
         yield return new AuthRow(service + "LeaseLeases", "plain", RootReads, async (c, m) =>
             await c.Lease.LeaseLeasesAsync(new LeaseLeasesRequest(), m)
         );

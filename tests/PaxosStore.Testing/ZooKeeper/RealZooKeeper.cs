@@ -10,7 +10,7 @@ namespace PaxosStore.Testing;
 public sealed class RealZooKeeper : IAsyncDisposable
 {
     private const string Jar = "/usr/share/java/zookeeper.jar";
-    private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(90);
 
     private readonly ConcurrentQueue<string?> _output = new();
     private readonly Process _process;
@@ -97,8 +97,8 @@ public sealed class RealZooKeeper : IAsyncDisposable
             port
         );
         for (
-            var since = Stopwatch.StartNew();
-            since.Elapsed < StartLimit && !server._process.HasExited;
+            var stopwatch = Stopwatch.StartNew();
+            stopwatch.Elapsed < StartTimeout && !server._process.HasExited;
             await Task.Delay(100)
         )
         {
@@ -110,7 +110,7 @@ public sealed class RealZooKeeper : IAsyncDisposable
 
         await server.DisposeAsync();
         throw new InvalidOperationException(
-            $"ZooKeeper ended or did not serve within {StartLimit}:\n{string.Join('\n', server._output)}"
+            $"ZooKeeper ended or did not serve within {StartTimeout}:\n{string.Join('\n', server._output)}"
         );
     }
 

@@ -231,7 +231,7 @@ public sealed class ZkClient(Stream stream) : IDisposable
     {
         if (!_pending.TryDequeue(out var due) || due.Xid != xid)
         {
-            throw new InvalidDataException($"A reply has the xid {xid}, but {due} is due.");
+            throw new InvalidDataException($"A reply has the xid {xid}, but {due} was expected.");
         }
 
         if (zxid > 0 && zxid < LastZxid)

@@ -63,7 +63,7 @@ public sealed record ZkReply(ZkOp Op, long Zxid, ZkError Error) : ZkMessage
 
     public ZkStat? Stat { get; init; }
 
-    /// <summary>Children, ephemeral paths, or the <c>scheme:ID</c> of whoAmI, as the server ordered them.</summary>
+    /// <summary>Children, ephemeral paths, or the <c>scheme:id</c> of whoAmI, as the server ordered them.</summary>
     public string[]? Names { get; init; }
 
     public ZkAcl[]? Acl { get; init; }

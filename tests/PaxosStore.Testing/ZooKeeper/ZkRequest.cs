@@ -151,10 +151,11 @@ public sealed class ZkRequest(ZkOp op, params object?[] fields)
 
     public static ZkRequest MultiRead(params ZkRequest[] operations) => Batch(ZkOp.MultiRead, operations);
 
-    public override string ToString() =>
-        $"{op}("
-        + $"{string.Join(", ", (op is ZkOp.Multi or ZkOp.MultiRead ? fields.Where(field => field is ZkRequest) : fields).Select(Show))}"
-        + ")";
+    public override string ToString()
+    {
+        var shown = fields.Where(item => op is not (ZkOp.Multi or ZkOp.MultiRead) || item is ZkRequest);
+        return $"{op}({string.Join(", ", shown.Select(Show))})";
+    }
 
     internal static string Show(object? field) =>
         field switch

@@ -64,7 +64,20 @@ internal sealed class ZkReader(byte[] frame)
 
     internal string[] Names() => Vector(() => Text()!);
 
-    internal ZkStat Stat() => new(Long(), Long(), Long(), Long(), Int(), Int(), Int(), Long(), Int(), Int(), Long());
+    internal ZkStat Stat() =>
+        new(
+            Czxid: Long(),
+            Mzxid: Long(),
+            Ctime: Long(),
+            Mtime: Long(),
+            Version: Int(),
+            Cversion: Int(),
+            Aversion: Int(),
+            EphemeralOwner: Long(),
+            DataLength: Int(),
+            NumChildren: Int(),
+            Pzxid: Long()
+        );
 
     private ReadOnlySpan<byte> Take(int count)
     {

@@ -70,7 +70,7 @@ internal static class ZooKeeperDifferences
     /// <summary>Returns whether the generator must skip a request.</summary>
     internal static bool Avoids(ZkRequest request, bool hasQuota) =>
         Operations(request).Append(request).Any(part => Avoided.Any(difference => difference.Matches(part)))
-        || (hasQuota && GrowsBehindWrite(request));
+        || (hasQuota && GrowsAfterWrite(request));
 
     /// <summary>
     /// Returns the store's reply as 3.8.0 would send it: a create2 in a multi has a Stat only since 3.8.2.
@@ -118,7 +118,7 @@ internal static class ZooKeeperDifferences
     /// Returns whether a multi may add data after an earlier write. PaxosStore counts the earlier operations toward the
     /// quota, while ZooKeeper checks each operation against the usage before the multi.
     /// </summary>
-    private static bool GrowsBehindWrite(ZkRequest request) =>
+    private static bool GrowsAfterWrite(ZkRequest request) =>
         Operations(request)
             .Where(operation => operation.Op != ZkOp.Check)
             .Skip(1)

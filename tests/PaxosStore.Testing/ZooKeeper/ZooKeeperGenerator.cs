@@ -100,9 +100,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         {
             < 38 => Write(),
             < 42 => new(ZkOp.SetAcl, WritePath(), Acl(), Version()),
-            < 54 => Multi(Times(random.Next(7), () => Faulty && Chance(5) ? Lookup()
-                    : Chance(20) ? new(ZkOp.Check, ReadPath(), Version())
-                    : Write())),
+            < 54 => Multi(Times(random.Next(7), MultiOperation)),
             < 57 => MultiRead(Times(random.Next(5), () => Faulty && Chance(10) ? Write() : Lookup())),
             < 82 => Watch(client, ReadPath()),
             < 85 => Unwatch(client, Known()),
@@ -118,6 +116,16 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
             ),
             _ => Unreadable(),
         };
+
+    private ZkRequest MultiOperation()
+    {
+        if (Faulty && Chance(5))
+        {
+            return Lookup();
+        }
+
+        return Chance(20) ? new ZkRequest(ZkOp.Check, ReadPath(), Version()) : Write();
+    }
 
     private ZkRequest Unreadable() =>
         Pick<ZkRequest>(
@@ -136,7 +144,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         {
             < 5 => AnyCreate(),
             < 8 => SetData(WritePath(), Data(), Version()),
-            _ => Delete(WritePath() is var path && path != root ? path : Fresh(), Version()),
+            _ => Delete(DeletePath(), Version()),
         };
 
     private ZkRequest AnyCreate()
@@ -194,10 +202,22 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         return _watchKinds[(client, path)];
     }
 
-    private string Known() =>
-        Chance(15) ? root
-        : Chance(75) && _created.Count > 0 ? _created[^random.Next(1, Math.Min(_created.Count, 8) + 1)]
-        : Fresh();
+    private string Known()
+    {
+        if (Chance(15))
+        {
+            return root;
+        }
+
+        var recent = Math.Min(_created.Count, 8);
+        return Chance(75) && recent > 0 ? _created[^random.Next(1, recent + 1)] : Fresh();
+    }
+
+    private string DeletePath()
+    {
+        var path = WritePath();
+        return path == root ? Fresh() : path;
+    }
 
     private string Fresh() =>
         $"{(Chance(50) ? root : Known())}/"
@@ -233,10 +253,15 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
 
     private string Credentials() => Pick("ann:1", "ann:1", "ann:2", "bob:1", "bob", "bob:1:2");
 
-    private ZkAcl[]? Acl() =>
-        Faulty ? Pick<ZkAcl[]?>(null, [], [OddEntry()], [Entry(), OddEntry()], [OddEntry(), Entry()])
-        : Chance(_aclPercent) ? Times(random.Next(1, 4), Entry)
-        : [ZkAcl.World()];
+    private ZkAcl[]? Acl()
+    {
+        if (Faulty)
+        {
+            return Pick<ZkAcl[]?>(null, [], [OddEntry()], [Entry(), OddEntry()], [OddEntry(), Entry()]);
+        }
+
+        return Chance(_aclPercent) ? Times(random.Next(1, 4), Entry) : [ZkAcl.World()];
+    }
 
     private ZkAcl Entry()
     {

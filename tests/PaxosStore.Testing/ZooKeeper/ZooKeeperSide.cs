@@ -117,12 +117,11 @@ internal sealed class ZooKeeperSide(int port, bool isReal) : IDisposable
                     or ZkOp.Delete
                     or ZkOp.SetData
                     or ZkOp.SetAcl;
+        var specialZxid = reply.Zxid > 0 ? null : $"zxid {reply.Zxid}";
         object?[] parts =
         [
             reply.Error,
-            changes ? Zxid(reply.Zxid)
-            : reply.Zxid > 0 ? null
-            : $"zxid {reply.Zxid}",
+            changes ? Zxid(reply.Zxid) : specialZxid,
             reply.Path,
             reply.Data,
             reply.Number,

@@ -16,7 +16,7 @@ internal sealed class Load : IDisposable
 {
     private const int Keys = 10_000;
     private const int Watchers = 100;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
     public static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(1);
     private static readonly ByteString Prefix = ByteString.CopyFromUtf8("load/");
     private static readonly ByteString PrefixEnd = ByteString.CopyFromUtf8("load0");
@@ -141,13 +141,13 @@ internal sealed class Load : IDisposable
         }
     }
 
-    private async Task OneAsync(Connection c, ByteString key, int die)
+    private async Task OneAsync(Connection c, ByteString key, int roll)
     {
-        var deadline = Clock.In(Limit);
+        var deadline = Clock.In(Timeout);
         switch (_shape.Operation)
         {
             case "put" or "watch":
-            case "mixed" when die == 0:
+            case "mixed" when roll == 0:
                 await c.Kv.PutAsync(Put(key), deadline: deadline);
                 break;
             case "range-l" or "mixed":

@@ -6,12 +6,12 @@ namespace PaxosStore.Tools.Benchmarks;
 internal sealed record LoadShape(string Operation, int Clients, int Connections)
 {
     public const string All =
-        "put:1:1,put:100:10,put:1000:100,range-l:1:1,range-l:100:10,range-l:1000:100,range-s:1000:100,txn:100"
-        + ":10,mixed:100:10,watch:100:10,lease:100:10";
+        "put:1:1,put:100:10,put:1000:100,range-l:1:1,range-l:100:10,range-l:1000:100,range-s:1000:100,"
+        + "txn:100:10,mixed:100:10,watch:100:10,lease:100:10";
 
     public const string OfZooKeeper =
-        "getData:1,getData:100,getData:1000,setData:1,setData:100,setData:1000,multi:1,multi:100,multi:1000,c"
-        + "reate:1,create:100,create:1000";
+        "getData:1,getData:100,getData:1000,setData:1,setData:100,setData:1000,multi:1,multi:100,multi:1000,"
+        + "create:1,create:100,create:1000";
 
     public static LoadShape Parse(string text)
     {
@@ -34,18 +34,22 @@ internal sealed record Options(
 )
 {
     public const string Usage = """
-        Measures a three-node PaxosStore cluster against a three-node etcd or ZooKeeper on this machine, in turn (A B, B A, ...), each with fresh data.
+        Compares a three-node PaxosStore cluster with a three-node etcd or ZooKeeper cluster on this machine.
+        The systems alternate (A B, B A, ...) and start with empty data.
 
           scripts/bench.sh [--against etcd|zookeeper] [--rounds 3] [--seconds 4] [--loads op:clients:connections,...]
 
-        Operations: put, range-l (linearizable), range-s (serializable), txn (compare and put), mixed (80 % range-l, 20 % put), watch (put with 100
-        watchers on the prefix; counts delivered events), lease (grant and revoke). Closed loop: every client sends its next request when the last
-        one was answered. The load program runs on the same machine, so only the ratios say something.
+        etcd operations: put, range-l (linearizable), range-s (serializable), txn (compare and put), mixed (80% range-l,
+        20% put), watch (put with 100 watchers on the prefix; counts delivered events), lease (grant and revoke).
 
-        Against ZooKeeper: getData, setData, multi (a check and two setData), create (sequential). Each client has a session and a connection of its own.
-        Both clusters first run all loads for a moment, so that their runtimes have compiled the code.
+        ZooKeeper operations: getData, setData, multi (a check and two setData), create (sequential). Each client has
+        its own session and connection. Both clusters first run every workload briefly to warm up their JIT compilers.
 
-          --up, --down   commands that start and stop the PaxosStore cluster (default: scripts/cluster.sh up 3, scripts/cluster.sh down)
+        Each client waits for a reply before it sends its next request. The load generator shares the machine with
+        the servers, so only the ratios are meaningful.
+
+          --up     Command that starts PaxosStore (default: scripts/cluster.sh up 3).
+          --down   Command that stops PaxosStore (default: scripts/cluster.sh down).
         """;
 
     public static Options Parse(string[] arguments)
@@ -56,7 +60,7 @@ internal sealed record Options(
             given[arguments[i]] = arguments[i + 1];
         }
 
-        string Value(string name, string usual) => given.Remove(name, out var value) ? value : usual;
+        string Value(string name, string defaultValue) => given.Remove(name, out var value) ? value : defaultValue;
         var zooKeeper = Value("--against", "etcd") switch
         {
             "etcd" => false,

@@ -45,7 +45,7 @@ internal abstract class ClusterSystem(string name)
 
     protected virtual async Task WaitServingAsync()
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         foreach (var port in ClientPorts)
         {
             using var channel = GrpcChannel.ForAddress($"http://127.0.0.1:{port}");
@@ -60,7 +60,7 @@ internal abstract class ClusterSystem(string name)
                     );
                     break;
                 }
-                catch (RpcException) when (watch.Elapsed < TimeSpan.FromSeconds(60))
+                catch (RpcException) when (stopwatch.Elapsed < TimeSpan.FromSeconds(60))
                 {
                     await Task.Delay(100);
                 }

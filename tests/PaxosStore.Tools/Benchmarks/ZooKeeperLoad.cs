@@ -43,10 +43,10 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
                     await clients[i].ConnectAsync(Ports[(i + turn) % Ports.Count]);
                 }
             );
-            var watch = Stopwatch.StartNew();
+            var stopwatch = Stopwatch.StartNew();
             var results = await Task.WhenAll(
                 clients.Select(c =>
-                    c.LoopAsync(shape.Operation, watch, Load.WarmUp / turns, (Load.WarmUp + measured) / turns)
+                    c.LoopAsync(shape.Operation, stopwatch, Load.WarmUp / turns, (Load.WarmUp + measured) / turns)
                 )
             );
             latencies.AddRange(results.SelectMany(result => result));
@@ -65,7 +65,9 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
 
     public static async Task WaitServingAsync()
     {
-        for (var (watch, serving) = (Stopwatch.StartNew(), 0); serving < Ports.Count; )
+        var stopwatch = Stopwatch.StartNew();
+        var serving = 0;
+        while (serving < Ports.Count)
         {
             using var client = new ZooKeeperLoad($"/{Guid.NewGuid():N}");
             try
@@ -75,7 +77,7 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
             }
             catch (Exception e)
                 when (e is SocketException or InvalidOperationException or TimeoutException
-                    && watch.Elapsed < TimeSpan.FromSeconds(60)
+                    && stopwatch.Elapsed < TimeSpan.FromSeconds(60)
                 )
             {
                 await Task.Delay(200);
@@ -92,11 +94,11 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
         await AskAsync(Create(path, CreateMode.Persistent));
     }
 
-    private async Task<List<double>> LoopAsync(string operation, Stopwatch watch, TimeSpan start, TimeSpan end)
+    private async Task<List<double>> LoopAsync(string operation, Stopwatch stopwatch, TimeSpan start, TimeSpan end)
     {
         await Task.Yield();
         var latencies = new List<double>();
-        for (var began = watch.Elapsed; began < end; began = watch.Elapsed)
+        for (var began = stopwatch.Elapsed; began < end; began = stopwatch.Elapsed)
         {
             await AskAsync(Request(operation));
             if (operation == "multi" && IntAt(20) != (int)OpCode.Check)
@@ -106,7 +108,7 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
 
             if (began >= start)
             {
-                latencies.Add((watch.Elapsed - began).TotalMilliseconds);
+                latencies.Add((stopwatch.Elapsed - began).TotalMilliseconds);
             }
         }
 
@@ -167,7 +169,7 @@ internal sealed class ZooKeeperLoad(string path) : IDisposable
         {
             length += await _socket.ReceiveAsync(_reply.AsMemory(length)) is > 0 and var read
                 ? read
-                : throw new InvalidOperationException("a server hung up");
+                : throw new InvalidOperationException("a server closed the connection");
         }
     }
 

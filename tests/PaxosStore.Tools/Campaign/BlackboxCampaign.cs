@@ -13,7 +13,7 @@ internal sealed class BlackboxCampaign(Options options)
     {
         foreach (var missing in BlackboxRun.Missing)
         {
-            Console.WriteLine($"left out here: {missing}");
+            Console.WriteLine($"skipped on this machine: {missing}");
         }
 
         var clock = Stopwatch.StartNew();
@@ -63,22 +63,20 @@ internal sealed class BlackboxCampaign(Options options)
 
         // Derive the default seed from the time, so that campaigns rarely overlap.
         var first = options.Seed >= 0 ? options.Seed : (int)(DateTimeOffset.UtcNow.ToUnixTimeSeconds() % 1_000_000_000);
-        var runs =
-            options.Runs >= 0 ? options.Runs
-            : options.Time == TimeSpan.MaxValue ? 1
-            : int.MaxValue;
+        var defaultRuns = options.Time == TimeSpan.MaxValue ? 1 : int.MaxValue;
+        var runs = options.Runs >= 0 ? options.Runs : defaultRuns;
         for (var i = 0; i < runs && clock.Elapsed < options.Time; i++)
         {
             yield return BlackboxRun.PlanOf(first + i);
         }
     }
 
-    private string Lacking(RunOutcome run) =>
+    private string RequiredRateNote(RunOutcome run) =>
         run.Verdict == RunVerdict.Invalid ? $" (needs {Settings(options).MinRateOf(run.Plan):F0})" : "";
 
     private string Line(RunOutcome run, BlackboxTally tally) =>
         $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, "
-        + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{Lacking(run)}, "
+        + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredRateNote(run)}, "
         + $"{run.WatchEvents} events, {run.LeaderChanges} leader changes, {run.Seconds:F0} s; "
         + $"{string.Join("; ", run.Plan.Faults)}{(run.Plan.CompactEvery > 0 ? "; compaction" : "")} | "
         + $"{tally.Passed} passed, {tally.Failed} failed, {tally.Invalid} invalid";

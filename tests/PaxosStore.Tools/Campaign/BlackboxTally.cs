@@ -67,7 +67,8 @@ internal sealed class BlackboxTally
             {Passed} passed, {Failed} failed, {Invalid} invalid{(
                 _failedSeeds.Count > 0 ? $" (failed seeds: {string.Join(", ", _failedSeeds)})" : ""
             )}
-            {_operations:N0} operations, {_acknowledged:N0} acknowledged, {_unknown:N0} of unknown outcome; {_events:N0} watch events; {_leaderChanges:N0} leader changes
+            {_operations:N0} operations, {_acknowledged:N0} acknowledged, {_unknown:N0} of unknown outcome
+            {_events:N0} watch events; {_leaderChanges:N0} leader changes
             faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value:N0}"))}
             """;
 }

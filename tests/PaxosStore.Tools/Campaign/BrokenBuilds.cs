@@ -10,8 +10,8 @@ namespace PaxosStore.Tools.Campaign;
 /// </summary>
 internal sealed class BrokenBuilds(Options options)
 {
-    private const int UsualRuns = 20;
-    private string _sound = "";
+    private const int DefaultRuns = 20;
+    private string _originalBuild = "";
 
     /// <summary>Tests each deliberate bug. Returns true if all were detected.</summary>
     public async Task<bool> RunAsync()
@@ -30,7 +30,7 @@ internal sealed class BrokenBuilds(Options options)
         try
         {
             await CopySourcesAsync(folder);
-            _sound = Path.GetDirectoryName(Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL"))
+            _originalBuild = Path.GetDirectoryName(Environment.GetEnvironmentVariable("PAXOSSTORE_SERVER_DLL"))
                 ?? throw new FormatException("PAXOSSTORE_SERVER_DLL names no published server");
             Environment.SetEnvironmentVariable(
                 "PAXOSSTORE_SERVER_DLL",
@@ -60,7 +60,7 @@ internal sealed class BrokenBuilds(Options options)
     {
         var name = mistake.Name;
         await BuildAsync(mistake, folder);
-        var runs = options.Runs > 0 ? options.Runs : UsualRuns;
+        var runs = options.Runs > 0 ? options.Runs : DefaultRuns;
         var result = new BrokenResult(Results.Stamp(), name, mistake.Description, null, runs);
         var plans = Enumerable
             .Range(Math.Max(1, options.Seed), 1_000_000)
@@ -82,7 +82,7 @@ internal sealed class BrokenBuilds(Options options)
                 continue;
             }
 
-            result = result with { CaughtBy = Judges(outcome), Runs = run };
+            result = result with { CaughtBy = CheckerNames(outcome), Runs = run };
             break;
         }
 
@@ -93,7 +93,7 @@ internal sealed class BrokenBuilds(Options options)
         wanted == "any"
         || wanted.Split(", ").Any(w => plan.Faults.Any(f => f.Kind == w || $"{f.Kind} {f.Target}" == w));
 
-    private static string Judges(RunOutcome outcome) =>
+    private static string CheckerNames(RunOutcome outcome) =>
         string.Join(", ", outcome.Findings.Select(f => f[..f.IndexOf(':', StringComparison.Ordinal)]).Distinct());
 
     /// <summary>Copies the sources that git tracks.</summary>
@@ -110,7 +110,7 @@ internal sealed class BrokenBuilds(Options options)
     /// <summary>Copies the published server and replaces the assemblies that contain the mistake.</summary>
     private async Task BuildAsync(Mistake mistake, string folder)
     {
-        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{_sound}' out"], folder);
+        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{_originalBuild}' out"], folder);
         var (file, broken) = mistake.ApplyTo(folder);
         var original = await File.ReadAllTextAsync(file);
         await File.WriteAllTextAsync(file, broken);

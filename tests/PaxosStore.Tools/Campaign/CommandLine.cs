@@ -60,7 +60,7 @@ internal static class CommandLine
 
     private static int Judge(string directory)
     {
-        var findings = Evidence.Judge(directory).ToArray();
+        var findings = RunRecording.Check(directory).ToArray();
         foreach (var finding in findings)
         {
             Console.WriteLine(finding);

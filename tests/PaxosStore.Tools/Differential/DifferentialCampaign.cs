@@ -24,24 +24,24 @@ internal sealed class DifferentialCampaign(Options options)
     /// <summary>Runs the campaign. Returns true if no differences were found.</summary>
     public async Task<bool> RunAsync()
     {
-        var since = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         for (var seed = options.Seed; _tally.Operations < options.Operations; seed++)
         {
-            foreach (var (kind, usual) in Parts.Where(part => options.Kinds.Contains(part.Kind)))
+            foreach (var (kind, perSeed) in Parts.Where(part => options.Kinds.Contains(part.Kind)))
             {
                 foreach (var server in Targets())
                 {
-                    var operations = Math.Min(usual, options.Operations - _tally.Operations);
+                    var operations = Math.Min(perSeed, options.Operations - _tally.Operations);
                     if (operations > 0)
                     {
-                        await RunAsync(kind, seed, operations, server, since);
+                        await RunAsync(kind, seed, operations, server, stopwatch);
                     }
                 }
             }
         }
 
         Console.Write(_tally.ToString());
-        Console.WriteLine($"took {since.Elapsed:h\\:mm\\:ss}");
+        Console.WriteLine($"took {stopwatch.Elapsed:h\\:mm\\:ss}");
         return _tally.Differences == 0;
     }
 
@@ -58,7 +58,7 @@ internal sealed class DifferentialCampaign(Options options)
         }
     }
 
-    private async Task RunAsync(string kind, int seed, int operations, bool server, Stopwatch since)
+    private async Task RunAsync(string kind, int seed, int operations, bool server, Stopwatch stopwatch)
     {
         await using var etcd = await RealEtcd.StartAsync("--bcrypt-cost", "4");
         await using var target = server ? await Target.ServerAsync() : await Target.ApiAsync();
@@ -85,7 +85,7 @@ internal sealed class DifferentialCampaign(Options options)
             }
         );
         _tally.Add(kind, report);
-        var at = $"{since.Elapsed:h\\:mm\\:ss} {_tally.Operations, 7}/{options.Operations}";
+        var at = $"{stopwatch.Elapsed:h\\:mm\\:ss} {_tally.Operations, 7}/{options.Operations}";
         Console.WriteLine(
             $"{at}  seed {seed} {kind, -9} {target.Name, -6} {report.Operations, 5} operations, "
                 + $"{report.Differences.Count} differences"
@@ -93,7 +93,7 @@ internal sealed class DifferentialCampaign(Options options)
         if (report.ReferenceLost is { } lost)
         {
             Console.WriteLine(
-                $"    etcd {(etcd.HasExited ? "itself died" : "did not answer")} at {lost}; going on with a fresh pair"
+                $"    etcd {(etcd.HasExited ? "itself died" : "did not answer")} at {lost}; continuing with new servers"
             );
         }
 

@@ -14,29 +14,40 @@ internal sealed record Options(
 )
 {
     public const string Usage = """
-        Sends random requests to a real etcd 3.4 and to PaxosStore and compares replies, errors, codes, revisions and watch events, seed after seed.
+        Sends the same random requests to etcd 3.4 and PaxosStore, and compares replies, errors, revisions and events.
 
-          scripts/differential.sh [--operations 100000] [--seed 1] [--target api|server|both] [--kinds grpc,json,auth,json-auth,spelling] [--verbose]
+          scripts/differential.sh [--operations 100000] [--seed 1] [--target api|server|both]
+                                  [--kinds grpc,json,auth,json-auth,spelling] [--verbose]
 
-          --operations   how many requests each side gets in all
-          --seed         the first seed; each seed runs its kinds in turn, each on a fresh pair, and the same seed sends the same requests
-          --target       what is compared with etcd: the api in front of a store in memory (default), a server process of one node, or each in turn
-          --kinds        grpc       KV, Txn, Compact, Lease, Watch, Lock and Election over gRPC
-                         json       the same over the JSON gateway, watches over its WebSocket
-                         auth       users, roles and permissions, and several users who read and write, over gRPC
-                         json-auth  the same over the JSON gateway
-                         spelling   KV in every spelling JSON allows, compared byte for byte
-          --verbose      print what each run asked for, by outcome
+          --operations   Total number of requests to send to each server.
+          --seed         First seed. A seed determines the requests, and runs each kind on a new pair of servers.
+          --target       api (the API over an in-memory store; default), server (a single-node process), or both.
+          --kinds        grpc       KV, Txn, Compact, Lease, Watch, Lock and Election over gRPC.
+                         json       The same requests over the JSON gateway, with watches over WebSocket.
+                         auth       User, role and permission changes, and requests by several users, over gRPC.
+                         json-auth  The same requests over the JSON gateway.
+                         spelling   KV requests in all equivalent JSON forms, compared byte for byte.
+          --verbose      Print the number of requests in each run, by outcome.
 
-        Needs etcd on the PATH (scripts/install-test-tools.sh). Exit status: 0 no difference but the named exceptions, 1 a difference, 2 wrong usage.
-        An etcd that dies is reported with the request it died of, and the run goes on with a fresh pair.
+        Requires etcd on the PATH (scripts/install-test-tools.sh). If etcd crashes, the tool reports the request and
+        continues with a new pair of servers.
+
+        Exit status: 0 if all differences are known, 1 for an unexpected difference, 2 for invalid usage.
         """;
 
     private static readonly string[] AllKinds = ["grpc", "json", "auth", "json-auth", "spelling"];
 
     public static Options Parse(string[] arguments)
     {
-        var options = new Options(100_000, 1, true, false, AllKinds.ToHashSet(), false, false);
+        var options = new Options(
+            Operations: 100_000,
+            Seed: 1,
+            Api: true,
+            Server: false,
+            Kinds: AllKinds.ToHashSet(),
+            Verbose: false,
+            Help: false
+        );
         for (var i = 0; i < arguments.Length; i++)
         {
             string Value() =>
@@ -59,12 +70,12 @@ internal sealed record Options(
     private static int Number(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0
             ? number
-            : throw new FormatException($"{text} is no positive number");
+            : throw new FormatException($"{text} is not a positive number");
 
     private static string Kind(string name) =>
         AllKinds.Contains(name)
             ? name
-            : throw new FormatException($"unknown kind {name}; there are: {string.Join(", ", AllKinds)}");
+            : throw new FormatException($"unknown kind {name}; valid values: {string.Join(", ", AllKinds)}");
 
     private static Options Target(Options options, string name) =>
         name switch
@@ -72,6 +83,6 @@ internal sealed record Options(
             "api" => options with { Api = true, Server = false },
             "server" => options with { Api = false, Server = true },
             "both" => options with { Api = true, Server = true },
-            _ => throw new FormatException($"unknown target {name}; there are: api, server, both"),
+            _ => throw new FormatException($"unknown target {name}; valid values: api, server, both"),
         };
 }

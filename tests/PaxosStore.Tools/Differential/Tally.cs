@@ -6,9 +6,9 @@ namespace PaxosStore.Tools.Differential;
 /// <summary>Aggregates the reports of a campaign.</summary>
 internal sealed class Tally
 {
-    private readonly SortedDictionary<(string Service, string Way), int> _services = [];
+    private readonly SortedDictionary<(string Service, string Transport), int> _services = [];
     private readonly SortedDictionary<string, int> _exceptions = [];
-    private readonly List<string> _deaths = [];
+    private readonly List<string> _crashes = [];
     private long _events;
 
     public int Operations { get; private set; }
@@ -20,10 +20,10 @@ internal sealed class Tally
         Operations += report.Operations;
         Differences += report.Differences.Count;
         _events += report.Events;
-        var way = kind is "grpc" or "auth" ? "gRPC" : "JSON";
+        var transport = kind is "grpc" or "auth" ? "gRPC" : "JSON";
         foreach (var (service, count) in report.Services)
         {
-            _services[(service, way)] = _services.GetValueOrDefault((service, way)) + count;
+            _services[(service, transport)] = _services.GetValueOrDefault((service, transport)) + count;
         }
 
         foreach (var (exception, count) in report.Exceptions)
@@ -33,7 +33,7 @@ internal sealed class Tally
 
         if (report.ReferenceLost is { } lost)
         {
-            _deaths.Add(lost);
+            _crashes.Add(lost);
         }
     }
 
@@ -42,7 +42,7 @@ internal sealed class Tally
         var text = new StringBuilder();
         text.AppendLine(
             $"{Operations} operations, {_events} event comparisons, {Differences} differences, etcd lost "
-                + $"{_deaths.Count} times"
+                + $"{_crashes.Count} times"
         );
         text.AppendLine($"  {"operations", -14}{"gRPC", 8}{"JSON", 8}");
         foreach (var service in _services.Keys.Select(k => k.Service).Distinct())
@@ -54,15 +54,15 @@ internal sealed class Tally
             );
         }
 
-        text.AppendLine("  named exceptions, and how often each was applied");
+        text.AppendLine("  known differences, and how often each was applied");
         foreach (var (name, count) in _exceptions)
         {
             text.AppendLine($"  {count, 8}  {name}");
         }
 
-        foreach (var death in _deaths)
+        foreach (var crash in _crashes)
         {
-            text.AppendLine($"  etcd was lost at {death}");
+            text.AppendLine($"  etcd was lost at {crash}");
         }
 
         return text.ToString();

@@ -65,21 +65,21 @@ public sealed class AuthMatrixTests
         using var client = new EtcdClient(world.Api.Endpoint, overJson);
         var verdicts = new List<char>
         {
-            await row.JudgeAsync(client, []),
-            await row.JudgeAsync(client, new Metadata { { "token", "ABCDEFGHIJKLMNOP.7" } }),
+            await row.EvaluateAsync(client, []),
+            await row.EvaluateAsync(client, new Metadata { { "token", "ABCDEFGHIJKLMNOP.7" } }),
         };
-        foreach (var user in AuthPeople.Users)
+        foreach (var user in AuthTestUsers.Users)
         {
             await world.AsAsync(user);
         }
 
-        var root = await world.AsAsync(AuthPeople.Root);
+        var root = await world.AsAsync(AuthTestUsers.Root);
         world.ChangeBeforeEveryCommand();
-        verdicts.Add(await row.JudgeAsync(client, root));
+        verdicts.Add(await row.EvaluateAsync(client, root));
         world.ChangeNoMore();
-        foreach (var user in (string[])[.. AuthPeople.Users, AuthPeople.Root])
+        foreach (var user in (string[])[.. AuthTestUsers.Users, AuthTestUsers.Root])
         {
-            verdicts.Add(await row.JudgeAsync(client, await world.AsAsync(user)));
+            verdicts.Add(await row.EvaluateAsync(client, await world.AsAsync(user)));
         }
 
         Assert.Equal(row.Expected, string.Concat(verdicts));
@@ -99,7 +99,7 @@ public sealed class AuthMatrixTests
                     ]
             )
             {
-                Assert.True(await row.JudgeAsync(api.Client, credential, lenient: true) == '+', row.ToString());
+                Assert.True(await row.EvaluateAsync(api.Client, credential, lenient: true) == '+', row.ToString());
             }
         }
     }

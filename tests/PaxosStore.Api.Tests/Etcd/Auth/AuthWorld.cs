@@ -7,7 +7,7 @@ using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
-/// <summary>An API host with authentication enabled and the users of <see cref="AuthPeople"/>.</summary>
+/// <summary>An API host with authentication enabled and the users of <see cref="AuthTestUsers"/>.</summary>
 internal sealed class AuthWorld : IAsyncDisposable
 {
     private readonly Dictionary<string, string> tokens = [];
@@ -22,7 +22,7 @@ internal sealed class AuthWorld : IAsyncDisposable
     {
         var api = await ApiHost.StartAsync();
         var world = new AuthWorld(api);
-        await AuthPeople.SettleAsync(api.Client);
+        await AuthTestUsers.CreateAsync(api.Client);
         return world;
     }
 

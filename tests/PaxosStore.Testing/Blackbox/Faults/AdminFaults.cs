@@ -9,73 +9,73 @@ namespace PaxosStore.Testing.Blackbox.Faults;
 internal static class AdminFaults
 {
     private const string Password = "blackbox";
-    private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// Adds a learner, promotes it and removes another member. This may outlast the fault phase, because a membership
     /// change requires a quorum.
     /// </summary>
-    public static async Task ReplaceMemberAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task ReplaceMemberAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
-        var membership = new Membership(world.Cluster);
+        var membership = new Membership(context.Cluster);
         var added = await membership.AddAsync(learner: true);
-        world.Counts.Add("member added and promoted", 1);
-        var old = world
+        context.Counts.Add("member added and promoted", 1);
+        var old = context
             .Find(fault.Target)
-            .Concat(world.Cluster.Nodes)
+            .Concat(context.Cluster.Nodes)
             .Where(n => n != added)
-            .FirstOrDefault(world.TryTake);
+            .FirstOrDefault(context.TryReserve);
         if (old is not null)
         {
             await membership.RemoveAsync(old);
-            world.Counts.Add("member removed", 1);
-            world.Release([old]);
+            context.Counts.Add("member removed", 1);
+            context.Release([old]);
         }
 
-        world.Mark($"{added} for {old}", $"{added} {old}", from);
+        context.Mark($"{added} for {old}", $"{added} {old}", from);
     }
 
     /// <summary>
     /// Toggles authentication repeatedly, ending with a request to disable it. The fault's amount is the interval in
     /// milliseconds.
     /// </summary>
-    public static async Task ToggleAuthAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task ToggleAuthAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
         var end = from + (long)(fault.Seconds * 1e9);
         while (HistoryRecorder.Now < end && !heal.IsCancellationRequested)
         {
             if (
-                await TryAsync(world, c =>
+                await TryAsync(context, c =>
                     c.Auth.AuthEnableAsync(
                         new AuthEnableRequest(),
-                        deadline: NodeClient.Within(CallLimit)
+                        deadline: NodeClient.Within(CallTimeout)
                     ).ResponseAsync
                 )
             )
             {
-                world.Counts.Add("auth toggled", 1);
+                context.Counts.Add("auth toggled", 1);
             }
 
-            await SignInAsync(world);
-            await World.LastAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
+            await SignInAsync(context);
+            await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
             if (
-                await TryAsync(world, c =>
+                await TryAsync(context, c =>
                     c.Auth.AuthDisableAsync(
                         new AuthDisableRequest(),
-                        deadline: NodeClient.Within(CallLimit)
+                        deadline: NodeClient.Within(CallTimeout)
                     ).ResponseAsync
                 )
             )
             {
-                world.Counts.Add("auth toggled", 1);
+                context.Counts.Add("auth toggled", 1);
             }
 
-            await World.LastAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
+            await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
         }
 
-        world.Mark("auth on and off", "", from);
+        context.Mark("auth on and off", "", from);
     }
 
     /// <summary>Adds the user root with the role root.</summary>
@@ -88,12 +88,15 @@ internal static class AdminFaults
     }
 
     /// <summary>Disables authentication, retrying until the request succeeds.</summary>
-    public static async Task FreeAsync(World world)
+    public static async Task DisableAuthAsync(FaultContext context)
     {
         var end = HistoryRecorder.Now + 60_000_000_000;
         while (
-            !await TryAsync(world, c =>
-                c.Auth.AuthDisableAsync(new AuthDisableRequest(), deadline: NodeClient.Within(CallLimit)).ResponseAsync
+            !await TryAsync(context, c =>
+                c.Auth.AuthDisableAsync(
+                    new AuthDisableRequest(),
+                    deadline: NodeClient.Within(CallTimeout)
+                ).ResponseAsync
             )
         )
         {
@@ -102,30 +105,30 @@ internal static class AdminFaults
                 throw new TimeoutException("auth could not be disabled within 60 s");
             }
 
-            await SignInAsync(world);
+            await SignInAsync(context);
             await Task.Delay(50);
         }
 
-        world.Credentials.Token = null;
+        context.Credentials.Token = null;
     }
 
     /// <summary>Transfers leadership to another node.</summary>
-    public static Task MoveLeaderAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        MoveLeaderAsync(world, (string?)null, heal);
+    public static Task MoveLeaderAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        MoveLeaderAsync(context, (string?)null, heal);
 
     /// <summary>Transfers leadership to the node <paramref name="to"/>, or to any node if it is null.</summary>
-    public static async Task MoveLeaderAsync(World world, string? to, CancellationToken heal)
+    public static async Task MoveLeaderAsync(FaultContext context, string? to, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
-        var nodes = world.Cluster.Nodes;
-        var leader = world.Find("leader")[0];
+        var nodes = context.Cluster.Nodes;
+        var leader = context.Find("leader")[0];
         try
         {
-            using var client = world.Cluster.Connect(leader);
+            using var client = context.Cluster.Connect(leader);
             var members = (
                 await client.Cluster.MemberListAsync(
                     new MemberListRequest(),
-                    deadline: NodeClient.Within(CallLimit),
+                    deadline: NodeClient.Within(CallTimeout),
                     cancellationToken: heal
                 )
             ).Members;
@@ -135,33 +138,33 @@ internal static class AdminFaults
                 );
             await client.Maintenance.MoveLeaderAsync(
                 new MoveLeaderRequest { TargetID = next.ID },
-                deadline: NodeClient.Within(CallLimit),
+                deadline: NodeClient.Within(CallTimeout),
                 cancellationToken: heal
             );
-            world.Counts.Add("leader moved", 1);
-            world.Mark("leader moved", leader.Name, from);
+            context.Counts.Add("leader moved", 1);
+            context.Mark("leader moved", leader.Name, from);
         }
         catch (RpcException)
         {
-            world.Counts.Add("leader moves refused", 1);
+            context.Counts.Add("leader moves refused", 1);
         }
     }
 
-    private static async Task SignInAsync(World world)
+    private static async Task SignInAsync(FaultContext context)
     {
         var request = new AuthenticateRequest { Name = "root", Password = Password };
-        await TryAsync(world, async c =>
+        await TryAsync(context, async c =>
         {
-            var reply = await c.Auth.AuthenticateAsync(request, deadline: NodeClient.Within(CallLimit));
-            world.Credentials.Token = reply.Token;
+            var reply = await c.Auth.AuthenticateAsync(request, deadline: NodeClient.Within(CallTimeout));
+            context.Credentials.Token = reply.Token;
             return reply;
         });
     }
 
     /// <summary>Calls each node in turn until one succeeds. Returns false if none does.</summary>
-    private static async Task<bool> TryAsync<T>(World world, Func<NodeClient, Task<T>> call)
+    private static async Task<bool> TryAsync<T>(FaultContext context, Func<NodeClient, Task<T>> call)
     {
-        foreach (var (node, client) in world.Cluster.Nodes.Zip(world.Cluster.Clients))
+        foreach (var (node, client) in context.Cluster.Nodes.Zip(context.Cluster.Clients))
         {
             if (!node.IsRunning)
             {

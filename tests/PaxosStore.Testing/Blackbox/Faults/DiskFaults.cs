@@ -7,17 +7,17 @@ namespace PaxosStore.Testing.Blackbox.Faults;
 /// <summary>Injects disk faults by failing system calls with strace and by filling small disks.</summary>
 internal static class DiskFaults
 {
-    private static readonly TimeSpan ExitLimit = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan ExitTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>
     /// Fails flushes with EIO or writes with ENOSPC. The node must exit, and is restarted after the fault.
     /// </summary>
-    public static async Task FailAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task FailAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var injection =
             fault.Kind == "disk-error" ? $"{Strace.Flushes}:error=EIO" : "pwrite64,write,pwritev:error=ENOSPC";
-        await SpoilAsync(
-            world,
+        await InjectWithStraceAsync(
+            context,
             fault,
             injection,
             fault.Kind == "disk-error" ? "EIO at flushes" : "ENOSPC at writes",
@@ -25,7 +25,7 @@ internal static class DiskFaults
             {
                 // Wait for the node to exit, even after the fault phase ends.
                 for (
-                    var end = HistoryRecorder.Now + (long)ExitLimit.TotalNanoseconds;
+                    var end = HistoryRecorder.Now + (long)ExitTimeout.TotalNanoseconds;
                     node.IsRunning && HistoryRecorder.Now < end;
 
                 )
@@ -33,43 +33,51 @@ internal static class DiskFaults
                     await Task.Delay(20, CancellationToken.None);
                 }
 
-                await World.LastAsync(fault, heal);
+                await FaultContext.WaitAsync(fault, heal);
             }
         );
     }
 
     /// <summary>Kills a node during the Nth flush of one of its threads, where N is the fault's amount.</summary>
-    public static Task KillAtSyncAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        SpoilAsync(world, fault, $"{Strace.Flushes}:signal=SIGKILL:when={fault.Amount}", "killed in a flush", node =>
-            World.LastAsync(fault, heal)
+    public static Task KillAtSyncAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        InjectWithStraceAsync(
+            context,
+            fault,
+            $"{Strace.Flushes}:signal=SIGKILL:when={fault.Amount}",
+            "killed in a flush",
+            node => FaultContext.WaitAsync(fault, heal)
         );
 
     /// <summary>Delays each flush by the fault's amount, in milliseconds.</summary>
-    public static Task SlowAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        SpoilAsync(world, fault, $"{Strace.Flushes}:delay_enter={fault.Amount * 1000}", "flushes delayed", _ =>
-            World.LastAsync(fault, heal)
+    public static Task SlowAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        InjectWithStraceAsync(
+            context,
+            fault,
+            $"{Strace.Flushes}:delay_enter={fault.Amount * 1000}",
+            "flushes delayed",
+            _ => FaultContext.WaitAsync(fault, heal)
         );
 
     /// <summary>Fills a node's disk and frees the space after the fault. The node must stay up.</summary>
-    public static async Task FillAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task FillAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        if (world.Take(fault.Target) is not [var node])
+        if (context.Reserve(fault.Target) is not [var node])
         {
             return;
         }
 
         var from = HistoryRecorder.Now;
         await SmallDisk.FillAsync(node);
-        world.Counts.Add("disk full", 1);
-        await World.LastAsync(fault, heal);
+        context.Counts.Add("disk full", 1);
+        await FaultContext.WaitAsync(fault, heal);
         File.Delete(Path.Combine(node.DataDirectory, "ballast"));
         if (!node.IsRunning)
         {
-            world.Violate($"{node} ended when its disk was full: exit code {node.ExitCode}\n{node.LogTail}");
+            context.AddViolation($"{node} ended when its disk was full: exit code {node.ExitCode}\n{node.LogTail}");
         }
 
-        world.Release([node]);
-        world.Mark("disk full", node.Name, from);
+        context.Release([node]);
+        context.Mark("disk full", node.Name, from);
     }
 
     /// <summary>Mounts a small disk for a node, visible only to this process and its children.</summary>
@@ -90,15 +98,15 @@ internal static class DiskFaults
         unmount.WaitForExit();
     }
 
-    private static async Task SpoilAsync(
-        World world,
+    private static async Task InjectWithStraceAsync(
+        FaultContext context,
         PlannedFault fault,
         string injection,
         string what,
-        Func<NodeProcess, Task> lasts
+        Func<NodeProcess, Task> waitForEnd
     )
     {
-        if (world.Take(fault.Target) is not [var node])
+        if (context.Reserve(fault.Target) is not [var node])
         {
             return;
         }
@@ -107,31 +115,37 @@ internal static class DiskFaults
         var output = $"{node.LogFile}.strace-{from}";
         using (var strace = Strace.Inject(node, injection, output))
         {
-            await lasts(node);
+            await waitForEnd(node);
             await Strace.EndAsync(strace);
         }
 
         var hits = Hits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");
-        world.Counts.Add(what, hits);
+        context.Counts.Add(what, hits);
         if (fault.Kind == "disk-error" && hits > 0 && node.IsRunning)
         {
-            world.Violate($"{node} went on although {hits} of its calls failed ({what})");
+            context.AddViolation($"{node} kept running although {hits} of its calls failed ({what})");
         }
 
-        world.Release([node]);
-        world.Mark(what, node.Name, from);
+        context.Release([node]);
+        context.Mark(what, node.Name, from);
     }
 
     /// <summary>
     /// Returns the number of calls that strace changed. strace does not record a call that killed the node.
     /// </summary>
-    private static int Hits(string output, bool died) =>
-        died ? 1
-        : File.Exists(output)
+    private static int Hits(string output, bool died)
+    {
+        if (died)
+        {
+            return 1;
+        }
+
+        return File.Exists(output)
             ? File.ReadLines(output)
                 .Count(l =>
                     l.Contains("(INJECTED)", StringComparison.Ordinal)
                     || l.Contains("(DELAYED)", StringComparison.Ordinal)
                 )
-        : 0;
+            : 0;
+    }
 }

@@ -7,39 +7,39 @@ namespace PaxosStore.Testing.Blackbox.Faults;
 internal static class LinkFaults
 {
     /// <summary>Cuts a node off from all others, and refuses new connections.</summary>
-    public static Task IsolateAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        CutAsync(world, fault, world.Find(fault.Target), heal);
+    public static Task IsolateAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        CutAsync(context, fault, context.Find(fault.Target), heal);
 
     /// <summary>Cuts the connections between the target nodes and the others.</summary>
-    public static Task PartitionAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        CutAsync(world, fault, world.Find(fault.Target), heal);
+    public static Task PartitionAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        CutAsync(context, fault, context.Find(fault.Target), heal);
 
     /// <summary>
     /// Stalls the node's incoming traffic if the fault's amount is 0, or its outgoing traffic if it is 1. Connections
     /// stay open.
     /// </summary>
-    public static async Task OneWayAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task OneWayAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var node = world.Find(fault.Target)[0];
+        var node = context.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         var stalled = new LinkRule { Stalled = true };
         using (
             fault.Amount == 0
-                ? world.Network.Impose(stalled, n => n != node, n => n == node)
-                : world.Network.Impose(stalled, n => n == node, n => n != node)
+                ? context.Network.Impose(stalled, n => n != node, n => n == node)
+                : context.Network.Impose(stalled, n => n == node, n => n != node)
         )
         {
-            await World.LastAsync(fault, heal);
+            await FaultContext.WaitAsync(fault, heal);
         }
 
-        world.Counts.Add("one-way cut", 1);
-        world.Mark(fault.Amount == 0 ? "deaf" : "mute", node.Name, from);
+        context.Counts.Add("one-way cut", 1);
+        context.Mark(fault.Amount == 0 ? "incoming stalled" : "outgoing stalled", node.Name, from);
     }
 
     /// <summary>Delays the nodes' traffic by the fault's amount, in milliseconds.</summary>
-    public static Task DelayAsync(World world, PlannedFault fault, CancellationToken heal) =>
+    public static Task DelayAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         ImposeAsync(
-            world,
+            context,
             fault,
             new LinkRule { Delay = TimeSpan.FromMilliseconds(fault.Amount) },
             $"delay {fault.Amount} ms",
@@ -47,28 +47,34 @@ internal static class LinkFaults
         );
 
     /// <summary>Limits the nodes' bandwidth to the fault's amount, in bytes per second.</summary>
-    public static Task ThrottleAsync(World world, PlannedFault fault, CancellationToken heal) =>
-        ImposeAsync(world, fault, new LinkRule { BytesPerSecond = fault.Amount }, $"{fault.Amount / 1000} kB/s", heal);
+    public static Task ThrottleAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
+        ImposeAsync(
+            context,
+            fault,
+            new LinkRule { BytesPerSecond = fault.Amount },
+            $"{fault.Amount / 1000} kB/s",
+            heal
+        );
 
     /// <summary>Resets the nodes' connections repeatedly. The fault's amount is the interval in milliseconds.</summary>
-    public static async Task ResetAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task ResetAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = world.Find(fault.Target);
+        var nodes = context.Find(fault.Target);
         var from = HistoryRecorder.Now;
         var end = from + (long)(fault.Seconds * 1e9);
         while (HistoryRecorder.Now < end && !heal.IsCancellationRequested)
         {
-            world.Network.Break(nodes.Contains, _ => true, reset: true);
-            await World.LastAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
+            context.Network.Break(nodes.Contains, _ => true, reset: true);
+            await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
         }
 
-        world.Mark("resets", string.Join(' ', nodes), from);
+        context.Mark("resets", string.Join(' ', nodes), from);
     }
 
     /// <summary>Drops packets to and from the node's peer port; the amount is the percentage.</summary>
-    public static async Task LosePacketsAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task LosePacketsAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var node = world.Find(fault.Target)[0];
+        var node = context.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         var share = $"{fault.Amount / 100.0:F2}";
         string[][] rules =
@@ -99,8 +105,8 @@ internal static class LinkFaults
             await IptablesAsync(["-A", .. rule]);
         }
 
-        await World.LastAsync(fault, heal);
-        world.Counts.Add(
+        await FaultContext.WaitAsync(fault, heal);
+        context.Counts.Add(
             "packets lost",
             LostPackets(await IptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), node.Ports.Peer)
         );
@@ -109,11 +115,11 @@ internal static class LinkFaults
             await IptablesAsync(["-D", .. rule]);
         }
 
-        world.Mark($"packets lost {fault.Amount} %", node.Name, from);
+        context.Mark($"packets lost {fault.Amount} %", node.Name, from);
     }
 
     private static async Task CutAsync(
-        World world,
+        FaultContext context,
         PlannedFault fault,
         IReadOnlyList<NodeProcess> inside,
         CancellationToken heal
@@ -121,32 +127,32 @@ internal static class LinkFaults
     {
         var from = HistoryRecorder.Now;
         var refused = new LinkRule { Refused = true };
-        using (world.Network.Impose(refused, inside.Contains, n => !inside.Contains(n)))
+        using (context.Network.Impose(refused, inside.Contains, n => !inside.Contains(n)))
         {
-            await World.LastAsync(fault, heal);
+            await FaultContext.WaitAsync(fault, heal);
         }
 
-        world.Counts.Add("partition", 1);
-        world.Mark("partition", string.Join(' ', inside), from);
+        context.Counts.Add("partition", 1);
+        context.Mark("partition", string.Join(' ', inside), from);
     }
 
     private static async Task ImposeAsync(
-        World world,
+        FaultContext context,
         PlannedFault fault,
         LinkRule rule,
         string what,
         CancellationToken heal
     )
     {
-        var nodes = world.Find(fault.Target);
+        var nodes = context.Find(fault.Target);
         var from = HistoryRecorder.Now;
-        using (world.Network.Impose(rule, nodes.Contains, _ => true))
-        using (world.Network.Impose(rule, n => !nodes.Contains(n), nodes.Contains))
+        using (context.Network.Impose(rule, nodes.Contains, _ => true))
+        using (context.Network.Impose(rule, n => !nodes.Contains(n), nodes.Contains))
         {
-            await World.LastAsync(fault, heal);
+            await FaultContext.WaitAsync(fault, heal);
         }
 
-        world.Mark(what, string.Join(' ', nodes), from);
+        context.Mark(what, string.Join(' ', nodes), from);
     }
 
     private static async Task<string> IptablesAsync(string[] arguments)

@@ -6,73 +6,73 @@ namespace PaxosStore.Testing.Blackbox.Faults;
 /// <summary>Injects process faults: kills, pauses, restarts and clock shifts.</summary>
 internal static class NodeFaults
 {
-    private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>Kills nodes (kill -9) and starts them again after the fault.</summary>
-    public static async Task KillAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task KillAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = world.Take(fault.Target);
+        var nodes = context.Reserve(fault.Target);
         var from = HistoryRecorder.Now;
         foreach (var node in nodes)
         {
             node.Kill();
-            world.Counts.Add("kill -9", 1);
+            context.Counts.Add("kill -9", 1);
         }
 
-        await World.LastAsync(fault, heal);
-        world.Release(nodes);
-        world.Mark("kill -9", string.Join(' ', nodes), from);
+        await FaultContext.WaitAsync(fault, heal);
+        context.Release(nodes);
+        context.Mark("kill -9", string.Join(' ', nodes), from);
     }
 
     /// <summary>Pauses nodes (SIGSTOP) and resumes them after the fault.</summary>
-    public static async Task PauseAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task PauseAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = world.Take(fault.Target);
+        var nodes = context.Reserve(fault.Target);
         var from = HistoryRecorder.Now;
         foreach (var node in nodes)
         {
             node.Pause();
-            world.Counts.Add("SIGSTOP", 1);
+            context.Counts.Add("SIGSTOP", 1);
         }
 
-        await World.LastAsync(fault, heal);
+        await FaultContext.WaitAsync(fault, heal);
         foreach (var node in nodes)
         {
             node.Resume();
         }
 
-        world.Release(nodes);
-        world.Mark("SIGSTOP", string.Join(' ', nodes), from);
+        context.Release(nodes);
+        context.Mark("SIGSTOP", string.Join(' ', nodes), from);
     }
 
     /// <summary>Stops and restarts each node in turn, and waits each time until the node serves.</summary>
-    public static async Task RollAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task RollAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        foreach (var name in world.Find(fault.Target).Select(n => n.Name))
+        foreach (var name in context.Find(fault.Target).Select(n => n.Name))
         {
             if (heal.IsCancellationRequested)
             {
                 return;
             }
 
-            if (world.Take(name) is not [var node])
+            if (context.Reserve(name) is not [var node])
             {
                 continue;
             }
 
             var from = HistoryRecorder.Now;
-            var code = await node.StopAsync(StopLimit);
+            var code = await node.StopAsync(StopTimeout);
             // A process that gets the signal before its first log line has no handler for it yet, so the signal kills
             // it.
             if (code != 0 && !(code == 128 + Signals.Terminate && node.LogSinceStart.Length == 0))
             {
-                world.Violate($"{node} was asked to end and did so with exit code {code}\n{node.LogTail}");
+                context.AddViolation($"{node} exited after SIGTERM with code {code}\n{node.LogTail}");
             }
 
-            world.Counts.Add("restart in order", 1);
-            world.Release([node]);
-            await ServesAsync(world, node, heal);
-            world.Mark("restart", node.Name, from);
+            context.Counts.Add("restart in order", 1);
+            context.Release([node]);
+            await WaitServingAsync(context, node, heal);
+            context.Mark("restart", node.Name, from);
         }
     }
 
@@ -80,24 +80,24 @@ internal static class NodeFaults
     /// Temporarily shifts the wall clock of the plan's clock node by the fault's amount, in seconds. If the fault
     /// targets the leader, leadership is first transferred to that node.
     /// </summary>
-    public static async Task ShiftClockAsync(World world, PlannedFault fault, CancellationToken heal)
+    public static async Task ShiftClockAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        if (world.Cluster.Nodes.FirstOrDefault(n => File.Exists(ClockFile(n))) is not { } node)
+        if (context.Cluster.Nodes.FirstOrDefault(n => File.Exists(ClockFile(n))) is not { } node)
         {
             return;
         }
 
-        if (fault.Target == "leader" && world.Find("leader")[0] != node)
+        if (fault.Target == "leader" && context.Find("leader")[0] != node)
         {
-            await AdminFaults.MoveLeaderAsync(world, node.Name, heal);
+            await AdminFaults.MoveLeaderAsync(context, node.Name, heal);
         }
 
         var from = HistoryRecorder.Now;
         Set(node, fault.Amount);
-        world.Counts.Add("wall clock shifted", 1);
-        await World.LastAsync(fault, heal);
+        context.Counts.Add("wall clock shifted", 1);
+        await FaultContext.WaitAsync(fault, heal);
         Set(node, 0);
-        world.Mark($"clock {fault.Amount:+#;-#} s", node.Name, from);
+        context.Mark($"clock {fault.Amount:+#;-#} s", node.Name, from);
     }
 
     /// <summary>
@@ -110,7 +110,7 @@ internal static class NodeFaults
         return
         [
             "env",
-            $"LD_PRELOAD={Tools.FakeTime}",
+            $"LD_PRELOAD={FaultTools.FakeTime}",
             $"FAKETIME_TIMESTAMP_FILE={ClockFile(node)}",
             "FAKETIME_CACHE_DURATION=1",
             "FAKETIME_DONT_FAKE_MONOTONIC=1",
@@ -124,10 +124,10 @@ internal static class NodeFaults
 
     private static string ClockFile(NodeProcess node) => node.LogFile + ".clock";
 
-    private static async Task ServesAsync(World world, NodeProcess node, CancellationToken heal)
+    private static async Task WaitServingAsync(FaultContext context, NodeProcess node, CancellationToken heal)
     {
         var end = HistoryRecorder.Now + 10_000_000_000;
-        using var client = world.Cluster.Connect(node);
+        using var client = context.Cluster.Connect(node);
         while (!heal.IsCancellationRequested && HistoryRecorder.Now < end)
         {
             try
@@ -137,7 +137,7 @@ internal static class NodeFaults
             }
             catch (Grpc.Core.RpcException)
             {
-                await World.LastAsync(TimeSpan.FromMilliseconds(50), heal);
+                await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(50), heal);
             }
         }
     }

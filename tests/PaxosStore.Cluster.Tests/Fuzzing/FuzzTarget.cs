@@ -1,0 +1,152 @@
+using System.Diagnostics;
+using System.Net.Http.Headers;
+using System.Text;
+using System.Text.RegularExpressions;
+using Etcdserverpb;
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Fuzzing;
+
+/// <summary>The authentication phases of a fuzzing run, in order.</summary>
+internal enum Access
+{
+    /// <summary>Authentication is off.</summary>
+    Open,
+
+    /// <summary>Authentication is on, and the attackers have no credentials.</summary>
+    Anonymous,
+
+    /// <summary>Authentication is on, and the attackers are root.</summary>
+    Root,
+}
+
+/// <summary>The node under attack.</summary>
+internal sealed partial record FuzzTarget(
+    NodeProcess Node,
+    int SecurePort,
+    int ConsulPort,
+    int DnsPort,
+    int ZooKeeperPort
+)
+{
+    public const string Password = "secret";
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(120);
+
+    public static AuthenticationHeaderValue BasicAuthentication { get; } =
+        new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"root:{Password}")));
+
+    public int Port => Node.Ports.Client;
+
+    public Access Access { get; private set; }
+
+    /// <summary>Gets the root token for the etcd API, or null until authentication is enabled.</summary>
+    public string? RootToken { get; private set; }
+
+    /// <summary>
+    /// Returns the token that the fuzzer sends. AuthDisable gets no token, so that authentication stays enabled.
+    /// </summary>
+    public string? AttackerToken(MethodDescriptor? method = null) =>
+        Access == Access.Root && method?.Name != "AuthDisable" ? RootToken : null;
+
+    public NodeClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
+
+    public HttpClient ConnectToConsul() =>
+        new(new SocketsHttpHandler { AllowAutoRedirect = false })
+        {
+            BaseAddress = new Uri($"http://127.0.0.1:{ConsulPort}"),
+        };
+
+    /// <summary>Begins the next phase.</summary>
+    public async Task EnterAsync(Access access)
+    {
+        Access = access;
+        if (access != Access.Anonymous)
+        {
+            return;
+        }
+
+        using var client = Connect();
+        await DisarmAsync(client);
+        await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = Password });
+        await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+        await client.Auth.AuthEnableAsync(new AuthEnableRequest());
+        var reply = await client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = Password });
+        RootToken = reply.Token;
+    }
+
+    /// <summary>Forces a snapshot of the current state. Returns a slot that the snapshot includes.</summary>
+    public async Task<ulong> SnapshotAsync()
+    {
+        using var client = Connect();
+        await DisarmAsync(client);
+        var slot = (await client.Maintenance.StatusAsync(new StatusRequest())).RaftAppliedIndex;
+
+        // The failure branch never runs, so it fills the log without changing the state.
+        var put = new PutRequest
+        {
+            Key = ByteString.CopyFromUtf8("pad"),
+            Value = ByteString.CopyFrom(new byte[1 << 20]),
+        };
+        var padding = new TxnRequest { Failure = { new RequestOp { RequestPut = put } } };
+        var stopwatch = Stopwatch.StartNew();
+        while (SnapshotSlot("written") < slot)
+        {
+            Assert.True(stopwatch.Elapsed < MaxWait, $"the node wrote no snapshot after slot {slot}");
+            await client.Kv.TxnAsync(padding);
+        }
+
+        return slot;
+    }
+
+    /// <summary>
+    /// Restarts the node, and asserts that it loads a snapshot that includes the slot and that its hash is unchanged.
+    /// </summary>
+    public async Task<HashKVResponse> RestartAndCompareAsync(ulong slot)
+    {
+        // Maintenance.Hash also covers the slot and the members' sessions, which a restart changes.
+        var before = await HashAsync(revision: 0);
+        Node.Kill();
+        Node.Start();
+        await Node.WaitReadyAsync(MaxWait);
+        Assert.True(SnapshotSlot("loaded") >= slot, $"the node loaded no snapshot that includes slot {slot}");
+        Assert.Equal(before.Hash, (await HashAsync(before.HashRevision)).Hash);
+        return before;
+    }
+
+    private async Task<HashKVResponse> HashAsync(long revision)
+    {
+        using var client = Connect();
+
+        // The write ensures that all earlier commands are applied and that the revision is above any compaction by the
+        // fuzzer.
+        await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("honest") });
+        return await client.Maintenance.HashKVAsync(new HashKVRequest { Revision = revision });
+    }
+
+    private static async Task DisarmAsync(NodeClient client)
+    {
+        foreach (var alarm in (await client.Maintenance.AlarmAsync(new AlarmRequest())).Alarms)
+        {
+            await client.Maintenance.AlarmAsync(
+                new AlarmRequest
+                {
+                    Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                    MemberID = alarm.MemberID,
+                    Alarm = alarm.Alarm,
+                }
+            );
+        }
+    }
+
+    private ulong SnapshotSlot(string verb) =>
+        SnapshotLine()
+            .Matches(Node.LogSinceStart)
+            .Where(line => line.Groups[1].Value == verb)
+            .Select(line => ulong.Parse(line.Groups[2].Value))
+            .LastOrDefault();
+
+    [GeneratedRegex(@"snapshot (written|loaded) slot=#?(\d+)")]
+    private static partial Regex SnapshotLine();
+}

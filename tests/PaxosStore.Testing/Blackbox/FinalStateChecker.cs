@@ -1,0 +1,193 @@
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using PaxosStore.Testing.Checkers;
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>
+/// Verifies the final state after the load stops: all leases expire, all watchers and nodes reach the same revision,
+/// and each node's state matches the log.
+/// </summary>
+internal sealed class FinalStateChecker(
+    FaultContext context,
+    LogRecorder logRecorder,
+    Watchers watchers,
+    List<string> findings
+)
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(10);
+    private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
+
+    /// <summary>
+    /// Runs the checks and returns the log that the watchers recorded. If <paramref name="includeNodeLogs"/> is true,
+    /// also returns each node's log, which requires uncompacted history.
+    /// </summary>
+    public async Task<IReadOnlyList<(string Node, LogDump Log)>> RunAsync(bool includeNodeLogs)
+    {
+        var client = context.Cluster.Clients[0];
+        if (
+            !await UntilAsync(async () =>
+                (
+                    await client.Lease.LeaseLeasesAsync(
+                        new LeaseLeasesRequest(),
+                        deadline: NodeClient.Within(CallTimeout)
+                    )
+                )
+                    .Leases
+                    .Count == 0
+            )
+        )
+        {
+            findings.Add($"lease: some leases still exist {Timeout.TotalSeconds} s after the load");
+        }
+
+        var revision = await client.ReadRevisionAsync(CallTimeout);
+        if (!await watchers.WaitForRevisionAsync(revision, Timeout))
+        {
+            findings.Add(
+                $"watch: not every watcher received all events up to revision {revision} within "
+                    + $"{Timeout.TotalSeconds} s"
+            );
+        }
+
+        if (logRecorder.Contiguous != revision)
+        {
+            findings.Add(
+                $"watch: the recorded log ends at revision {logRecorder.Contiguous}, the store is at {revision}"
+            );
+        }
+
+        findings.AddRange(logRecorder.Conflicts.Select(c => $"watch: {c}"));
+        await CompareNodesAsync(revision);
+
+        var dumps = new List<(string, LogDump)> { ("the log recorder", logRecorder.Dump()) };
+        foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])
+        {
+            dumps.Add((node.Name, await node.DumpAsync(Timeout)));
+        }
+
+        return dumps;
+    }
+
+    private async Task CompareNodesAsync(long revision)
+    {
+        var state = new Replay(logRecorder.Dump()).State;
+        var caughtUp = new List<NodeClient>();
+        foreach (var node in context.Cluster.Clients)
+        {
+            if (!await UntilAsync(async () => (await StateAsync(node)).Header.Revision >= revision))
+            {
+                findings.Add($"liveness: {node.Name} is not at revision {revision} after {Timeout.TotalSeconds} s");
+                continue;
+            }
+
+            caughtUp.Add(node);
+            CompareState(node.Name, await StateAsync(node), state);
+        }
+
+        await CompareHashesAsync(caughtUp, revision);
+    }
+
+    /// <summary>
+    /// Compares the nodes' hashes once all nodes have applied the last compaction, because a hash covers only the
+    /// history above the compacted revision.
+    /// </summary>
+    private async Task CompareHashesAsync(List<NodeClient> nodes, long revision)
+    {
+        NodeHash[] hashes = [];
+        if (!await UntilAsync(async () => NodeHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))))
+        {
+            findings.Add(
+                $"liveness: the nodes have different compact revisions after {Timeout.TotalSeconds} s: "
+                    + $"{string.Join(", ", hashes)}"
+            );
+        }
+        else if (hashes.Distinct().Count() > 1)
+        {
+            findings.Add($"state: the nodes' hashes at revision {revision} differ: {string.Join(", ", hashes)}");
+        }
+
+        async Task<NodeHash> HashAsync(NodeClient node)
+        {
+            var reply = await node.Maintenance.HashKVAsync(
+                new HashKVRequest { Revision = revision },
+                deadline: NodeClient.Within(CallTimeout)
+            );
+            return new NodeHash(reply.Hash, reply.CompactRevision);
+        }
+    }
+
+    private void CompareState(string node, RangeResponse reply, IReadOnlyDictionary<string, SeenEvent> state)
+    {
+        var holds = reply.Kvs.ToDictionary(
+            kv => kv.Key.ToStringUtf8(),
+            kv => (kv.Value.ToStringUtf8(), kv.ModRevision, kv.CreateRevision, kv.Version)
+        );
+        var expected = state.ToDictionary(
+            p => p.Key,
+            p => (p.Value.Value!, p.Value.Revision, p.Value.CreateRevision, p.Value.Version)
+        );
+        var wrong = holds
+            .Keys.Union(expected.Keys)
+            .Where(k => holds.GetValueOrDefault(k) != expected.GetValueOrDefault(k))
+            .ToArray();
+        if (wrong.Length > 0)
+        {
+            findings.Add(
+                $"state: {node} holds {holds.GetValueOrDefault(wrong[0])} at {wrong[0]}, the log says "
+                    + $"{expected.GetValueOrDefault(wrong[0])} ({wrong.Length} keys differ)"
+            );
+        }
+    }
+
+    private static async Task<RangeResponse> StateAsync(NodeClient node) =>
+        await node.Kv.RangeAsync(
+            new RangeRequest
+            {
+                Key = FromFirstKey,
+                RangeEnd = FromFirstKey,
+                Serializable = true,
+            },
+            deadline: NodeClient.Within(CallTimeout)
+        );
+
+    private static async Task<bool> UntilAsync(Func<Task<bool>> holds)
+    {
+        var end = HistoryRecorder.Now + (long)Timeout.TotalNanoseconds;
+        while (true)
+        {
+            try
+            {
+                if (await holds())
+                {
+                    return true;
+                }
+            }
+            catch (RpcException) when (HistoryRecorder.Now < end)
+            {
+                // Retry until the deadline.
+            }
+
+            if (HistoryRecorder.Now > end)
+            {
+                return false;
+            }
+
+            await Task.Delay(50);
+        }
+    }
+}
+
+/// <summary>A node's hash of the keys' history above its compacted revision.</summary>
+internal readonly record struct NodeHash(uint Hash, long CompactRevision)
+{
+    /// <summary>Returns whether the hashes cover histories that begin at the same revision.</summary>
+    public static bool AreComparable(IEnumerable<NodeHash> hashes) =>
+        hashes.Select(h => h.CompactRevision).Distinct().Count() <= 1;
+
+    public override string ToString() => $"{Hash:x8} above {CompactRevision}";
+}

@@ -1,0 +1,105 @@
+using PaxosStore.Testing.History;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>
+/// Records each revision that the watchers on all keys receive, and when it was first received. The store can then
+/// compact recorded revisions.
+/// </summary>
+internal sealed class LogRecorder
+{
+    private readonly Lock _gate = new();
+    private readonly Dictionary<long, IReadOnlyList<KeyChange>> _revisions = [];
+    private readonly Dictionary<long, long> _seenAt = [];
+    private readonly List<string> _conflicts = [];
+    private readonly List<Compaction> _compactions = [];
+    private long _contiguous = 1;
+
+    /// <summary>Gets the revision up to which the record is complete.</summary>
+    public long Contiguous
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _contiguous;
+            }
+        }
+    }
+
+    /// <summary>Gets the revisions that two watchers saw differently.</summary>
+    public IReadOnlyList<string> Conflicts
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _conflicts];
+            }
+        }
+    }
+
+    /// <summary>Records a reply of a watch on all keys.</summary>
+    public void Add(WatchReply reply)
+    {
+        lock (_gate)
+        {
+            foreach (var group in reply.Events.GroupBy(e => e.Revision))
+            {
+                IReadOnlyList<KeyChange> changes = [.. group.Select(e => e.Change)];
+                if (_revisions.TryAdd(group.Key, changes))
+                {
+                    _seenAt[group.Key] = reply.Time;
+                }
+                else if (!_revisions[group.Key].SequenceEqual(changes))
+                {
+                    _conflicts.Add(
+                        $"revision {group.Key} was received as [{string.Join(", ", _revisions[group.Key])}] "
+                            + $"and as [{string.Join(", ", changes)}]"
+                    );
+                }
+
+                _seenAt[group.Key] = Math.Min(_seenAt[group.Key], reply.Time);
+            }
+
+            while (_revisions.ContainsKey(_contiguous + 1))
+            {
+                _contiguous++;
+            }
+        }
+    }
+
+    /// <summary>Records a request for a compaction.</summary>
+    public void Compact(long revision)
+    {
+        lock (_gate)
+        {
+            _compactions.Add(new Compaction(HistoryRecorder.Now, revision));
+        }
+    }
+
+    /// <summary>Returns the time at which a watcher first saw each revision.</summary>
+    public IReadOnlyDictionary<long, long> SeenAt()
+    {
+        lock (_gate)
+        {
+            return new Dictionary<long, long>(_seenAt);
+        }
+    }
+
+    /// <summary>Returns the log up to <see cref="Contiguous"/>.</summary>
+    public LogDump Dump()
+    {
+        lock (_gate)
+        {
+            return new LogDump(
+                [.. Enumerable.Range(2, (int)_contiguous - 1).SelectMany(r => _revisions[r])],
+                2,
+                _contiguous
+            )
+            {
+                Compactions = [.. _compactions],
+            };
+        }
+    }
+}

@@ -1,0 +1,120 @@
+using PaxosStore.Testing.Checkers;
+using PaxosStore.Testing.History;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>Holds the data that a run records: client history, watch replies, the log and leader changes.</summary>
+internal sealed class RunRecording(
+    HistoryRecorder recorder,
+    LogRecorder logRecorder,
+    LeaderTracker leaders,
+    FaultContext context
+)
+{
+    /// <summary>Gets or sets the watchers' replies.</summary>
+    public IReadOnlyList<Subscription> Subscriptions { get; set; } = [];
+
+    /// <summary>Gets or sets the log as read from each source. The list is empty if the run was aborted.</summary>
+    public IReadOnlyList<(string Node, LogDump Log)> Dumps { get; set; } = [];
+
+    /// <summary>Runs all checkers on a directory that <see cref="SaveAsync"/> wrote.</summary>
+    public static IEnumerable<string> Check(string directory)
+    {
+        string At(string file) => Path.Combine(directory, file);
+        var seen = File.ReadLines(At("seen.txt"))
+            .Select(l => l.Split(' '))
+            .ToDictionary(p => long.Parse(p[0]), p => long.Parse(p[1]));
+        return Check(
+            HistoryFile.Load(At("history.jsonl")),
+            WatchFile.LoadLog(At("log.jsonl")),
+            WatchFile.Load(At("watches.jsonl")),
+            seen
+        );
+    }
+
+    /// <summary>Returns the findings of all checkers. Without a log, only linearizability is checked.</summary>
+    public IEnumerable<string> Check()
+    {
+        var operations = recorder.Snapshot();
+        if (Dumps.Count == 0)
+        {
+            return Named("search", LinearizabilityChecker.Check(operations));
+        }
+
+        var log = Dumps[0].Log;
+        return Dumps
+            .Skip(1)
+            .Select(d => Difference(d.Node, d.Log, log))
+            .OfType<string>()
+            .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt()));
+    }
+
+    /// <summary>Writes everything into a new directory. Returns its path.</summary>
+    public async Task<string> SaveAsync(RunOutcome outcome, TestCluster cluster, string parent)
+    {
+        var directory = Directory
+            .CreateDirectory(Path.Combine(parent, $"seed-{outcome.Plan.Seed}-{HistoryRecorder.Now / 1_000_000_000}"))
+            .FullName;
+        string At(string file) => Path.Combine(directory, file);
+        await File.WriteAllTextAsync(At("plan.json"), outcome.Plan.ToJson());
+        await File.WriteAllLinesAsync(At("findings.txt"), outcome.Findings);
+        recorder.Save(At("history.jsonl"));
+        WatchFile.Save(At("watches.jsonl"), Subscriptions);
+        WatchFile.SaveLog(At("log.jsonl"), Dumps.Count > 0 ? Dumps[0].Log : logRecorder.Dump());
+        await File.WriteAllLinesAsync(
+            At("seen.txt"),
+            logRecorder.SeenAt().OrderBy(p => p.Key).Select(p => $"{p.Key} {p.Value}")
+        );
+        await File.WriteAllTextAsync(
+            At("timeline.html"),
+            Timeline.Draw(outcome, recorder.Snapshot(), context.Marks, leaders.Changes)
+        );
+        foreach (var file in Directory.GetFiles(cluster.Directory))
+        {
+            File.Copy(file, At(Path.GetFileName(file)));
+        }
+
+        foreach (var node in cluster.Created.Where(n => Directory.Exists(n.DataDirectory)))
+        {
+            Copy(node.DataDirectory, At(Path.GetFileName(node.DataDirectory)));
+        }
+
+        return directory;
+    }
+
+    private static IEnumerable<string> Check(
+        IReadOnlyList<Operation> operations,
+        LogDump log,
+        IReadOnlyList<Subscription> subscriptions,
+        IReadOnlyDictionary<long, long> seenAt
+    ) =>
+        Named("witness", RevisionChecker.Check(operations, log))
+            .Concat(Named("search", LinearizabilityChecker.Check(operations)))
+            .Concat(Named("watch", WatchChecker.Check(subscriptions, log)))
+            .Concat(Named("lease", LeaseChecker.Check(operations, log, seenAt, allEnded: true)));
+
+    private static IEnumerable<string> Named(string checker, Verdict verdict) =>
+        verdict.Violations.Select(v => $"{checker}: {v}");
+
+    private static string? Difference(string node, LogDump log, LogDump other)
+    {
+        var difference = log.Changes.Zip(other.Changes).FirstOrDefault(p => p.First != p.Second);
+        return
+            difference == default && log.Changes.Count == other.Changes.Count && log.LastRevision == other.LastRevision
+            ? null
+            : $"state: {node} has a log that differs from the recorded log: {log.Changes.Count} changes and "
+                + $"{other.Changes.Count}, the first that differs: {difference}";
+    }
+
+    private static void Copy(string from, string to)
+    {
+        Directory.CreateDirectory(to);
+        foreach (var file in Directory.GetFiles(from, "*", SearchOption.AllDirectories))
+        {
+            var target = Path.Combine(to, Path.GetRelativePath(from, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(target)!);
+            File.Copy(file, target);
+        }
+    }
+}
