@@ -7,7 +7,7 @@ using PaxosStore.Testing.Users;
 
 namespace PaxosStore.Api.Tests.Etcd.Auth;
 
-/// <summary>An API host with authentication enabled and the users of <see cref="AuthPeople"/>.</summary>
+/// <summary>An API host with authentication enabled and the users of <see cref="AuthTestUsers"/>.</summary>
 internal sealed class AuthFixture : IAsyncDisposable
 {
     private readonly Dictionary<string, string> _tokens = [];
@@ -22,7 +22,7 @@ internal sealed class AuthFixture : IAsyncDisposable
     {
         var api = await ApiHost.StartAsync();
         var fixture = new AuthFixture(api);
-        await AuthPeople.SettleAsync(api.Client);
+        await AuthTestUsers.CreateAsync(api.Client);
         return fixture;
     }
 
