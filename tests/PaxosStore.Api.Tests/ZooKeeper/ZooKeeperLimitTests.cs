@@ -48,7 +48,7 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
 
         var errors = await PipelineAsync(await ConnectAsync(), [.. Enumerable.Repeat(round, 50).SelectMany(r => r)]);
 
-        Assert.Equal(Enumerable.Repeat(ZkError.Ok, 150), errors);
+        Assert.Equal(Enumerable.Repeat<ZkError?>(ZkError.Ok, 150), errors);
     }
 
     [Fact]
