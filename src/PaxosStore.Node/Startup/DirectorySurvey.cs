@@ -75,7 +75,9 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     }
 
     private static string? FindNestedStore(string directory) =>
-        Directory.EnumerateDirectories(directory).Order(StringComparer.Ordinal).FirstOrDefault(HoldsStore);
+        Directory.Exists(directory)
+            ? Directory.EnumerateDirectories(directory).Order(StringComparer.Ordinal).FirstOrDefault(HoldsStore)
+            : null;
 
     private static bool HoldsStore(string directory) =>
         Has(directory, DataDirectory.IdentityName)
