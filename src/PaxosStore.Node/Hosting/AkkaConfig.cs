@@ -181,7 +181,8 @@ internal static class AkkaConfig
                     read-isolation-level = read-uncommitted
                     prefer-parameters-on-multirow-insert = true
                     replay-filter.mode = fail
-                    recovery-event-timeout = 30s
+                    # This includes the start of the database library, which is slow on a busy machine.
+                    recovery-event-timeout = 60s
                     plugin-dispatcher = "akka.actor.default-dispatcher"
                     replay-dispatcher = "akka.actor.default-dispatcher"
                     materializer-dispatcher = "akka.journal-thread"
