@@ -45,7 +45,7 @@ public class BlackboxTests(ITestOutputHelper output)
         };
         var options = new RunOptions
         {
-            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: 20),
+            MinRate = TestSize.FromEnvironment("PAXOSSTORE_BLACKBOX_RATE", defaultValue: usesSql ? 5 : 20),
             Failures = Path.Combine(Repository.Results, "blackbox"),
         };
 

@@ -9,6 +9,9 @@ namespace PaxosStore.Node.Tests.MultiNode;
 [Trait("Suite", "Long")]
 public sealed class GossipScenarios
 {
+    // Two leaders in quick succession could each found an Akka cluster.
+    private const string StableLeader = "election-timeout = 2s";
+
     private static readonly string[] Names = ["n1", "n2", "n3"];
 
     [Fact]
@@ -64,7 +67,7 @@ public sealed class GossipScenarios
     [Fact]
     public async Task Members_that_restart_without_the_first_founder_form_their_Akka_cluster()
     {
-        await using var fleet = await Fleet.FormAsync("", Names);
+        await using var fleet = await Fleet.FormAsync(StableLeader, Names);
         await Task.WhenAll(Names.Select(fleet.StopAsync));
 
         fleet.Start("n2", Names);
@@ -93,7 +96,7 @@ public sealed class GossipScenarios
     [Fact]
     public async Task A_peer_cannot_stop_the_actors_of_a_member()
     {
-        await using var fleet = await Fleet.FormAsync("", "n1", "n2");
+        await using var fleet = await Fleet.FormAsync(StableLeader, "n1", "n2");
         var path = new RootActorPath(Gossip(fleet["n2"]).SelfAddress) / "user" / AkkaNames.RootActor;
         var root = ((ExtendedActorSystem)fleet["n1"].System).Provider.ResolveActorRef(path.ToString());
 
@@ -120,7 +123,7 @@ public sealed class GossipScenarios
 
     private static async Task<Fleet> FormAsync(params string[] names)
     {
-        var fleet = await Fleet.FormAsync("", names);
+        var fleet = await Fleet.FormAsync(StableLeader, names);
         await AllUpAsync(fleet);
         return fleet;
     }
