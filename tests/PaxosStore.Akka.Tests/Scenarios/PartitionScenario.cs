@@ -1,3 +1,4 @@
+using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.AkkaNet.Tests.Support;
 using PaxosStore.Testing.Processes;
@@ -27,7 +28,10 @@ public sealed class PartitionScenario(ITestOutputHelper output) : ShopScenario(o
     [Fact]
     public async Task At_most_one_side_survives_and_no_resource_accepts_an_old_holder_after_a_new_one()
     {
-        var rounds = TestSize.FromEnvironment("PAXOSSTORE_AKKA_PARTITIONS", defaultValue: 1);
+        var rounds = int.Parse(
+            Environment.GetEnvironmentVariable("PAXOSSTORE_AKKA_PARTITIONS") ?? "1",
+            CultureInfo.InvariantCulture
+        );
         await using var store = await TestCluster.StartAsync("akka-partitions");
         _store = store;
         for (var round = 0; round < rounds; round++)
