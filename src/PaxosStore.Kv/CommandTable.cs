@@ -55,6 +55,8 @@ internal static class CommandTable
             PublishSettingsCommand.Tag => PublishSettingsCommand.Read(ref reader),
             ConfigureCommand.Tag => ConfigureCommand.Read(ref reader),
             ForgetMemberCommand.Tag => ForgetMemberCommand.Read(ref reader),
+            RegisterClientCommand.Tag => RegisterClientCommand.Read(ref reader),
+            NumberedWriteCommand.Tag => NumberedWriteCommand.Read(ref reader),
             _ => throw ByteReader.Malformed("command is unknown"),
         };
 

@@ -75,6 +75,7 @@ public sealed class KvStateMachine
         _state.CommandInBatch = KvState.NoCommand;
         CompactAndExpire();
         _state.Sessions.Expire(_state.LogTime);
+        _state.RetryClients.Expire(_state.LogTime);
         _state.Auth = _state.Auth.Expire(_state.LogTime);
 
         var applied = envelopes.Length == 0 ? [] : new AppliedCommand[envelopes.Length];

@@ -12,7 +12,7 @@ public static class PaxosStoreHosting
     /// Registers a node with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and stops
     /// with the host.
     /// </summary>
-    public static IServiceCollection AddPaxosStore(this IServiceCollection services, NodeSettings settings)
+    public static IServiceCollection AddPaxosNode(this IServiceCollection services, NodeSettings settings)
     {
         services.AddSingleton(provider =>
             PaxosNode.Start(

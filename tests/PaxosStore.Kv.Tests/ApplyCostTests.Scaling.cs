@@ -15,6 +15,12 @@ public partial class ApplyCostTests
     private static readonly Dictionary<string, Func<Machine, int, KvCommand>> Scenarios = new()
     {
         ["delete range"] = After(AddLease, new WriteCommand(new DeleteRangeOp(Bytes.Everything))),
+        ["numbered write"] = (machine, n) =>
+        {
+            AddLease(machine, n);
+            machine.Run(new RegisterClientCommand(1));
+            return new NumberedWriteCommand(1, 1, 1, new DeleteRangeOp(Bytes.Everything) { PreviousKvs = true });
+        },
         ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
         ["compact"] = After(AddLease, new CompactCommand(2)),
         ["lease expiry"] = Expiry(AddLease),
@@ -113,6 +119,7 @@ public partial class ApplyCostTests
         typeof(OpenClientSessionCommand),
         typeof(PublishMemberCommand),
         typeof(PublishSettingsCommand),
+        typeof(RegisterClientCommand),
         typeof(RunnerAliveCommand),
         typeof(SessionRenewCommand),
         typeof(ZnodeConnectCommand),

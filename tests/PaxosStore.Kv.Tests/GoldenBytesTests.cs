@@ -110,6 +110,8 @@ public class GoldenBytesTests
         ),
         ("33010300000000000000", new ConfigureCommand([3])),
         ("340300000000000000", new ForgetMemberCommand(3)),
+        ("3C06", new RegisterClientCommand(3)),
+        ("3D06040203016B0000", new NumberedWriteCommand(3, 2, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("k"))))),
         ("0900000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),
         ("0A01", new AuthSwitchCommand(true)),
         ("0B016E010168", new UserAddCommand("n", "h")),

@@ -14,7 +14,7 @@ namespace PaxosStore.Kv.Tests;
 public class ReadBackPropertyTests
 {
     private const int StatesPerHistory = 20;
-    private const int MinStates = 2_000;
+    private const int MinStates = 2_400;
 
     private static readonly Type[] CommandTypes = CommandGenerator.Subtypes(typeof(KvCommand));
 
@@ -26,6 +26,7 @@ public class ReadBackPropertyTests
         [typeof(CatalogCommand), typeof(CatalogRegisterCommand), typeof(CatalogTxnCommand)],
         [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(SessionRenewCommand), typeof(ConsulTxnCommand)],
         [typeof(ZnodeWriteCommand)],
+        [typeof(RegisterClientCommand), typeof(NumberedWriteCommand), typeof(NumberedWriteCommand)],
     ];
 
     [Theory]

@@ -46,6 +46,7 @@ public sealed class EtcdClient : IDisposable
         Maintenance = new Maintenance.MaintenanceClient(invoker);
         Auth = new Auth.AuthClient(invoker);
         Health = new Health.HealthClient(invoker);
+        Retry = new Paxosstorepb.Retry.RetryClient(invoker);
     }
 
     /// <summary>Gets the endpoint's URL.</summary>
@@ -81,6 +82,9 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the gRPC health service client.</summary>
     public Health.HealthClient Health { get; }
+
+    /// <summary>Client IDs for numbered writes. etcd does not have this service.</summary>
+    public Paxosstorepb.Retry.RetryClient Retry { get; }
 
     /// <inheritdoc/>
     public void Dispose()

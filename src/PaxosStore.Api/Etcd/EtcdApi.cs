@@ -86,6 +86,7 @@ public static class EtcdApi
         AddService<ClusterService>(services, Cluster.BindService);
         AddService<MaintenanceService>(services, Maintenance.BindService);
         AddService<AuthService>(services, Auth.BindService);
+        AddService<RetryService>(services, Paxosstorepb.Retry.BindService);
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
@@ -155,6 +156,7 @@ public static class EtcdApi
         endpoints.MapGrpcService<BoundService<ClusterService>>();
         endpoints.MapGrpcService<BoundService<MaintenanceService>>();
         endpoints.MapGrpcService<BoundService<AuthService>>();
+        endpoints.MapGrpcService<BoundService<RetryService>>();
         endpoints.MapGrpcService<BoundService<HealthService>>();
     }
 

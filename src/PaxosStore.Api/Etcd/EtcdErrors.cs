@@ -23,6 +23,8 @@ internal static class EtcdErrors
     internal static RpcException InvalidCompare => Error(StatusCode.InvalidArgument, "invalid compare option");
     internal static RpcException RequestTooLarge => Error(StatusCode.InvalidArgument, "request is too large");
     internal static RpcException LeaseTtlTooLarge => Error(StatusCode.OutOfRange, "too large lease TTL");
+    internal static RpcException BadRequestNumber =>
+        Error(StatusCode.InvalidArgument, "paxosstore-request must be <client>/<number>/<lowest pending number>");
     internal static RpcException BadMessage =>
         new(new Status(StatusCode.Internal, "grpc: error unmarshalling request"));
 
@@ -154,6 +156,8 @@ internal static class EtcdErrors
     internal static RpcException? Map(Exception exception, ServerCallContext context) =>
         exception switch
         {
+            // Clients take "too many requests" to mean that the write did not happen.
+            KvException { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } => RequestTimedOut,
             KvException refused => FromStore(refused.Code),
             OperationCanceledException or IOException when context.CancellationToken.IsCancellationRequested =>
                 Cancelled(context),
@@ -183,6 +187,7 @@ internal static class EtcdErrors
             KvErrorCode.TooCostly => Error(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
             KvErrorCode.RequestTooLarge => RequestTooLarge,
             KvErrorCode.ClientSessionExpired => RequestTimedOut,
+            KvErrorCode.RequestForgotten => Error(StatusCode.Aborted, "request is no longer remembered"),
             KvErrorCode.NoSpace => NoSpace,
             KvErrorCode.NotReady => NoLeader,
             KvErrorCode.FeatureLevelTooLow => Error(StatusCode.FailedPrecondition, "not capable"),

@@ -37,7 +37,13 @@ internal sealed class Failure(RpcException cause, Uri address)
         };
 
     private bool WasTurnedAway =>
-        IsForgotten || Text is "no leader" or "not leader" or "too many requests" or "rpc not supported for learner";
+        IsForgotten
+        || Text
+            is "no leader"
+                or "not capable"
+                or "not leader"
+                or "too many requests"
+                or "rpc not supported for learner";
 
     private bool WasNotSent =>
         cause.Status.DebugException switch

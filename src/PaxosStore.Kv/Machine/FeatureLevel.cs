@@ -12,6 +12,9 @@ public static class FeatureLevel
     /// <summary>Adds <see cref="ForgetMemberCommand"/>.</summary>
     public const int ForgetMembers = 2;
 
+    /// <summary>Adds <see cref="RegisterClientCommand"/> and the numbered writes of registered clients.</summary>
+    public const int NumberedWrites = 3;
+
     /// <summary>The highest level that this version understands.</summary>
-    public const int Latest = ForgetMembers;
+    public const int Latest = NumberedWrites;
 }

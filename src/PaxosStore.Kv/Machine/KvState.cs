@@ -16,6 +16,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
     public ClientSessions Sessions { get; } = new();
 
+    public RetryClients RetryClients { get; } = new();
+
     public ImmutableSortedDictionary<ulong, MemberAttributes> Members { get; set; } =
         ImmutableSortedDictionary<ulong, MemberAttributes>.Empty;
 
@@ -59,7 +61,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         var error = command.Validate(this);
         var result = error == KvErrorCode.None ? command.Apply(this) : new RefusedResult(error);
         Quota.Reevaluate();
-        return result with { Revision = Store.Revision, Term = Term };
+
+        // A remembered result keeps the revision of its first run.
+        return result.Revision > 0 ? result : result with { Revision = Store.Revision, Term = Term };
     }
 
     /// <summary>Generates an unused positive lease ID that is pseudorandom but deterministic.</summary>

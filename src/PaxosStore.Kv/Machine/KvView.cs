@@ -36,6 +36,7 @@ public sealed class KvView
         HistoryBytes = store.HistoryBytes;
         HoldsCompacted = store.NeedsTrim(long.MaxValue);
         Sessions = state.Sessions.Freeze();
+        RetryClients = state.RetryClients.ById;
         Term = state.Term;
         AppliedSlot = state.Slot;
         LogTime = state.LogTime;
@@ -118,6 +119,8 @@ public sealed class KvView
     internal HistoryView History { get; }
 
     internal ImmutableSortedDictionary<ulong, ClientSession> Sessions { get; }
+
+    internal ImmutableSortedDictionary<long, RetryClient> RetryClients { get; }
 
     internal ImmutableSortedDictionary<long, KeyLease> Leases { get; }
 

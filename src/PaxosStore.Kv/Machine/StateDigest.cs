@@ -48,6 +48,12 @@ internal static class StateDigest
             view.Cluster.Write(writer.Signed(view.UsedBytes));
         }
 
+        foreach (var client in view.RetryClients.Values)
+        {
+            client.Write(writer);
+            Flush(writer, hash, FlushAt);
+        }
+
         Flush(writer, hash, 0);
         return hash.GetHashAndReset();
     }

@@ -39,6 +39,12 @@ public enum KvErrorCode
     /// <summary>The operations of the request together exceed the work budget. Split the request.</summary>
     TooCostly = 15,
 
+    /// <summary>
+    /// The client ID or the result of a numbered write is gone. This attempt was not applied, but an earlier one may
+    /// have been.
+    /// </summary>
+    RequestForgotten = 16,
+
     // Membership errors. The request had no effect.
     /// <summary>No member has that ID.</summary>
     MemberNotFound = 30,

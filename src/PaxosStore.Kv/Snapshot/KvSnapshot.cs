@@ -208,6 +208,13 @@ public static class KvSnapshot
             view.Cluster.Write(writer);
             yield return default;
         }
+
+        foreach (var client in view.RetryClients.Values)
+        {
+            Begin(writer, SnapshotTag.RetryClient);
+            client.Write(writer);
+            yield return default;
+        }
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> AuthRecords(AuthState auth, ByteWriter writer)

@@ -59,6 +59,9 @@ internal enum SnapshotTag : byte
     /// <summary>The replicated settings. Absent until a member has published any.</summary>
     Cluster = 15,
 
+    /// <summary>An application client with its remembered results, ordered by ID.</summary>
+    RetryClient = 16,
+
     /// <summary>
     /// A flag for Base, Put and Delete: the key is not a user key, and is prefixed with its key space.
     /// </summary>

@@ -86,6 +86,9 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             case SnapshotTag.Cluster:
                 _state.Cluster = ClusterMetadata.Read(ref reader);
                 break;
+            case SnapshotTag.RetryClient:
+                _state.RetryClients.Set(RetryClient.Read(ref reader));
+                break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
         }

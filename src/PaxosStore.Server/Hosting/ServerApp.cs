@@ -44,7 +44,7 @@ internal static class ServerApp
             provider.GetRequiredService<TimeProvider>()
         ));
         builder.Services.AddRouting();
-        builder.Services.AddPaxosStore(options.Node);
+        builder.Services.AddPaxosNode(options.Node);
         builder.Services.Configure<CommonOptions>(common =>
         {
             common.LeaderLossGrace = options.Node.ElectionTimeout * ElectionsWithoutLeader;

@@ -33,7 +33,7 @@ public sealed class FailureContractTests : IAsyncLifetime
     [InlineData(KvErrorCode.RequestTooLarge, StatusCode.InvalidArgument, "etcdserver: request is too large")]
     public async Task Store_failures_map_to_etcd_errors(KvErrorCode failure, StatusCode code, string text)
     {
-        _api.Store.Fault = new KvException(failure, KvOutcome.Unknown);
+        _api.Store.Fault = new KvException(failure);
         await ErrorAsync(code, text, _api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }));
         await ErrorAsync(code, text, _api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }));
         await ErrorAsync(code, text, _api.Client.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 1 }));

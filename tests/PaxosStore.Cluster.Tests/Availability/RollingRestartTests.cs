@@ -39,10 +39,10 @@ public class RollingRestartTests(ITestOutputHelper output)
             await RestartAsync(leader + 1, [], expectedLevel: 1);
             await RestartAsync(leader, OldVersion, expectedLevel: 1);
             await RestartAsync(leader + 2, [], expectedLevel: 1);
-            await RestartAsync(leader, [], expectedLevel: 2);
+            await RestartAsync(leader, [], expectedLevel: 3);
             for (var i = 3; i < rounds * 3; i++)
             {
-                await RestartAsync(i, [], expectedLevel: 2);
+                await RestartAsync(i, [], expectedLevel: 3);
             }
 
             await load.StopAsync();
@@ -91,7 +91,7 @@ public class RollingRestartTests(ITestOutputHelper output)
         node.Wrapper = OldVersion;
         node.Start();
         Assert.Equal(1, await node.WaitExitAsync(Timeout));
-        Assert.Contains("feature level 2", node.LogSinceStart, StringComparison.Ordinal);
+        Assert.Contains("feature level 3", node.LogSinceStart, StringComparison.Ordinal);
         Assert.Equal(before, Hashes(node.DataDirectory));
     }
 

@@ -160,6 +160,10 @@ internal sealed class CommandGenerator
             _ when IsExtreme() => value,
             ConsulKvOp op => op with { Verb = Pick(op.Verb, ConsulVerb.Set, ConsulVerb.Lock) },
             CatalogOp op => op with { Verb = Pick(ConsulVerb.Set, ConsulVerb.Set, ConsulVerb.Delete) },
+            RoleRevokeCommand when View.Auth.Roles.Values.FirstOrDefault(r => !r.Permissions.IsEmpty) is { } role =>
+                new RoleRevokeCommand(role.Name, role.Permissions[0].Range),
+            RegisterClientCommand => new RegisterClientCommand(Pick(1, 2)),
+            NumberedWriteCommand write => write with { ClientId = Pick(1, 2), Number = _random.Next(1, 20) },
             AuthenticateCommand signIn => signIn with { SeenRevision = View.Auth.Revision },
             ZnodeCreate create => create with { TtlMs = create.Mode < CreateMode.Ttl ? -1 : Pick(1, (1L << 40) - 1) },
             ZnodeSession => SessionOf(Pick<long>([.. ZnodeSession.All(View).DefaultIfEmpty()])),

@@ -32,7 +32,7 @@ public sealed class FeatureLevelTests
         await using var fleet = await Fleet.FormAsync("", "a");
         await fleet["a"].Admin.AddMemberAsync(fleet.PeerUrl("b"), nonVoting: false, fleet.End);
         fleet.Start("b", ["a", "b"], existing: true, adjust: settings => settings with { MaxFeatureLevel = 1 });
-        Assert.StartsWith("the cluster is at feature level 2", await fleet.FailureAsync("b"), StringComparison.Ordinal);
+        Assert.StartsWith("the cluster is at feature level 3", await fleet.FailureAsync("b"), StringComparison.Ordinal);
         await fleet.PutAsync("a", "key", "value");
     }
 

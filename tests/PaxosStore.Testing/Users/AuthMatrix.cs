@@ -490,6 +490,9 @@ internal static class AuthMatrix
 
     private static IEnumerable<AuthRow> Others()
     {
+        yield return Row("/paxosstorepb.Retry/Register", "eio+++++", (c, m) =>
+            c.Retry.RegisterAsync(new Paxosstorepb.RegisterRequest(), m)
+        );
         yield return Row("/grpc.health.v1.Health/Check", Everybody, (c, m) =>
             c.Health.CheckAsync(new HealthCheckRequest(), m)
         );

@@ -150,6 +150,19 @@ internal sealed class CallerStore(
         return callerView.View;
     }
 
+    /// <summary>
+    /// Returns a view for a client's read of keys. A linearizable read fails while the CORRUPT alarm is active, because
+    /// the members' states differ and the correct one is unknown.
+    /// </summary>
+    internal async ValueTask<KvView> ReadKeysAsync(KvOp op, bool serializable, CancellationToken cancellation)
+    {
+        var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
+        var seen = await ReadAsync(consistency, cancellation);
+        seen.Demand(op);
+        var isCorrupt = seen.View.Alarms.Count > 0 && seen.View.HasAlarm(AlarmKind.Corrupt);
+        return isCorrupt && !serializable ? throw new KvException(KvErrorCode.Corrupt) : seen.View;
+    }
+
     /// <summary>Opens a watcher. Call <see cref="CheckReadAsync"/> before its events go to the client.</summary>
     internal IKvWatcher Watch(WatchSpec spec) => store.Watch(spec);
 

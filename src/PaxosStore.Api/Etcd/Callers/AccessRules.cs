@@ -67,6 +67,7 @@ internal static class AccessRules
                 "RoleGrantPermission",
                 "RoleRevokePermission"
             ),
+            .. Service("paxosstorepb.Retry", AccessRule.ByContent, "Register"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(
                 "v3electionpb.Election",

@@ -39,6 +39,9 @@ internal static class CallClient
     /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => Header(context, "hasleader") == "true";
 
+    /// <summary>Returns the metadata that identifies a write across retries, or null.</summary>
+    internal static string? RequestNumber(this ServerCallContext context) => Header(context, "paxosstore-request");
+
     /// <summary>
     /// Creates the cancellation scope for the call. If the call throws an <see cref="OperationCanceledException"/>, the
     /// client receives the reason for the cancellation.

@@ -119,21 +119,12 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             throw EtcdErrors.RequestTooLarge;
         }
 
-        return (WriteResult)await context.Store().ExecuteAsync(new WriteCommand(op), context.CancellationToken);
+        var command = RetryService.CommandFor(op, context);
+        return (WriteResult)await context.Store().ExecuteAsync(command, context.CancellationToken);
     }
 
-    // Linearizable reads fail while the CORRUPT alarm is active, because the members' states differ and the correct one
-    // is unknown.
-    private static async ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context)
-    {
-        var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
-        var callerView = await context.Store().ReadAsync(consistency, context.CancellationToken);
-        callerView.Demand(op);
-        var view = callerView.View;
-        return !serializable && view.Alarms.Count > 0 && view.Alarms.Any(a => a.Kind == AlarmKind.Corrupt)
-            ? throw EtcdErrors.CorruptCluster
-            : view;
-    }
+    private static ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context) =>
+        context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);
 
     // Returns false if the transaction has only comparisons, because the client did not opt in to stale reads.
     private static bool AllSerializable(TxnRequest request)

@@ -14,6 +14,7 @@ public sealed class AuthMatrixTests
     private static readonly string[] NotInJson =
     [
         "/etcdserverpb.KV/RangeStream",
+        "/paxosstorepb.Retry/Register",
         "/grpc.health.v1.Health/Check",
         "/grpc.health.v1.Health/Watch",
     ];

@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# Installs the packages from a local feed into new console projects outside the repository, and runs the first example
+# of each guide. The client's examples run on PaxosStore and on etcd, which must be on the PATH.
+#   scripts/check-packages.sh [first of five free ports, default 23790]
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+port=${1:-23790}
+command -v etcd >/dev/null || { echo "Install etcd first (Debian: apt-get install etcd-server)." >&2; exit 1; }
+
+work=$(mktemp -d)
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
+url() { echo "http://127.0.0.1:$((port + $1))"; }
+
+# create <guide> <package>...
+create() {
+  local guide=$1 package
+  shift
+  dotnet new console --output "$guide" --no-restore >/dev/null
+  awk '/^```csharp/ { inside = 1; next } inside && /^```/ { exit } inside' "$root/docs/dotnet/$guide.md" |
+    sed 's|"http://localhost:2379"|args[0]|' >"$guide/Program.cs"
+  for package; do
+    dotnet add "$guide" package "$package" >add.log || { cat add.log; exit 1; }
+  done
+  dotnet build "$guide" --output "$guide/out" --nologo --verbosity quiet -clp:ErrorsOnly
+}
+
+# run <guide> <store> <argument>: the output must equal the example's "prints:" comments.
+run() {
+  echo "== $1.md on $2"
+  Logging__LogLevel__Default=Error dotnet "$1/out/$1.dll" "$3" | tee output.txt
+  sed -n 's|.*// prints: ||p' "$1/Program.cs" | diff - output.txt
+}
+
+"$root/scripts/pack.sh" "$work/feed"
+dotnet build "$root/src/PaxosStore.Server" --configuration Release --nologo --verbosity quiet
+cd "$work"
+
+dotnet "$root/src/PaxosStore.Server/bin/Release/net10.0/PaxosStore.Server.dll" --listen-client-urls "$(url 0)" \
+  --listen-peer-urls "$(url 1)" --data-dir server --log-level error &
+etcd --listen-client-urls "$(url 2)" --advertise-client-urls "$(url 2)" --listen-peer-urls "$(url 3)" \
+  --logger zap --log-level error &
+
+# A separate package cache keeps an earlier build of the same version from being used.
+export NUGET_PACKAGES=$work/cache
+echo '<configuration><packageSources><add key="paxosstore" value="feed" /></packageSources></configuration>' \
+  >nuget.config
+create client PaxosStore.Client
+create extensions PaxosStore.Extensions Microsoft.Extensions.Hosting
+create embedded PaxosStore.Embedded
+
+for guide in client extensions; do
+  run $guide PaxosStore "$(url 0)"
+  run $guide etcd "$(url 2)"
+done
+run embedded "its own member" "PaxosStore:ListenPeerUrl=$(url 4)"
+echo "All examples printed what their guides say."

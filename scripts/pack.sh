@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Builds the NuGet packages into a local feed.
+#   scripts/pack.sh [directory, default artifacts/packages]
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+feed=${1:-$root/artifacts/packages}
+
+grep -l 'Package.props' "$root"/src/*/*.csproj | while read -r project; do
+  dotnet pack "$project" --configuration Release --output "$feed" --nologo --verbosity quiet
+done
+ls "$feed"/*.nupkg

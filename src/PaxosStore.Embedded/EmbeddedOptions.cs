@@ -1,0 +1,44 @@
+namespace PaxosStore.Embedded;
+
+/// <summary>Options for an embedded member. They are bound from the configuration section <c>PaxosStore</c>.</summary>
+public sealed class EmbeddedOptions
+{
+    /// <summary>The member's name, unique in its cluster.</summary>
+    public string Name { get; set; } = "default";
+
+    /// <summary>The directory for the journal and snapshots; null for <c>(name).paxosstore</c>.</summary>
+    public string? DataDirectory { get; set; }
+
+    /// <summary>
+    /// The peer URLs of all members by name, including this one. If it is empty, the member runs alone.
+    /// </summary>
+    public IDictionary<string, string> Members { get; } = new Dictionary<string, string>();
+
+    /// <summary>
+    /// The address that accepts other members; null for this member's entry in <see cref="Members"/>. Set it if that
+    /// entry has a host name.
+    /// </summary>
+    public string? ListenPeerUrl { get; set; }
+
+    /// <summary>
+    /// An <c>http://</c> address that serves the etcd API, for <c>paxosctl</c> and other processes; null for none.
+    /// </summary>
+    public string? ListenClientUrl { get; set; }
+
+    /// <summary>
+    /// The user whose permissions apply to the application while authentication is enabled. It needs no password,
+    /// because the process owns the member's files anyway.
+    /// </summary>
+    public string? User { get; set; }
+
+    /// <summary>
+    /// How long the store keeps old revisions. The default is one hour; zero disables timed compaction.
+    /// </summary>
+    public TimeSpan HistoryRetention { get; set; } = TimeSpan.FromHours(1);
+
+    /// <summary>
+    /// Further options under the names of the server's flags, such as <c>election-timeout</c>,
+    /// <c>quota-backend-bytes</c> or <c>peer-cert-file</c>.
+    /// </summary>
+    public IDictionary<string, string> Settings { get; } = new Dictionary<string, string>();
+}

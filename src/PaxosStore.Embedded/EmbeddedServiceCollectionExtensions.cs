@@ -1,0 +1,40 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using PaxosStore.Client;
+
+namespace PaxosStore.Embedded;
+
+/// <summary>Registers an embedded member.</summary>
+public static class EmbeddedServiceCollectionExtensions
+{
+    /// <summary>
+    /// Runs a member inside the host. Registers <see cref="EmbeddedMember"/>, and an <see cref="IPaxosStoreClient"/>
+    /// that reaches the member in process.
+    /// </summary>
+    /// <param name="services">The host's services.</param>
+    /// <param name="configure">Overrides the options from the configuration section <c>PaxosStore</c>.</param>
+    public static IServiceCollection AddPaxosStore(
+        this IServiceCollection services,
+        Action<EmbeddedOptions>? configure = null
+    )
+    {
+        if (!services.Any(service => service.ServiceType == typeof(EmbeddedMember)))
+        {
+            // A misspelled "Members" would silently start a separate store on every node.
+            services
+                .AddOptions<EmbeddedOptions>()
+                .BindConfiguration("PaxosStore", binder => binder.ErrorOnUnknownConfiguration = true);
+            services.AddSingleton(provider => new EmbeddedMember(
+                provider.GetRequiredService<IOptions<EmbeddedOptions>>().Value,
+                provider.GetRequiredService<ILoggerFactory>(),
+                provider.GetService<IMeterFactory>()
+            ));
+            services.AddSingleton(provider => provider.GetRequiredService<EmbeddedMember>().Client);
+            services.AddHostedService<MemberService>();
+        }
+
+        return configure is null ? services : services.Configure(configure);
+    }
+}

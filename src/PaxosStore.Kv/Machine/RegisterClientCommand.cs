@@ -1,0 +1,34 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>Registers an application client that numbers its writes.</summary>
+/// <param name="ClientId">
+/// A random ID from the member. A client never chooses it, so an evicted ID can't come back without its results.
+/// </param>
+public sealed record RegisterClientCommand(long ClientId) : KvCommand
+{
+    internal const byte Tag = 60;
+
+    /// <inheritdoc/>
+    public override int RequiredLevel() => FeatureLevel.NumberedWrites;
+
+    internal static RegisterClientCommand Read(ref ByteReader reader) => new(reader.Signed());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(ClientId);
+
+    internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
+
+    internal override KvResult Apply(KvState state)
+    {
+        if (state.RetryClients.ById.ContainsKey(ClientId))
+        {
+            // This error makes the client register again, with another ID.
+            return new RefusedResult(KvErrorCode.RequestForgotten);
+        }
+
+        state.RetryClients.Set(new RetryClient(ClientId, Caller?.User ?? "", state.LogTime));
+        return new DoneResult();
+    }
+}

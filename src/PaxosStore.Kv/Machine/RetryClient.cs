@@ -1,0 +1,86 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>The results of one application client's unacknowledged writes.</summary>
+/// <param name="Id">The ID that a member has issued.</param>
+/// <param name="User">The only user who may use the ID; empty if authentication was disabled.</param>
+/// <param name="LastUsed">The log time of the last write.</param>
+internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
+{
+    /// <summary>The maximum size of one client's results. Above it, the client loses its oldest results.</summary>
+    public const int MaxResultBytes = 1 << 20;
+
+    private const int ClientOverhead = 256;
+    private const int ResultOverhead = 96;
+
+    /// <summary>Requests up to this number are never applied, because their results may be gone.</summary>
+    public long ForgottenThrough { get; private init; }
+
+    /// <summary>The encoded results by request number. An empty one was too large to keep.</summary>
+    public ImmutableSortedDictionary<long, byte[]> Results { get; private init; } =
+        ImmutableSortedDictionary<long, byte[]>.Empty;
+
+    /// <summary>The approximate memory of the client.</summary>
+    public long Bytes => ClientOverhead + User.Length + ResultBytes;
+
+    private long ResultBytes { get; init; }
+
+    public static RetryClient Read(ref ByteReader reader)
+    {
+        var client = new RetryClient(reader.Signed(), reader.Text(), new TimeSpan(reader.Signed()))
+        {
+            ForgottenThrough = reader.Signed(),
+        };
+        var previous = client.ForgottenThrough;
+        for (var count = reader.Count(); count > 0; count--)
+        {
+            var number = reader.Signed();
+            if (number <= previous)
+            {
+                throw new FormatException("the results of a client are not in order");
+            }
+
+            client = client.Remember(number, reader.Bytes().ToArray());
+            previous = number;
+        }
+
+        return client;
+    }
+
+    public void Write(ByteWriter writer)
+    {
+        writer.Signed(Id).Text(User).Signed(LastUsed.Ticks).Signed(ForgottenThrough).Unsigned((uint)Results.Count);
+        foreach (var (number, result) in Results)
+        {
+            writer.Signed(number).Bytes(result);
+        }
+    }
+
+    public RetryClient Remember(long number, byte[] result)
+    {
+        var client = this with
+        {
+            Results = Results.Add(number, result),
+            ResultBytes = ResultBytes + ResultOverhead + result.Length,
+        };
+        while (client.ResultBytes > MaxResultBytes)
+        {
+            client = client.ForgetThrough(client.Results.Keys.First());
+        }
+
+        return client;
+    }
+
+    public RetryClient ForgetThrough(long number)
+    {
+        var forgotten = Results.TakeWhile(result => result.Key <= number).ToList();
+        return this with
+        {
+            ForgottenThrough = Math.Max(ForgottenThrough, number),
+            Results = Results.RemoveRange(forgotten.Select(result => result.Key)),
+            ResultBytes = ResultBytes - forgotten.Sum(result => ResultOverhead + result.Value.Length),
+        };
+    }
+}

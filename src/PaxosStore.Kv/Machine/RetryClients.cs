@@ -1,0 +1,55 @@
+using System.Collections.Immutable;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>
+/// The application clients that may retry writes. They are separate from the members' <see cref="ClientSessions"/>, so
+/// that no application can evict a member's session.
+/// </summary>
+internal sealed class RetryClients
+{
+    /// <summary>The maximum size of all clients. Above it, the least recently used ones are evicted.</summary>
+    public const int MaxBytes = 32 << 20;
+
+    private const int MaxExpiriesPerBatch = 1_000;
+    private static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
+
+    private readonly SortedSet<(TimeSpan LastUsed, long Id)> _byUse = [];
+    private long _bytes;
+
+    public ImmutableSortedDictionary<long, RetryClient> ById { get; private set; } =
+        ImmutableSortedDictionary<long, RetryClient>.Empty;
+
+    /// <summary>Adds or replaces a client.</summary>
+    public void Set(RetryClient client)
+    {
+        Remove(client.Id);
+        while (_byUse.Count > 0 && _bytes + client.Bytes > MaxBytes)
+        {
+            Remove(_byUse.Min.Id);
+        }
+
+        ById = ById.Add(client.Id, client);
+        _byUse.Add((client.LastUsed, client.Id));
+        _bytes += client.Bytes;
+    }
+
+    /// <summary>Removes a bounded number of idle clients.</summary>
+    public void Expire(TimeSpan now)
+    {
+        for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
+        {
+            Remove(_byUse.Min.Id);
+        }
+    }
+
+    private void Remove(long id)
+    {
+        if (ById.TryGetValue(id, out var client))
+        {
+            ById = ById.Remove(id);
+            _byUse.Remove((client.LastUsed, id));
+            _bytes -= client.Bytes;
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// A <see cref="WriteCommand"/> that is applied at most once, through however many members a client sends it. A repeat
+/// gets the first result, or <see cref="KvErrorCode.RequestForgotten"/>.
+/// </summary>
+/// <param name="ClientId">The ID from a <see cref="RegisterClientCommand"/> of the same user.</param>
+/// <param name="Number">The request's number, starting at 1.</param>
+/// <param name="AcknowledgedBelow">The client no longer needs the results below this number.</param>
+/// <param name="Op">The write.</param>
+public sealed record NumberedWriteCommand(long ClientId, long Number, long AcknowledgedBelow, KvOp Op) : KvCommand
+{
+    internal const byte Tag = 61;
+
+    private const int MaxResultBytes = 64 << 10;
+    private const int EntryOverhead = 32;
+
+    private WriteCommand Inner => new(Op) { Caller = Caller };
+
+    /// <inheritdoc/>
+    public override long AddedBytes() => Inner.AddedBytes();
+
+    /// <inheritdoc/>
+    public override bool WritesRawRecords() => Inner.WritesRawRecords();
+
+    /// <inheritdoc/>
+    public override int RequiredLevel() => FeatureLevel.NumberedWrites;
+
+    internal static NumberedWriteCommand Read(ref ByteReader reader) =>
+        new(reader.Signed(), reader.Signed(), reader.Signed(), WriteCommand.Read(ref reader).Op);
+
+    internal override void Write(ByteWriter writer) =>
+        Op.Write(writer.Byte(Tag).Signed(ClientId).Signed(Number).Signed(AcknowledgedBelow));
+
+    internal override KvErrorCode Check(in Authorizer caller) => Inner.Check(caller);
+
+    /// <summary>Checks only permissions. A repeat gets its result even if the store has become full since.</summary>
+    internal override KvErrorCode Validate(KvState state) => Check(state.AuthorizerFor(Caller));
+
+    internal override KvResult Apply(KvState state)
+    {
+        var client = state.RetryClients.ById.GetValueOrDefault(ClientId);
+        if (client is null || client.User != (Caller?.User ?? "") || Number <= client.ForgottenThrough)
+        {
+            return new RefusedResult(KvErrorCode.RequestForgotten);
+        }
+
+        if (client.Results.TryGetValue(Number, out var remembered))
+        {
+            return remembered.Length > 0
+                ? ByteCodec.Decode(remembered, CommandTable.ReadResult)
+                : new RefusedResult(KvErrorCode.RequestForgotten);
+        }
+
+        var result = state.Run(Inner);
+        var isTooLarge = result is WriteResult written && Size(written.Op) > MaxResultBytes;
+        client = client.ForgetThrough(Math.Clamp(AcknowledgedBelow, 1, Number) - 1);
+        client = client.Remember(Number, isTooLarge ? [] : ByteCodec.Encode(result.Write));
+        state.RetryClients.Set(client with { LastUsed = state.LogTime });
+        return result;
+    }
+
+    private static long Size(KvOpResult result) =>
+        result switch
+        {
+            PutResult { Previous: { } previous } => Size(previous),
+            DeleteRangeResult delete => delete.Previous.Sum(Size),
+            RangeResult range => range.Kvs.Sum(Size),
+            TxnResult txn => txn.Responses.Sum(Size),
+            _ => 0,
+        };
+
+    private static long Size(KeyValue pair) => (long)EntryOverhead + pair.Key.Length + pair.Value.Length;
+}

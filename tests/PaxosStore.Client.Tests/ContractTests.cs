@@ -1,0 +1,291 @@
+namespace PaxosStore.Client.Tests;
+
+/// <summary>What every implementation of <see cref="IPaxosStoreClient"/> does alike.</summary>
+public abstract class ContractTests : IAsyncLifetime
+{
+    private readonly List<PaxosStoreClient> _clients = [];
+    private IAsyncDisposable? _server;
+
+    private PaxosStoreClient Root => _clients[0];
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
+    {
+        _clients.ForEach(client => client.Dispose());
+        if (_server is not null)
+        {
+            await _server.DisposeAsync();
+        }
+    }
+
+    [SkippableFact]
+    public async Task Strings_bytes_and_json_round_trip()
+    {
+        var store = await StartAsync();
+        byte[] binary = [0xFF, 0xFF];
+        var put = await store.PutAsync("ä", "ö");
+        await store.PutAsync(binary, binary);
+        await store.PutJsonAsync("json", new Version(1, 2));
+
+        var entry = new Entry("ä", "ö")
+        {
+            CreateRevision = put.Revision,
+            ModRevision = put.Revision,
+            Version = 1,
+        };
+        Assert.Equal(entry, await store.GetAsync("ä"));
+        Assert.Equal(binary, (await store.ListAsync(KeyRange.Prefix(binary)).SingleAsync()).Value.ToArray());
+        Assert.Equal(new Version(1, 2), await store.GetJsonAsync<Version>("json"));
+        Assert.Equal(entry, (await store.PutAsync(new PutOperation("ä", "") { ReturnPrevious = true })).Previous);
+        Assert.Equal("", await store.GetStringAsync("ä"));
+
+        var deleted = await store.DeleteAsync(new DeleteOperation(KeyRange.All) { ReturnPrevious = true });
+        Assert.Equal((3, 3), (deleted.Deleted, deleted.Previous.Count));
+        Assert.Null(await store.GetAsync("ä"));
+    }
+
+    [SkippableFact]
+    public async Task Conditions_choose_the_branch()
+    {
+        var store = await StartAsync();
+        var created = await store.CompareAndSetAsync("k", 0, "a");
+        var conflict = await store.CompareAndSetAsync("k", 0, "x");
+        var changed = await store.CompareAndSetAsync("k", conflict.Current!.ModRevision, "b");
+        Assert.Equal([true, false, true], [created.Succeeded, conflict.Succeeded, changed.Succeeded]);
+        Assert.Equal(created.Current, conflict.Current);
+
+        Condition[] conditions =
+        [
+            Condition.Exists("k"),
+            Condition.Missing("other"),
+            Condition.Value("k", "c", CompareOperator.Less),
+            Condition.Version("k", 2),
+            Condition.CreateRevision("k", created.Revision),
+            Condition.ModRevision("k", changed.Revision),
+            Condition.LeaseId("k", 7, CompareOperator.NotEqual),
+        ];
+        var move = Transaction
+            .If(conditions)
+            .Then(Operation.Delete("k"), Operation.Put("other", "b"))
+            .Else(Operation.Get("other"));
+        Assert.True((await store.CommitAsync(move)).Succeeded);
+        var again = await store.CommitAsync(move);
+        Assert.Equal("b", Assert.IsType<RangeResult>(Assert.Single(again.Results)).Entries[0].Value.ToString());
+    }
+
+    [SkippableFact]
+    public async Task A_list_reads_all_pages_at_one_revision()
+    {
+        var store = await StartAsync();
+        var keys = Enumerable.Range(0, 1200).Select(i => $"p/{i:D4}").ToList();
+        foreach (var chunk in keys.Chunk(100))
+        {
+            await store.CommitAsync(Transaction.Of([.. chunk.Select(key => Operation.Put(key, ""))]));
+        }
+
+        var listed = new List<string>();
+        await foreach (var entry in store.ListAsync(KeyRange.Prefix("p/")))
+        {
+            listed.Add(entry.Key.ToString());
+            if (listed.Count == 1)
+            {
+                await store.DeleteAsync(KeyRange.All);
+            }
+        }
+
+        Assert.Equal(keys, listed);
+    }
+
+    [SkippableFact]
+    public async Task Bad_requests_did_not_happen()
+    {
+        var store = await StartAsync();
+        Operation[][] invalid =
+        [
+            [Operation.Put("", "v")],
+            [Operation.Delete("")],
+            [Operation.Put("k", new byte[1_600_000])],
+            [Operation.Put("k", new byte[20_000_000])],
+            [Operation.Put("k", "1"), Operation.Put("k", "2")],
+            [Operation.Put("k", "1"), Operation.Delete(KeyRange.Prefix("k"))],
+            [.. Enumerable.Range(0, 129).Select(i => Operation.Put($"{i}", ""))],
+        ];
+        foreach (var steps in invalid)
+        {
+            await FailsAsync(StoreError.InvalidRequest, store.CommitAsync(Transaction.Of(steps)));
+        }
+
+        await FailsAsync(StoreError.InvalidRequest, store.GrantLeaseAsync(TimeSpan.MaxValue));
+        await FailsAsync(StoreError.InvalidRequest, store.WatchAsync(new KeyRange("b", "a")).FirstAsync().AsTask());
+        await FailsAsync(StoreError.LeaseNotFound, store.PutAsync(Operation.Put("k", "v", leaseId: 5)));
+        await FailsAsync(StoreError.FutureRevision, store.RangeAsync(new RangeOperation("k") { Revision = 99 }));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            store.PutAsync("k", "v", new CancellationToken(canceled: true))
+        );
+        Assert.Empty(await store.ListAsync(KeyRange.All).ToListAsync());
+    }
+
+    [SkippableFact]
+    public async Task A_watch_reports_changes_and_compaction()
+    {
+        var store = await StartAsync();
+        using var stop = new CancellationTokenSource();
+        var first = await store.PutAsync("k", "1");
+        await using var watch = store
+            .WatchAsync(new WatchRequest("k") { ReturnPrevious = true })
+            .GetAsyncEnumerator(stop.Token);
+        Assert.Equal(first.Revision, (await watch.NextAsync()).Revision);
+
+        var delete = await store.DeleteAsync("k");
+        var change = Assert.Single((await watch.NextAsync()).Events);
+        Assert.Equal((WatchEventKind.Delete, "1"), (change.Kind, change.Previous?.Value.ToString()));
+        Assert.Equal(delete.Revision, watch.Current.Revision);
+
+        var waiting = watch.NextAsync();
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
+
+        await Root.Maintenance.CompactAsync(delete.Revision);
+        var error = await FailsAsync(StoreError.Compacted, store.WatchAsync("k", first.Revision).FirstAsync().AsTask());
+        Assert.Equal(delete.Revision, error.CompactRevision);
+    }
+
+    [SkippableFact]
+    public async Task A_lease_takes_its_keys_with_it()
+    {
+        var store = await StartAsync();
+        var lease = await store.CreateLeaseAsync();
+        await store.PutAsync("k", "v", lease);
+        Assert.True(await store.RenewLeaseAsync(lease.Id));
+
+        await lease.DisposeAsync();
+        Assert.True(lease.Lost.IsCancellationRequested);
+        Assert.Null(await store.GetAsync("k"));
+        Assert.False(await store.RenewLeaseAsync(lease.Id));
+        await store.RevokeLeaseAsync(lease.Id);
+    }
+
+    [SkippableFact]
+    public async Task A_lock_has_one_holder_and_rising_tokens()
+    {
+        var store = await StartAsync();
+        await store.PutJsonAsync("tokens", Array.Empty<long>());
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => AppendAsync())).WaitAsync(Limit);
+
+        var tokens = (await store.GetJsonAsync<long[]>("tokens"))!;
+        Assert.Equal(20, tokens.Length);
+        Assert.Equal(tokens.Distinct().Order(), tokens);
+
+        async Task AppendAsync()
+        {
+            await using var held = await store.LockAsync("lock");
+            var earlier = await store.GetJsonAsync<long[]>("tokens");
+            await store.PutJsonAsync("tokens", earlier!.Append(held.FencingToken));
+        }
+    }
+
+    [SkippableFact]
+    public async Task A_waiter_that_gives_up_or_is_removed_does_not_get_the_lock()
+    {
+        var store = await StartAsync();
+        await using var held = await store.LockAsync("lock");
+        Assert.Null(await store.TryLockAsync("lock"));
+        using var giveUp = new CancellationTokenSource();
+        var second = store.LockAsync("lock", cancellationToken: giveUp.Token);
+        await store.UntilCountAsync("lock/", 2);
+        var third = store.LockAsync("lock");
+        await store.UntilCountAsync("lock/", 3);
+
+        await giveUp.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => second);
+        var waiter = await store.ListAsync(KeyRange.Prefix("lock/")).SingleAsync(entry => entry.Key != held.Key);
+        await store.DeleteAsync(waiter.Key);
+        await FailsAsync(StoreError.LeaseNotFound, third);
+        Assert.True(held.IsHeld);
+    }
+
+    [SkippableFact]
+    public async Task A_deposed_leader_finds_out_and_observers_follow()
+    {
+        var store = await StartAsync();
+        await using var leaders = store
+            .ObserveLeaderAsync("e")
+            .Select(entry => entry?.Value.ToString())
+            .GetAsyncEnumerator();
+        Assert.Null(await leaders.NextAsync());
+        await using var first = await store.CampaignAsync("e", "a");
+        Assert.Equal("a", await leaders.NextAsync());
+        var campaign = store.CampaignAsync("e", "b");
+        await store.UntilCountAsync("e/", 2);
+        await first.ProclaimAsync("a2");
+        Assert.Equal("a2", await leaders.NextAsync());
+        Assert.True(first.IsHeld);
+
+        await store.DeleteAsync(first.Key);
+        await CanceledAsync(first.Lost);
+        await FailsAsync(StoreError.LeaseNotFound, first.ProclaimAsync("stale"));
+        await using var second = await campaign.WaitAsync(Limit);
+        Assert.Equal("b", await leaders.NextAsync());
+        Assert.Equal(second.FencingToken, (await store.GetLeaderAsync("e"))!.CreateRevision);
+    }
+
+    [SkippableFact]
+    public async Task Permissions_apply_once_users_are_enabled()
+    {
+        var store = await StartAsync();
+        await store.PutAsync("other", "v");
+        await Root.EnableUsersAsync();
+
+        await store.PutAsync("app/k", "v");
+        await using var held = await store.LockAsync("app/lock");
+        Assert.True(await store.RenewLeaseAsync(held.Lease.Id));
+        await FailsAsync(StoreError.PermissionDenied, store.PutAsync("other", "v"));
+        await FailsAsync(StoreError.PermissionDenied, store.GetAsync("other"));
+        await FailsAsync(StoreError.PermissionDenied, store.WatchAsync("other").FirstAsync().AsTask());
+
+        // This invalidates the user's tokens.
+        await Root.Auth.ChangePasswordAsync("app", "secret");
+        await store.WatchAsync("app/k", fromRevision: 1).FirstAsync();
+        Assert.Equal("v", await store.GetStringAsync("app/k"));
+    }
+
+    /// <summary>Starts an empty store and returns a client of the user "app".</summary>
+    protected abstract Task<IPaxosStoreClient> StartAsync();
+
+    private PaxosStoreClient Attach(IAsyncDisposable server, string endpoint)
+    {
+        _server = server;
+        _clients.AddRange(SignIn(endpoint, "root"), SignIn(endpoint, "app"));
+        return _clients[1];
+    }
+
+    public sealed class OverGrpc : ContractTests
+    {
+        protected override async Task<IPaxosStoreClient> StartAsync()
+        {
+            var server = await StartStoreAsync();
+            return Attach(server, server.Endpoint);
+        }
+    }
+
+    public sealed class InProcess : ContractTests
+    {
+        protected override async Task<IPaxosStoreClient> StartAsync()
+        {
+            var server = await StartStoreAsync(options => options.User = "app");
+            Attach(server, server.Endpoint);
+            return server.Client;
+        }
+    }
+
+    [Trait("Suite", "Long")]
+    public sealed class OnEtcd : ContractTests
+    {
+        protected override async Task<IPaxosStoreClient> StartAsync()
+        {
+            var server = await StartEtcdAsync();
+            return Attach(server, server.Endpoint);
+        }
+    }
+}

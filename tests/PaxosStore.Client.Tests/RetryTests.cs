@@ -1,0 +1,186 @@
+using System.Diagnostics;
+using Grpc.Core;
+using PaxosStore.Testing;
+using Failures = PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Client.Tests;
+
+public class RetryTests
+{
+    [Fact]
+    public async Task A_write_whose_reply_is_lost_returns_its_first_result()
+    {
+        await using var server = await StartStoreAsync();
+        var result = await PutWithLostReplyAsync(server.Endpoint, previous: "old");
+        Assert.Equal((3, "old"), (result.Revision, result.Previous?.Value.ToString()));
+    }
+
+    [Fact]
+    public async Task A_forgotten_result_is_unknown()
+    {
+        await using var server = await StartStoreAsync();
+        await FailsAsync(
+            StoreError.Unavailable,
+            PutWithLostReplyAsync(server.Endpoint, previous: new byte[100_000]),
+            Outcome.Unknown
+        );
+    }
+
+    [Fact]
+    public async Task Writes_work_below_feature_level_3()
+    {
+        await using var server = await StartStoreAsync(options => options.Settings["max-feature-level"] = "2");
+        using var client = new PaxosStoreClient(server.Endpoint);
+        Assert.Equal(2, (await client.PutAsync("k", "v")).Revision);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task On_etcd_an_ambiguous_write_is_not_repeated()
+    {
+        await using var server = await StartEtcdAsync();
+        await FailsAsync(StoreError.Unavailable, PutWithLostReplyAsync(server.Endpoint, "old"), Outcome.Unknown);
+    }
+
+    [Fact]
+    public async Task A_refusal_after_an_ambiguous_attempt_is_unknown()
+    {
+        await using var server = await StartStoreAsync();
+        var put = PutWithLostReplyAsync(server.Endpoint, "old", meanwhile: root => root.EnableUsersAsync());
+        await FailsAsync(StoreError.Unauthenticated, put, Outcome.Unknown);
+    }
+
+    [Fact]
+    public async Task An_overloaded_member_does_not_deny_a_write_that_may_have_happened()
+    {
+        await using var api = await ApiHost.StartAsync();
+        using var client = new PaxosStoreClient(api.Endpoint);
+        api.Store.Fault = new Failures.KvException(Failures.KvErrorCode.Overloaded, Failures.KvOutcome.Unknown);
+        await FailsAsync(StoreError.Unavailable, client.Auth.AddRoleAsync("role"), Outcome.Unknown);
+    }
+
+    [Fact]
+    public async Task A_write_that_reaches_no_member_did_not_happen()
+    {
+        using var client = new PaxosStoreClient(
+            new PaxosStoreClientOptions { Endpoints = [FreeUrl()], RequestTimeout = TimeSpan.FromSeconds(0.3) }
+        );
+        await FailsAsync(StoreError.Unavailable, client.PutAsync("k", "v"));
+    }
+
+    [Fact]
+    public async Task A_request_passes_dead_and_leaderless_members_in_one_span()
+    {
+        await using var leaderless = await ApiHost.StartAsync();
+        await using var healthy = await ApiHost.StartAsync();
+        leaderless.Store.LeaderId = 0;
+        var spans = new List<Activity>();
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name == PaxosStoreClient.ActivitySourceName,
+            Sample = (ref _) => ActivitySamplingResult.AllData,
+            ActivityStopped = spans.Add,
+        };
+        ActivitySource.AddActivityListener(listener);
+        using var client = new PaxosStoreClient(FreeUrl(), leaderless.Endpoint, healthy.Endpoint);
+
+        await client.Auth.AddRoleAsync("role");
+
+        Assert.Contains("role", healthy.Store.View.Auth.Roles.Keys);
+        Assert.Equal(
+            3,
+            Assert.Single(spans, span => span.OperationName == "AuthRoleAdd").GetTagItem("paxosstore.attempts")
+        );
+    }
+
+    [Fact]
+    public async Task A_write_leaves_a_silent_member()
+    {
+        await using var server = await StartStoreAsync();
+        using var link = new FaultyLink(
+            server.Endpoint,
+            server.Endpoint.Replace("127.0.0.1", "localhost", StringComparison.Ordinal)
+        );
+        await link.Client.PutAsync("k", "1");
+        link.LoseReplies();
+        await link.Client.PutAsync("k", "2");
+        Assert.Equal(2, (await server.Client.GetAsync("k"))!.Version);
+    }
+
+    [Fact]
+    public async Task A_watch_resumes_until_compaction_overtakes_it()
+    {
+        await using var server = await StartStoreAsync();
+        using var direct = new PaxosStoreClient(server.Endpoint);
+        using var link = new FaultyLink(server.Endpoint);
+        await using var watch = link.Client.WatchAsync(new WatchRequest("k")).GetAsyncEnumerator();
+        await watch.NextAsync();
+        for (var version = 1; version <= 3; version++)
+        {
+            link.Cut();
+            await direct.PutAsync("k", "v");
+            link.Heal();
+            Assert.Equal(version, Assert.Single((await watch.NextAsync()).Events).Entry.Version);
+        }
+
+        link.Cut();
+        await direct.PutAsync("k", "missed");
+        await direct.Maintenance.CompactAsync((await direct.PutAsync("k", "v")).Revision);
+        link.Heal();
+        await FailsAsync(StoreError.Compacted, watch.NextAsync());
+    }
+
+    [Fact]
+    public async Task Disposal_ends_open_watches()
+    {
+        await using var server = await StartStoreAsync();
+        using var client = new PaxosStoreClient(server.Endpoint);
+        await using var remote = client.WatchAsync(new WatchRequest("k")).GetAsyncEnumerator();
+        await using var local = server.Client.WatchAsync(new WatchRequest("k")).GetAsyncEnumerator();
+        await remote.NextAsync();
+        await local.NextAsync();
+        Task[] waiting = [remote.NextAsync(), local.NextAsync()];
+
+        client.Dispose();
+        await server.DisposeAsync();
+
+        await Assert.AllAsync(waiting, task => Assert.ThrowsAsync<ObjectDisposedException>(() => task));
+    }
+
+    [Fact]
+    public async Task A_malformed_request_number_is_rejected()
+    {
+        await using var api = await ApiHost.StartAsync();
+        var put = new Etcdserverpb.PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k") };
+        foreach (var text in (string[])["1", "1/0/1", "1/x/1", "1/1/1/1", "1/99999999999999999999/1"])
+        {
+            var error = await Assert.ThrowsAsync<RpcException>(() =>
+                api.Client.Kv.PutAsync(put, [new("paxosstore-request", text)]).ResponseAsync
+            );
+            Assert.Equal(StatusCode.InvalidArgument, error.StatusCode);
+        }
+    }
+
+    /// <summary>Breaks the connection after a put was applied, and checks that it is not applied again.</summary>
+    private static async Task<PutResult> PutWithLostReplyAsync(
+        string endpoint,
+        Bytes previous,
+        Func<PaxosStoreClient, Task>? meanwhile = null
+    )
+    {
+        using var root = SignIn(endpoint, "root");
+        using var link = new FaultyLink(endpoint);
+        await link.Client.PutAsync("k", previous);
+        link.LoseReplies();
+        var put = link.Client.PutAsync(new PutOperation("k", "new") { ReturnPrevious = true });
+        await UntilAsync(async () => await root.GetStringAsync("k") == "new");
+        link.Cut();
+        await root.PutAsync("other", "raises the revision");
+        await (meanwhile?.Invoke(root) ?? Task.CompletedTask);
+        link.Heal();
+
+        await Task.WhenAny(put);
+        Assert.Equal(2, (await root.GetAsync("k"))!.Version);
+        return await put;
+    }
+}
