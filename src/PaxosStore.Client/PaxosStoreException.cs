@@ -12,6 +12,8 @@ public sealed class PaxosStoreException(
     Exception? innerException = null
 ) : Exception(message, innerException)
 {
+    private const string UnknownAdvice = "The write may have been applied; check before you repeat it.";
+
     /// <summary>The reason.</summary>
     public StoreError Error { get; } = error;
 
@@ -23,8 +25,8 @@ public sealed class PaxosStoreException(
 
     /// <inheritdoc/>
     public override string Message =>
-        Outcome == Outcome.Unknown
-            ? $"{base.Message} The write may have been applied; check before you repeat it."
+        Outcome == Outcome.Unknown && !base.Message.EndsWith(UnknownAdvice, StringComparison.Ordinal)
+            ? $"{base.Message} {UnknownAdvice}"
             : base.Message;
 }
 
