@@ -57,6 +57,38 @@ public partial class ApplyCostTests
             Assert.Equal(ZnodeError.None, ((ZnodeWriteResult)machine.Run(multi)).Error);
             return new ZnodeCloseCommand(multi.Session);
         },
+        ["close below a deep quota path"] = (machine, n) =>
+        {
+            var multi = Ephemerals(machine, 0);
+            var path = "";
+            for (var depth = 0; depth < n / 4; depth++)
+            {
+                path += "/a";
+                Create(path, CreateMode.Persistent);
+                Create(ZnodePaths.Quotas + path, CreateMode.Persistent);
+            }
+
+            Create(path + "/e", CreateMode.Ephemeral);
+            return new ZnodeCloseCommand(multi.Session);
+
+            void Create(string znode, CreateMode mode)
+            {
+                var result = machine.Run(multi with { Ops = [new ZnodeCreate(znode, null, ZnodeAcl.Open, mode)] });
+                Assert.Equal(ZnodeError.None, ((ZnodeWriteResult)result).Error);
+            }
+        },
+        ["rules of many lengths"] = (machine, n) =>
+        {
+            // The total size of the rules is linear in n.
+            AddTokens(machine, 1);
+            var rules = Many((int)Math.Sqrt(400 * n), i => new AclRule(
+                AclResource.Key,
+                new string('a', i) + "b",
+                IsPrefix: true,
+                Access.Read
+            ));
+            return new AclPolicyCommand(new AclPolicy("p", "p", "", "", rules), IsNew: true);
+        },
         ["policy"] = After(AddTokens, new AclPolicyCommand(new AclPolicy("p", "p", "", "", []), IsNew: true)),
         ["token"] = After(AddTokens, Token(-1)),
         ["delete token"] = After(AddTokens, new AclDeleteCommand(IsToken: true, "t0")),

@@ -29,6 +29,21 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    public void A_limited_read_is_charged_for_every_key_that_it_may_compare_or_return()
+    {
+        _machine.Put("a", "");
+        var revision = _machine.Put("b", new string('v', 1 << 20)).Revision;
+        var first = new RangeOp(Bytes.Everything) { Limit = 1 };
+        AssertTooCostly([new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("a"))), .. Enumerable.Repeat(first, 200)]);
+
+        var touch = new PutOp(Bytes.Of("b"), default) { IgnoreValue = true };
+        AssertTooCostly([touch, .. Enumerable.Repeat(first with { MinModRevision = revision + 1 }, 200)]);
+
+        _machine.Put(new string('k', 1 << 20), "");
+        AssertTooCostly(Enumerable.Repeat(first with { Target = SortTarget.Version, KeysOnly = true }, 200));
+    }
+
+    [Fact]
     public void Reads_of_the_transactions_own_puts_are_charged()
     {
         var puts = Enumerable.Range(0, 2_000).Select(i => new PutOp(Bytes.Of($"k{i}"), default));

@@ -39,6 +39,7 @@ internal static class CommonServices
         services.TryAddSingleton(TimeProvider.System);
         services.AddSharedPorts();
         services.TryAddSingleton<RecentStatus>();
+        services.TryAddSingleton<ConnectionLimit>();
         services.TryAddSingleton<UnauthenticatedBudget>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, UnauthenticatedBudget.RequestFilter>());
 

@@ -22,4 +22,12 @@ internal static partial class Log
         Message = "could not renew {Count} tokens ({Code}); retrying on their next use"
     )]
     internal static partial void TokensNotRenewed(this ILogger logger, int count, KvErrorCode code);
+
+    [LoggerMessage(
+        EventId = 2011,
+        Level = LogLevel.Warning,
+        Message = "closing new client connections, because {Count} are open; raise the limit of open files "
+            + "(ulimit -n, or LimitNOFILE in systemd)"
+    )]
+    internal static partial void ConnectionLimitReached(this ILogger logger, int count);
 }

@@ -71,7 +71,9 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
         var permissions = ImmutableArray.CreateBuilder<Permission>();
         foreach (var (start, end) in cuts.Zip(cuts.Skip(1)))
         {
-            var access = own.At(start) ?? others.At(start) ?? Access.None;
+            var ownAccess = own.AdvanceTo(start);
+            var defaultAccess = others.AdvanceTo(start);
+            var access = ownAccess ?? defaultAccess ?? Access.None;
 
             // Backups and etcd clients interpret an end of one zero byte as unbounded.
             var range = end is [_, 0]
@@ -93,7 +95,7 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
     {
         private readonly SortedDictionary<byte[], Access> _exact = new(ByteOrder.Instance);
         private readonly SortedDictionary<byte[], Access> _prefixes = new(ByteOrder.Instance);
-        private readonly SortedSet<int> _lengths = [];
+        private readonly Stack<(byte[] Prefix, Access Access)> _openPrefixes = [];
 
         public Table(IEnumerable<AclRule> rules)
         {
@@ -104,7 +106,6 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
                 var known = table.GetValueOrDefault(key, rule.Access);
                 table[key] = known == Access.None || rule.Access == Access.None ? Access.None : known | rule.Access;
                 Cuts.AddRange(key, rule.IsPrefix ? KeyRange.After(key) : [.. key, 0]);
-                _lengths.Add(key.Length);
             }
         }
 
@@ -112,23 +113,26 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
 
         /// <summary>
         /// Returns the access of the exact match or else the longest prefix match, or null if no rule matches.
+        /// The caller must pass every cut, in ascending order.
         /// </summary>
-        public Access? At(byte[] key)
+        public Access? AdvanceTo(byte[] key)
         {
-            if (_exact.TryGetValue(key, out var access))
+            while (_openPrefixes.TryPeek(out var open) && !key.AsSpan().StartsWith(open.Prefix))
+            {
+                _openPrefixes.Pop();
+            }
+
+            if (_prefixes.TryGetValue(key, out var access))
+            {
+                _openPrefixes.Push((key, access));
+            }
+
+            if (_exact.TryGetValue(key, out access))
             {
                 return access;
             }
 
-            foreach (var length in _lengths.Reverse())
-            {
-                if (length <= key.Length && _prefixes.TryGetValue(key[..length], out access))
-                {
-                    return access;
-                }
-            }
-
-            return null;
+            return _openPrefixes.TryPeek(out var longest) ? longest.Access : null;
         }
     }
 }

@@ -19,6 +19,12 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
     internal override KvErrorCode Check(in Authorizer caller) =>
         caller.Check(PreviousKvs ? Access.ReadWrite : Access.Write, Range);
 
+    internal override KvErrorCode Validate(Transaction transaction)
+    {
+        transaction.Reads.AddDelete();
+        return KvErrorCode.None;
+    }
+
     internal override KvOpResult Run(Transaction transaction)
     {
         var deleted = transaction.Now.Live(Range);

@@ -66,6 +66,10 @@ internal static class RangeQueries
         return new RangeResult(kvs.MoveToImmutable(), more, count);
     }
 
+    /// <summary>Returns whether a range visits no keys beyond its limit.</summary>
+    public static bool StopsAtLimit(this RangeOp op) =>
+        op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
+
     private static bool HasFilters(RangeOp op) =>
         op.MinModRevision != 0 || op.MaxModRevision != 0 || op.MinCreateRevision != 0 || op.MaxCreateRevision != 0;
 
@@ -102,8 +106,7 @@ internal static class RangeQueries
         }
 
         var count = KeyTree.Count(reader.Root, op.Range.ToInternal(), MvccReader.Newest);
-        var stopsEarly = op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
-        return stopsEarly ? Math.Min(count, op.Limit) : count;
+        return op.StopsAtLimit() ? Math.Min(count, op.Limit) : count;
     }
 
     private readonly struct Collector : IKeyVisitor

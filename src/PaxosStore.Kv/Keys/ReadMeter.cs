@@ -18,17 +18,22 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
 
     private readonly List<PutOp> _puts = [];
     private RangeOp? _unchargedRead;
+    private bool _hasDeletes;
 
     /// <summary>Records a put, which the transaction's reads may return.</summary>
     public void Add(PutOp put) => _puts.Add(put);
+
+    /// <summary>Records a delete, which can move other keys within the limit of a read.</summary>
+    public void AddDelete() => _hasDeletes = true;
 
     /// <summary>Returns false if the reads before this one have exhausted the budget.</summary>
     public bool TryAdd(RangeOp read)
     {
         if (_unchargedRead is { } previous && !budget.IsExhausted)
         {
-            budget.Charge(before.CostOf(previous) + NewerVersions(previous) + _puts.Count);
-            var bytes = previous.CountOnly ? 0 : StoredBytes(previous) + WrittenBytes(previous.Range);
+            var scan = Candidates(previous);
+            budget.Charge(before.CostOf(scan) + NewerVersions(scan) + _puts.Count);
+            var bytes = previous.CountOnly ? 0 : StoredBytes(previous, scan) + WrittenBytes(previous.Range);
             budget.ChargeBytes(isLogged ? bytes : bytes / UnloggedDiscount);
         }
 
@@ -59,12 +64,30 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
         return count;
     }
 
-    private long StoredBytes(RangeOp read)
+    /// <summary>
+    /// Returns a scan of all stored keys that a read may compare or return. The transaction's writes can change which
+    /// keys pass a filter or a limit.
+    /// </summary>
+    private RangeOp Candidates(RangeOp read) =>
+        new(read.Range)
+        {
+            Revision = read.Revision,
+            CountOnly = read.CountOnly,
+            Limit = read.StopsAtLimit() && !_hasDeletes ? read.Limit : 0,
+        };
+
+    private long StoredBytes(RangeOp read, RangeOp scan)
     {
-        // Sorting by value reads the values of all keys, including keys beyond the limit.
-        var touched =
-            read.Target == SortTarget.Value ? read with { Target = SortTarget.Key, Limit = 0, KeysOnly = false } : read;
-        return before.Range(touched).Kvs.Sum(kv => (long)kv.Key.Length + kv.Value.Length);
+        var candidates = before.Range(scan).Kvs;
+        var values = candidates.Select(kv => (long)kv.Value.Length);
+        var valueBytes = read switch
+        {
+            { Target: SortTarget.Value } => values.Sum(),
+            { KeysOnly: true } => 0,
+            { Limit: > 0 and < int.MaxValue } => values.OrderDescending().Take((int)read.Limit).Sum(),
+            _ => values.Sum(),
+        };
+        return candidates.Sum(kv => (long)kv.Key.Length) + valueBytes;
     }
 
     private long WrittenBytes(KeyRange range) =>

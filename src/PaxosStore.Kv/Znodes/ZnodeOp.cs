@@ -97,7 +97,7 @@ public sealed record ZnodeCreate(
 
     internal override ZnodeOutcome Run(ZnodeEdit edit, ZnodeWriteCommand command)
     {
-        if (!IsValidMode || !ZnodePaths.HasParent(Path))
+        if (!IsValidMode || ZnodeQuota.IsTooDeep(Path) || !ZnodePaths.HasParent(Path))
         {
             return new(ZnodeError.BadArguments);
         }

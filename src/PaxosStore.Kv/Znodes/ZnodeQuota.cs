@@ -14,6 +14,15 @@ internal static class ZnodeQuota
     private const string Stats = "/zookeeper_stats";
     private const int MaxTextBytes = 256;
 
+    // Every write looks up a quota at each level of its path, so the depth bounds the cost of a write.
+    private const int MaxDepth = 32;
+
+    /// <summary>Returns whether a path would set a quota on a znode below the maximum depth.</summary>
+    public static bool IsTooDeep(string path) =>
+        path.EndsWith(Limits, StringComparison.Ordinal)
+        && path.StartsWith(ZnodePaths.Quotas + '/', StringComparison.Ordinal)
+        && path.AsSpan(ZnodePaths.Quotas.Length).Count('/') > MaxDepth + 1;
+
     /// <summary>Returns whether adding znodes and bytes at a path would exceed a hard limit.</summary>
     public static bool Exceeds(ZnodeEdit edit, string path, int count, int bytes)
     {
@@ -99,7 +108,7 @@ internal static class ZnodeQuota
 
         var quotaPath = ZnodePaths.Quotas;
         var nearest = default(string);
-        foreach (var name in path.Split('/').Skip(1))
+        foreach (var name in path.Split('/', MaxDepth + 2).Skip(1).Take(MaxDepth))
         {
             quotaPath += "/" + name;
             if (edit.Find(quotaPath) is null)

@@ -116,6 +116,9 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 _log.SnapshotRejected(m.Reason);
                 _replica.Abandon();
                 break;
+            case SnapshotLost when !_trigger.IsRunning:
+                StartSnapshot();
+                break;
             case SnapshotTaken m:
                 _trigger.Taken(m.Bytes);
                 break;
@@ -162,11 +165,14 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
         _progress.Chosen(Learner.Known.Number);
         _node.Send(ready.Send);
-        if (ready.Apply.Count == 0 || !_trigger.Due(_state.View.HistoryBytes))
+        if (ready.Apply.Count > 0 && _trigger.Due(_state.View.HistoryBytes))
         {
-            return;
+            StartSnapshot();
         }
+    }
 
+    private void StartSnapshot()
+    {
         _trigger.Begun();
         _snapshots.Tell(new TakeSnapshot(_state.PinView(), Learner.Base));
     }

@@ -14,6 +14,9 @@ internal sealed record TakeSnapshot(KvPin Pin, LogBase Base);
 /// <summary>The snapshot is durable, or failed (0 bytes).</summary>
 internal sealed record SnapshotTaken(long Slot, long Bytes);
 
+/// <summary>A stored snapshot is damaged, so the learner must request a new one.</summary>
+internal sealed record SnapshotLost;
+
 /// <summary>Sends a piece of a snapshot to another node.</summary>
 internal sealed record ServePiece(NodeId To, SnapshotRequest Request);
 
@@ -81,6 +84,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 break;
             case ServePiece m:
                 Serve(m);
+                break;
+            case Damaged m:
+                OnDamaged(m);
                 break;
             case ReceivePiece m:
                 Receive(m.Piece);
@@ -207,29 +213,33 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
-        Task.Run(() => ReadAndSend(m.To, manifest, request.Index));
+        var self = Self;
+        var learner = Sender;
+        Task.Run(() =>
+        {
+            try
+            {
+                var data = _files.ReadPiece(manifest, request.Index);
+                var piece = new SnapshotPiece(manifest.Base, manifest.Pieces, request.Index, manifest.Sha256, data);
+                _node.Send(new Outgoing(m.To, Role.Learner, piece));
+            }
+            catch (SnapshotCorruptException e)
+            {
+                self.Tell(new Damaged(m.To, manifest, e.Message), learner);
+            }
+        });
     }
 
-    private void ReadAndSend(NodeId to, SnapshotManifest manifest, int index)
+    // A damaged snapshot is not offered again and does not count as a generation. Its file stays for inspection.
+    private void OnDamaged(Damaged m)
     {
-        Message answer;
-        try
+        if (_manifests.Remove(m.Manifest))
         {
-            answer = new SnapshotPiece(
-                manifest.Base,
-                manifest.Pieces,
-                index,
-                manifest.Sha256,
-                _files.ReadPiece(manifest, index)
-            );
-        }
-        catch (SnapshotCorruptException e)
-        {
-            _log.SnapshotDamaged(e.Message);
-            answer = new SnapshotGone(new Slot(manifest.Slot));
+            _log.SnapshotDamaged(m.Error);
+            Sender.Tell(new SnapshotLost());
         }
 
-        _node.Send(new Outgoing(to, Role.Learner, answer));
+        _node.Send(new Outgoing(m.Peer, Role.Learner, new SnapshotGone(new Slot(m.Manifest.Slot))));
     }
 
     private void Receive(SnapshotPiece piece)
@@ -295,6 +305,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 );
         }
     }
+
+    private sealed record Damaged(NodeId Peer, SnapshotManifest Manifest, string Error);
 
     private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error);
 

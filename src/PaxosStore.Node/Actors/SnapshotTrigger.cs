@@ -17,8 +17,10 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
 
     private long _slots = (long)(headStart * maxSlots);
     private long _logBytes = (long)(headStart * minLogBytes);
-    private bool _running;
     private bool _isFetched;
+
+    /// <summary>Gets whether a snapshot is being written.</summary>
+    public bool IsRunning { get; private set; }
 
     /// <summary>
     /// Returns a different head start for each voter. All voters apply the same log and would otherwise write snapshots
@@ -49,14 +51,14 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
         }
 
         var weight = Math.Max(stateBytes, bytes);
-        return !_running
+        return !IsRunning
             && (_logBytes >= Math.Max(minLogBytes, weight / 2) || (_slots >= maxSlots && _logBytes >= weight / 8));
     }
 
     /// <summary>Records that a snapshot has started.</summary>
     public void Begun()
     {
-        _running = true;
+        IsRunning = true;
         _isFetched = false;
         _slots = 0;
         _logBytes = 0;
@@ -68,7 +70,7 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// </summary>
     public void Taken(long size)
     {
-        _running = false;
+        IsRunning = false;
         if (size > 0)
         {
             bytes = size;

@@ -336,6 +336,11 @@ internal static class StartDecision
             }
         }
 
+        if (through == Slot.Zero)
+        {
+            return Refusals.CannotRecover(flags, "it has never received the cluster's data");
+        }
+
         // Use a new slot, so that the new snapshot does not overwrite an old one.
         through = through.Next;
         var self = new Member(new NodeId(DeriveId($"member {flags.RandomId}")), MemberKind.Voter, flags.PeerUrl);

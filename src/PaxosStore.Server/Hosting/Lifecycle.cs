@@ -3,6 +3,7 @@ using System.Reflection;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Kv;
@@ -166,7 +167,9 @@ internal static class Lifecycle
         await Task.WhenAny(node.Failed, stopping);
         if (!node.Failed.IsCompleted)
         {
-            return Success;
+            // The host also stops when a background service fails. It has logged that exception.
+            var services = app.Services.GetServices<IHostedService>().OfType<BackgroundService>();
+            return services.Any(service => service.ExecuteTask is { IsFaulted: true }) ? Failure : Success;
         }
 
         logger.NodeFailed(await node.Failed);

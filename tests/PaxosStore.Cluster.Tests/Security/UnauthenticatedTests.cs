@@ -54,6 +54,27 @@ public sealed class UnauthenticatedTests
             Assert.Equal(HttpStatusCode.Forbidden, (await node.Consul.GetAsync("kv/secret?stale")).StatusCode);
         });
 
+    [SkippableFact]
+    public async Task Idle_connections_leave_file_descriptors_for_the_node()
+    {
+        Programs.Require("prlimit");
+        var plan = new ClusterPlan("descriptors", 1) { Wrapper = _ => ["prlimit", "--nofile=1024"] };
+        await using var cluster = await TestCluster.StartAsync(plan);
+        await cluster.RunAsync(async () =>
+        {
+            var idle = new List<ZkClient>();
+            for (var i = 0; i < 1_200; i++)
+            {
+                // A status request opens the data directory.
+                await cluster.Clients[0].Maintenance.StatusAsync(new Etcdserverpb.StatusRequest());
+                idle.Add(await ZkClient.DialAsync(cluster.Nodes[0].Ports.Client));
+            }
+
+            idle.ForEach(connection => connection.Dispose());
+            Assert.Contains("raise the limit of open files", cluster.Nodes[0].LogSinceStart, StringComparison.Ordinal);
+        });
+    }
+
     [Fact]
     public Task Unfinished_requests_on_all_ports_share_a_budget_that_exempts_authenticated_clients() =>
         AllApisNode.RunAsync(1, [], async node =>

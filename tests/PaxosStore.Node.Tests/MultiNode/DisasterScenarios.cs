@@ -5,6 +5,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Tests.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
@@ -77,6 +78,20 @@ public sealed class DisasterScenarios
 
         Assert.Contains("differs from the other members'", await fleet.FailureAsync("c"), StringComparison.Ordinal);
         Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_new_member_catches_up_although_the_snapshots_of_the_running_leader_are_damaged()
+    {
+        await using var fleet = await Fleet.FormAsync(FrequentSnapshots, "a");
+        await fleet.FillUntilTruncatedAsync("a");
+        foreach (var file in Directory.GetFiles(Path.Combine(fleet.DirectoryOf("a"), "snapshots"), "*.snapshot"))
+        {
+            DiskDamage.Flip(file);
+        }
+
+        await fleet.JoinAsync("b", via: "a");
+        await fleet.EqualDigestsAsync();
     }
 
     [Theory]

@@ -29,6 +29,17 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
+    {
+        _fleet.Start("a", ["a", "b", "c"]);
+        await _fleet.EventuallyAsync("the journal is recorded", () =>
+            File.ReadAllLines(Path.Combine(Home, "identity")).Contains("segment=1")
+        );
+        await RequestRecoveryAsync();
+        await RefusedAsync("never received the cluster's data");
+    }
+
+    [Fact]
     public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
     {
         await StartAsync();

@@ -93,16 +93,7 @@ internal static class PrometheusExport
         });
         if (OperatingSystem.IsLinux())
         {
-            meter.Gauge("process_max_fds", "Limit of open files and sockets.", MaxOpenFiles);
+            meter.Gauge("process_max_fds", "Limit of open files and sockets.", () => ConnectionLimit.MaxOpenFiles);
         }
-    }
-
-    private static double? MaxOpenFiles()
-    {
-        const string Label = "Max open files";
-        var line = File.ReadLines("/proc/self/limits")
-            .FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
-        var softLimit = line?[Label.Length..].TrimStart().Split(' ')[0];
-        return long.TryParse(softLimit, out var limit) ? limit : null;
     }
 }

@@ -21,7 +21,11 @@ internal sealed class UnauthenticatedBudget(
 {
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
-    private readonly long _maxBytes = options.Value.MaxUnauthenticatedBytes;
+    // These connections may take at most half of the connection limit.
+    private readonly long _maxBytes = Math.Min(
+        options.Value.MaxUnauthenticatedBytes,
+        ConnectionLimit.MaxConnections / 2L * ConnectionAccount.ConnectionBytes
+    );
     private readonly Lock _lock = new();
     private readonly Dictionary<ConnectionAccount, long> _charges = [];
     private long _totalBytes;

@@ -1,0 +1,63 @@
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Limits the client connections on all ports, so that the journal and the peers never run out of file descriptors.
+/// </summary>
+internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
+{
+    // The runtime keeps its assemblies open.
+    private const int RuntimeFiles = 512;
+    private const int MaxReservedFiles = 2_048;
+    private const int MinConnections = 64;
+
+    private int _count;
+    private bool _hasWarned;
+
+    /// <summary>Gets the process's limit of open files, or null if the system does not report one.</summary>
+    public static int? MaxOpenFiles { get; } = ReadMaxOpenFiles();
+
+    public static int MaxConnections { get; } =
+        MaxOpenFiles is { } files
+            ? Math.Max(MinConnections, files - RuntimeFiles - Math.Min(files / 4, MaxReservedFiles))
+            : int.MaxValue;
+
+    /// <summary>Serves a connection, or closes it if the limit is reached.</summary>
+    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _count) <= MaxConnections)
+            {
+                await next(connection);
+            }
+            else if (!Interlocked.Exchange(ref _hasWarned, true))
+            {
+                logger.ConnectionLimitReached(MaxConnections);
+            }
+        }
+        finally
+        {
+            if (Interlocked.Decrement(ref _count) < MaxConnections / 2)
+            {
+                _hasWarned = false;
+            }
+        }
+    }
+
+    private static int? ReadMaxOpenFiles()
+    {
+        const string Limits = "/proc/self/limits";
+        const string Label = "Max open files";
+        if (!File.Exists(Limits))
+        {
+            return null;
+        }
+
+        var line = File.ReadLines(Limits).FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
+        var softLimit = line?[Label.Length..].TrimStart().Split(' ')[0];
+        return int.TryParse(softLimit, out var limit) ? limit : null;
+    }
+}
