@@ -11,7 +11,7 @@ namespace PaxosStore.Consensus;
 /// The first proposer's log time. Values adopted from different leaders may be out of order, so the state machine uses
 /// the highest time so far.
 /// </param>
-/// <param name="WallClock">The leader's Unix time in milliseconds, for display only.</param>
+/// <param name="WallClock">The leader's Unix time in milliseconds. The protocol does not use it.</param>
 /// <param name="Commands">The batch, in order.</param>
 /// <param name="Next">The configuration that takes effect α slots later, or null if there is no change.</param>
 public sealed record Value(

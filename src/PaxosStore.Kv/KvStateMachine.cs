@@ -63,6 +63,7 @@ public sealed class KvStateMachine
         var envelopes = Decode(batch.Commands);
 
         _state.Slot = batch.Slot;
+        _state.BatchUnixMs = batch.WallClockUnixMs;
         _state.Term = Math.Max(_state.Term, batch.Term);
         if (batch.LogTime > _state.LogTime)
         {

@@ -41,7 +41,7 @@ public sealed record SqlStorage(string Provider, string Connection);
 /// <summary>The validated settings of a node.</summary>
 public sealed record NodeSettings
 {
-    private const long DefaultQuotaBytes = 2L << 30;
+    internal const long DefaultQuotaBytes = 2L << 30;
 
     /// <summary>Name of the node, unique in the cluster.</summary>
     public required string Name { get; init; }

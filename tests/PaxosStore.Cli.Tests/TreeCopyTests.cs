@@ -8,6 +8,7 @@ public sealed class TreeCopyTests
     private const string Ann = "ann:secret";
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_copy_from_ZooKeeper_preserves_acls_versions_and_sequence_numbers()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());

@@ -214,6 +214,18 @@ public partial class ApplyCostTests
         Assert.Equal(revision + 2, result.Revision);
     }
 
+    [Fact]
+    public void A_corrected_clock_jump_does_not_delete_tokens()
+    {
+        _machine.ClockOffsetMs += 1_000_000;
+        _machine.Apply();
+        _machine.ClockOffsetMs -= 1_000_000;
+
+        AddTokens(_machine, 2);
+
+        Assert.NotNull(Catalog.Token("t0"));
+    }
+
     private static CatalogCheck Check(string id, string service) =>
         new("n", id, "", service, service, CheckStatus.Passing, "", "", "ttl", "", TimeSpan.Zero, TimeSpan.Zero);
 

@@ -10,6 +10,7 @@ public sealed class EtcdFlagTests
     private static readonly string[] NoFlags = ["help", "version"];
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Every_etcd_flag_is_supported_or_explicitly_ignored()
     {
         var help = (await Needs.RunAsync("etcd", "--help")).Output;

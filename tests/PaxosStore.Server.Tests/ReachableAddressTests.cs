@@ -5,6 +5,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Server.Tests;
 
 /// <summary>Real nodes with addresses as operators write them.</summary>
+[Trait("Suite", "Long")]
 public sealed class ReachableAddressTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-addresses-").FullName;

@@ -5,6 +5,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Server.Tests;
 
 /// <summary>A node's messages to systemd, and the units that start a node.</summary>
+[Trait("Suite", "Long")]
 public sealed class ServiceManagerTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-service-").FullName;

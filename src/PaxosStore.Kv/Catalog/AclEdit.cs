@@ -25,7 +25,7 @@ internal sealed class AclEdit
         _users = edit.State.Auth.Users;
         _roles = edit.State.Auth.Roles;
         _signedIn = edit.State.Auth.Tokens;
-        var now = edit.State.Store.WallClockUnixMs;
+        var now = edit.State.BatchUnixMs;
         Remove([.. Tokens.Where(token => token.HasExpired(now))]);
         if (Policy(AclPolicy.Management.Id) is not null)
         {

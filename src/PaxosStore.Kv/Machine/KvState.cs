@@ -44,6 +44,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public TimeSpan LogTime { get; set; }
 
     /// <summary>
+    /// Gets or sets the leader's wall clock in the current batch. Unlike the store's timestamps, it can go back.
+    /// </summary>
+    public long BatchUnixMs { get; set; }
+
+    /// <summary>
     /// The index of the current command in its batch. Generated IDs depend on it and snapshots omit it, so each batch
     /// must set it before generating an ID.
     /// </summary>

@@ -103,11 +103,14 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         var requester = Sender;
         var view = m.Pin.View;
-        if (
-            view.AppliedSlot == 0
-            || _manifests.Any(s => s.Slot == view.AppliedSlot)
-            || !_hasRoom(view.HistoryBytes * 2)
-        )
+        var requiredBytes = view.HistoryBytes * 2;
+        var hasRoom = _hasRoom(requiredBytes);
+        if (!hasRoom)
+        {
+            _log.SnapshotFailed(view.AppliedSlot, $"it needs {requiredBytes} bytes of free disk space");
+        }
+
+        if (!hasRoom || view.AppliedSlot == 0 || _manifests.Any(s => s.Slot == view.AppliedSlot))
         {
             m.Pin.Dispose();
             requester.Tell(new SnapshotTaken(view.AppliedSlot, 0));

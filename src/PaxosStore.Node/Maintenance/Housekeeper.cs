@@ -6,6 +6,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Maintenance;
 
@@ -26,6 +27,7 @@ internal sealed partial class Housekeeper(
 )
 {
     private readonly CompactionSchedule _compaction = new();
+    private readonly long _quotaBytes = FitQuotaToDisk(node.Settings, log);
     private ClusterSettings _loggedSettings;
     private bool _loggedFull;
 
@@ -74,12 +76,27 @@ internal sealed partial class Housekeeper(
         }
     }
 
+    /// <summary>Lowers the default quota on a small disk. Any other quota stays, with a warning.</summary>
+    private static long FitQuotaToDisk(NodeSettings settings, ILogger log)
+    {
+        // Some file systems report no size.
+        var maxBytes = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize);
+        if (maxBytes == 0 || settings.QuotaBytes <= maxBytes)
+        {
+            return settings.QuotaBytes;
+        }
+
+        var quotaBytes = settings.QuotaBytes == NodeSettings.DefaultQuotaBytes ? maxBytes : settings.QuotaBytes;
+        LogSmallDisk(log, maxBytes, quotaBytes);
+        return quotaBytes;
+    }
+
     private MemberSettings OwnSettings(KvView view)
     {
         var settings = node.Settings;
         var common = Math.Min(view.Cluster.SupportedLevel(MemberIds), settings.MaxFeatureLevel);
         var stored = Math.Max(common, directory.FeatureLevel);
-        return new MemberSettings(settings.MaxFeatureLevel, stored, settings.QuotaBytes, settings.Retention);
+        return new MemberSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention);
     }
 
     private KvCommand? NextCommand(KvView view)
@@ -139,9 +156,9 @@ internal sealed partial class Housekeeper(
         {
             _loggedSettings = settings;
             LogSettings(log, settings.FeatureLevel, settings.QuotaBytes, settings.Retention);
-            if (settings.QuotaBytes != node.Settings.QuotaBytes || settings.Retention != node.Settings.Retention)
+            if (settings.QuotaBytes != _quotaBytes || settings.Retention != node.Settings.Retention)
             {
-                LogSettingsDiffer(log, node.Settings.QuotaBytes, node.Settings.Retention);
+                LogSettingsDiffer(log, _quotaBytes, node.Settings.Retention);
             }
         }
 
@@ -180,6 +197,14 @@ internal sealed partial class Housekeeper(
             + "or raise --quota-backend-bytes on all members"
     )]
     private static partial void LogFull(ILogger log, long usedBytes, long quotaBytes);
+
+    [LoggerMessage(
+        115,
+        LogLevel.Warning,
+        "the disk has room for only {MaxBytes} bytes of data with snapshots and log; using quota={QuotaBytes}. "
+            + "To store more, use a disk six times the size of the quota"
+    )]
+    private static partial void LogSmallDisk(ILogger log, long maxBytes, long quotaBytes);
 
     [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
     private static partial void LogNoLongerFull(ILogger log);

@@ -106,7 +106,7 @@ internal static class StartDecision
         // An interrupted import may have left its snapshot.
         if (disk.Backup is { } backup)
         {
-            return Import(backup, flags);
+            return Import(backup, disk, flags);
         }
 
         if (disk.HasSnapshotFiles)
@@ -288,15 +288,18 @@ internal static class StartDecision
         return Refusals.OtherMember(flags, identity, address);
     }
 
-    private static StartPlan Import(BackupPosition backup, StartFlags flags)
+    private static StartPlan Import(BackupPosition backup, DiskFacts disk, StartFlags flags)
     {
         // Members that restore the same backup with the same flags must derive the same cluster ID independently.
         var founder = flags.Founder;
         var clusterId = DeriveId($"{founder.Node.ClusterId} {backup.Slot.Number} {backup.Revision} {backup.Term}");
         var members = founder.Start.Configurations[^1].Configuration;
+
+        // A node that loses its directory detects its old SQL journal only under the founder's journal ID.
+        var journalId = disk.Journal.Exists ? flags.RandomId : founder.Node.JournalId;
         var identity = founder with
         {
-            Node = founder.Node with { ClusterId = clusterId, JournalId = flags.RandomId },
+            Node = founder.Node with { ClusterId = clusterId, JournalId = journalId },
             Start = new LogBase(backup.Slot, backup.LogTime, [new Governing(backup.Slot.Next, members)]),
         };
         return new StartPlan(StartAction.Import, identity, flags.PeerUrl);

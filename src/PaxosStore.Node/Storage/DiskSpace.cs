@@ -8,6 +8,8 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
     /// <summary>Bytes that the node never fills, so that the operator has room to work.</summary>
     public const long Reserve = 8 << 20;
 
+    private const long MinJournalBytes = 64 << 20;
+
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(200);
 
     private readonly Lock _gate = new();
@@ -16,6 +18,12 @@ internal sealed class DiskSpace(TimeProvider time, Func<long> available)
 
     public DiskSpace(string directory, TimeProvider time)
         : this(time, () => new DriveInfo(directory).AvailableFreeSpace) { }
+
+    /// <summary>
+    /// Returns the largest quota that a disk can hold. The node needs room for two snapshots, their logs and the next
+    /// snapshot. Without that room it cannot truncate its log.
+    /// </summary>
+    public static long MaxQuota(long diskBytes) => Math.Max((diskBytes - MinJournalBytes) / 6, diskBytes / 16);
 
     /// <summary>Whether that many bytes fit without touching the reserve.</summary>
     public bool HasRoom(long bytes)

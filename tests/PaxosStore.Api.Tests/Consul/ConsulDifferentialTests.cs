@@ -4,6 +4,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Consul;
 
 /// <summary>Random requests, answered as by a real Consul.</summary>
+[Trait("Suite", "Long")]
 public class ConsulDifferentialTests
 {
     private const int RequestsPerRun = 40;

@@ -4,6 +4,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Api.Tests.Etcd;
 
+[Trait("Suite", "Long")]
 public class AuthDifferentialTests(ITestOutputHelper output)
 {
     [SkippableTheory]

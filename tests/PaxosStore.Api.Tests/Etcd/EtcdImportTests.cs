@@ -14,6 +14,7 @@ using PermissionType = Authpb.Permission.Types.Type;
 namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>Imports random databases from a real etcd. <c>PAXOSSTORE_ETCD_IMPORTS</c> sets how many.</summary>
+[Trait("Suite", "Long")]
 public class EtcdImportTests(ITestOutputHelper output)
 {
     private const string Etcd35 = "/opt/etcd-3.5/bin/etcd";

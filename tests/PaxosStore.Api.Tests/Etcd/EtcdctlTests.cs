@@ -6,6 +6,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>Tests administrative etcdctl commands against this API.</summary>
+[Trait("Suite", "Long")]
 public sealed class EtcdctlTests
 {
     [SkippableFact]

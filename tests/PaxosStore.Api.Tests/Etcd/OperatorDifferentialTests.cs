@@ -8,6 +8,7 @@ using static PaxosStore.Testing.Expect;
 namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>This API answers membership and maintenance requests exactly as etcd does.</summary>
+[Trait("Suite", "Long")]
 public sealed class OperatorDifferentialTests
 {
     // Two requests are omitted because they crash etcd 3.4: a member update with an invalid URL, and an unknown alarm

@@ -9,6 +9,7 @@ namespace PaxosStore.Api.Tests.ZooKeeper;
 /// <c>PAXOSSTORE_ZOOKEEPER_REQUESTS=100000</c> for a long run, and <c>PAXOSSTORE_ZOOKEEPER_SEED</c> to choose the first
 /// seed.
 /// </summary>
+[Trait("Suite", "Long")]
 public sealed class ZooKeeperDifferentialTests(ITestOutputHelper output) : ZooKeeperTest
 {
     [SkippableFact]

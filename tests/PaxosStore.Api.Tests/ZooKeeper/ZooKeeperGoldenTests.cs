@@ -13,6 +13,7 @@ public sealed class ZooKeeperGoldenTests : ZooKeeperTest
     public Task The_store_sends_the_recorded_bytes() => ReplayAsync(Host.Port);
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task ZooKeeper_sends_the_recorded_bytes()
     {
         Skip.IfNot(RealZooKeeper.Missing() is null, RealZooKeeper.Missing());

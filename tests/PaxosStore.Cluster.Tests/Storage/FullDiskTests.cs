@@ -20,13 +20,31 @@ public class FullDiskTests(ITestOutputHelper output)
     private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
 
     [SkippableFact]
+    public async Task History_does_not_fill_a_disk_that_is_smaller_than_the_default_quota()
+    {
+        await SmallDisk.RequireAsync();
+        var plan = new ClusterPlan("small-disk", 1, "--auto-compaction-retention=5m") { Wrapper = SmallDisk.Wrapper };
+        await using var cluster = await TestCluster.StartAsync(plan);
+        await cluster.RunAsync(async () =>
+        {
+            var value = new byte[PaddingBytes];
+            new Random(1).NextBytes(value);
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(value) };
+            for (var i = 0; i < 2_000; i++)
+            {
+                await cluster.Clients[0].Kv.PutAsync(put, deadline: NodeClient.Within(Timeout));
+            }
+        });
+    }
+
+    [SkippableFact]
     public async Task Nodes_with_full_disks_serve_reads_and_recover_without_a_restart()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
         await SmallDisk.RequireAsync();
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync(
-            new ClusterPlan("full-disk", 3) { Wrapper = SmallDisk.Wrapper }
+            new ClusterPlan("full-disk", 3, "--quota-backend-bytes=-1") { Wrapper = SmallDisk.Wrapper }
         );
         await cluster.RunAsync(async () =>
         {

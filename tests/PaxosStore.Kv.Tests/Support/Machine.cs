@@ -29,6 +29,8 @@ internal sealed class Machine
 
     public KvView View => State.View;
 
+    public long ClockOffsetMs { get; set; } = 1_000;
+
     public TimeSpan Time { get; set; }
 
     public long NextSlot => _slot + 1;
@@ -66,7 +68,7 @@ internal sealed class Machine
     }
 
     public IReadOnlyList<AppliedCommand> Apply(params ReadOnlyMemory<byte>[] commands) =>
-        State.Apply(new LogBatch(++_slot, 1, Time, 1_000 + _slot, commands));
+        State.Apply(new LogBatch(++_slot, 1, Time, ClockOffsetMs + _slot, commands));
 
     public void Tick(double seconds)
     {

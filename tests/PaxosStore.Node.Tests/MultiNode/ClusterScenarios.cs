@@ -4,6 +4,7 @@ using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>Tests elections, partitions and restarts with three members over real sockets.</summary>
+[Trait("Suite", "Long")]
 public sealed class ClusterScenarios
 {
     private readonly MultiNodeConfig _config = new() { CommonConfig = "request-timeout = 2s" };

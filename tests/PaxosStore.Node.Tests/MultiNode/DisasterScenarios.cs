@@ -10,6 +10,7 @@ using PaxosStore.Node.Tests.Startup;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>Tests recovery from backups, quorum loss, disk corruption and state corruption.</summary>
+[Trait("Suite", "Long")]
 public sealed class DisasterScenarios
 {
     private const string FrequentSnapshots = "snapshot-count = 40";

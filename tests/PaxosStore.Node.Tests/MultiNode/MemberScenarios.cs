@@ -5,6 +5,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>Members join and leave while clients write.</summary>
+[Trait("Suite", "Long")]
 public sealed class MemberScenarios
 {
     // A snapshot every few dozen slots, so that the log is truncated often.

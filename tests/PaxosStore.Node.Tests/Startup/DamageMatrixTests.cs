@@ -7,6 +7,7 @@ namespace PaxosStore.Node.Tests.Startup;
 /// data, or fail with recovery instructions and change no file. The cases in which it serves are slow, so only a subset
 /// runs unless <c>PAXOSSTORE_DAMAGE_MATRIX=all</c>.
 /// </summary>
+[Trait("Suite", "Long")]
 public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<StoppedClusters>
 {
     private const string Victim = "a";

@@ -32,8 +32,9 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
     {
         _fleet.Start("a", ["a", "b", "c"]);
+        var identity = Path.Combine(Home, "identity");
         await _fleet.EventuallyAsync("the journal is recorded", () =>
-            File.ReadAllLines(Path.Combine(Home, "identity")).Contains("segment=1")
+            File.Exists(identity) && File.ReadAllLines(identity).Contains("segment=1")
         );
         await RequestRecoveryAsync();
         await RefusedAsync("never received the cluster's data");
@@ -172,6 +173,21 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             }
         );
         Assert.False(Directory.Exists(other));
+    }
+
+    [Fact]
+    public async Task A_restored_node_that_lost_its_directory_founds_no_cluster_beside_its_sql_journal()
+    {
+        await StartAsync();
+        await RestoreAsync();
+        await StartAsync(settings => settings with { Sql = Database });
+        await RefusedAsync("--data-dir", settings =>
+            settings with
+            {
+                Sql = Database,
+                DataDirectory = _fleet.DirectoryOf("empty"),
+            }
+        );
     }
 
     [Fact]

@@ -9,7 +9,7 @@ namespace PaxosStore.Testing.Processes;
 internal static class SmallDisk
 {
     private const long LastBytes = 6 << 20;
-    private const string Mount = "mkdir -p \"$0\" && mount -t tmpfs -o size=64m tmpfs \"$0\" && exec \"$@\"";
+    private const string Mount = "mkdir -p \"$0\" && mount -t tmpfs -o size=128m tmpfs \"$0\" && exec \"$@\"";
     private static readonly TimeSpan DetectionDelay = TimeSpan.FromSeconds(1);
     private static readonly string[] AsRoot = ["unshare", "--mount"];
     private static readonly string[] AsUnprivilegedUser = ["unshare", "--map-root-user", "--mount"];

@@ -7,6 +7,7 @@ namespace PaxosStore.Api.Tests.Etcd.Auth;
 /// <summary>
 /// etcdctl's user, role and auth commands give the same output and exit code against etcd and against this API.
 /// </summary>
+[Trait("Suite", "Long")]
 public sealed class AuthEtcdctlTests
 {
     private static readonly string[] Script =

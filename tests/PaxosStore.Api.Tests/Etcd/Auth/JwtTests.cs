@@ -114,6 +114,7 @@ public sealed class JwtTests : IDisposable
     /// key-value requests, both also reject tokens with a stale auth revision.
     /// </summary>
     [SkippableTheory]
+    [Trait("Suite", "Long")]
     [InlineData("RS256")]
     [InlineData("PS512")]
     [InlineData("ES256")]

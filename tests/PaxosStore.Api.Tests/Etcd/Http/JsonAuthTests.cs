@@ -44,6 +44,7 @@ public sealed partial class JsonAuthTests
     ];
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Token_authorization_matches_etcd()
     {
         var missing = RealEtcd.Missing();

@@ -7,6 +7,7 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 /// <summary>
 /// A real etcd and this API answer the same JSON with the same status, media type and body, byte for byte.
 /// </summary>
+[Trait("Suite", "Long")]
 public sealed class JsonDifferentialTests(ITestOutputHelper output)
 {
     // Later requests depend on earlier ones. Lines is the number of lines to compare in a streaming response.
