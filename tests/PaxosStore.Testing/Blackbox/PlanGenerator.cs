@@ -42,7 +42,12 @@ internal static class PlanGenerator
         {
             Seed = seed,
             Nodes = nodes,
-            Flags = ["--snapshot-count", $"{SnapshotCounts[random.Next(SnapshotCounts.Length)]}"],
+            Flags =
+            [
+                "--snapshot-count",
+                $"{SnapshotCounts[random.Next(SnapshotCounts.Length)]}",
+                "--quota-backend-bytes=-1",
+            ],
             Faulty = Math.Round(faulty, 1),
             CompactEvery = random.Next(3) == 0 ? 200 : 0,
             Faults = faults,

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Gives each node its own disk of 64 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests
+/// Gives each node its own disk of 128 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests
 /// reach it through /proc.
 /// </summary>
 internal static class SmallDisk

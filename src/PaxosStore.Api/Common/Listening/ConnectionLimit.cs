@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
@@ -24,26 +25,31 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
             ? Math.Max(MinConnections, files - RuntimeFiles - Math.Min(files / 4, MaxReservedFiles))
             : int.MaxValue;
 
-    /// <summary>Serves a connection, or closes it if the limit is reached.</summary>
-    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    /// <summary>Returns a listener that closes new connections while the limit is reached.</summary>
+    public IConnectionListener Apply(IConnectionListener listener) => new LimitedListener(listener, this);
+
+    private bool TryAdmit(ConnectionContext connection)
     {
-        try
+        if (Volatile.Read(ref _count) < MaxConnections)
         {
-            if (Interlocked.Increment(ref _count) <= MaxConnections)
-            {
-                await next(connection);
-            }
-            else if (!Interlocked.Exchange(ref _hasWarned, true))
-            {
-                logger.ConnectionLimitReached(MaxConnections);
-            }
+            Interlocked.Increment(ref _count);
+            connection.ConnectionClosed.Register(Release);
+            return true;
         }
-        finally
+
+        if (!Interlocked.Exchange(ref _hasWarned, true))
         {
-            if (Interlocked.Decrement(ref _count) < MaxConnections / 2)
-            {
-                _hasWarned = false;
-            }
+            logger.ConnectionLimitReached(MaxConnections);
+        }
+
+        return false;
+    }
+
+    private void Release()
+    {
+        if (Interlocked.Decrement(ref _count) < MaxConnections / 2)
+        {
+            _hasWarned = false;
         }
     }
 
@@ -59,5 +65,30 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
         var line = File.ReadLines(Limits).FirstOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal));
         var softLimit = line?[Label.Length..].TrimStart().Split(' ')[0];
         return int.TryParse(softLimit, out var limit) ? limit : null;
+    }
+
+    private sealed class LimitedListener(IConnectionListener listener, ConnectionLimit limit) : IConnectionListener
+    {
+        public EndPoint EndPoint => listener.EndPoint;
+
+        public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+        {
+            while (await listener.AcceptAsync(cancellationToken) is { } connection)
+            {
+                if (limit.TryAdmit(connection))
+                {
+                    return connection;
+                }
+
+                await connection.DisposeAsync();
+            }
+
+            return null;
+        }
+
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) =>
+            listener.UnbindAsync(cancellationToken);
+
+        public ValueTask DisposeAsync() => listener.DisposeAsync();
     }
 }

@@ -21,14 +21,9 @@ public static class ServerLimits
         // The budget needs the store, which must not be created while the web server is configured.
         kestrel.ConfigureEndpointDefaults(port =>
             port.Use(next =>
-                    connection =>
-                        port.ApplicationServices.GetRequiredService<ConnectionLimit>().ServeAsync(connection, next)
-                )
-                .Use(next =>
-                    connection =>
-                        port.ApplicationServices.GetRequiredService<UnauthenticatedBudget>()
-                            .ServeAsync(connection, next)
-                )
+                connection =>
+                    port.ApplicationServices.GetRequiredService<UnauthenticatedBudget>().ServeAsync(connection, next)
+            )
         );
     }
 }

@@ -47,10 +47,14 @@ internal sealed class SharedEndPoint(IPAddress address, int port, HttpProtocols 
     public override string ToString() => Port.ToString();
 }
 
-/// <summary>Binds both <see cref="SharedEndPoint"/>s of a port to one socket.</summary>
+/// <summary>
+/// Binds TCP ports under the <see cref="ConnectionLimit"/>. Both <see cref="SharedEndPoint"/>s of a port use one
+/// socket.
+/// </summary>
 internal sealed class SharedPortTransport(
     IOptions<SocketTransportOptions> options,
     ILoggerFactory loggers,
+    ConnectionLimit limit,
     TimeProvider time
 ) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
@@ -58,7 +62,7 @@ internal sealed class SharedPortTransport(
     private readonly ConcurrentDictionary<IPEndPoint, ProtocolRouter> _routers = new();
 
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint;
+    public bool CanBind(EndPoint endpoint) => endpoint is SharedEndPoint or IPEndPoint;
 
     /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(
@@ -66,11 +70,15 @@ internal sealed class SharedPortTransport(
         CancellationToken cancellationToken = default
     )
     {
-        var shared = (SharedEndPoint)endpoint;
+        if (endpoint is not SharedEndPoint shared)
+        {
+            return limit.Apply(await _sockets.BindAsync(endpoint, cancellationToken));
+        }
+
         if (!_routers.TryGetValue(shared.Port, out var router))
         {
             // Kestrel binds endpoints sequentially, so there is no race.
-            router = new ProtocolRouter(await _sockets.BindAsync(shared.Port, cancellationToken), time);
+            router = new ProtocolRouter(await BindAsync(shared.Port, cancellationToken), time);
             _routers[shared.Port] = router;
         }
 
