@@ -29,6 +29,18 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
+    {
+        _fleet.Start("a", ["a", "b", "c"]);
+        var identity = Path.Combine(Home, "identity");
+        await _fleet.EventuallyAsync("the journal is recorded", () =>
+            File.Exists(identity) && File.ReadAllLines(identity).Contains("segment=1")
+        );
+        await RequestRecoveryAsync();
+        await RefusedAsync("never received the cluster's data");
+    }
+
+    [Fact]
     public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
     {
         await StartAsync();
@@ -161,6 +173,21 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             }
         );
         Assert.False(Directory.Exists(other));
+    }
+
+    [Fact]
+    public async Task A_restored_node_that_lost_its_directory_founds_no_cluster_beside_its_sql_journal()
+    {
+        await StartAsync();
+        await RestoreAsync();
+        await StartAsync(settings => settings with { Sql = Database });
+        await RefusedAsync("--data-dir", settings =>
+            settings with
+            {
+                Sql = Database,
+                DataDirectory = _fleet.DirectoryOf("empty"),
+            }
+        );
     }
 
     [Fact]

@@ -3,13 +3,13 @@ using System.Diagnostics;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Gives each node its own disk of 64 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests
+/// Gives each node its own disk of 128 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests
 /// reach it through /proc.
 /// </summary>
 internal static class SmallDisk
 {
     private const long LastBytes = 6 << 20;
-    private const string Mount = "mkdir -p \"$0\" && mount -t tmpfs -o size=64m tmpfs \"$0\" && exec \"$@\"";
+    private const string Mount = "mkdir -p \"$0\" && mount -t tmpfs -o size=128m tmpfs \"$0\" && exec \"$@\"";
     private static readonly TimeSpan DetectionDelay = TimeSpan.FromSeconds(1);
     private static readonly string[] AsRoot = ["unshare", "--mount"];
     private static readonly string[] AsUnprivilegedUser = ["unshare", "--map-root-user", "--mount"];
