@@ -20,7 +20,7 @@ internal static class ClientTls
                 RevocationMode = X509RevocationMode.NoCheck,
                 DisableCertificateDownloads = true,
             };
-            policy.CustomTrustStore.AddRange(Authorities(authorities));
+            policy.CustomTrustStore.AddRange(LoadAuthorities(authorities));
             options.CertificateChainPolicy = policy;
         }
 
@@ -38,13 +38,13 @@ internal static class ClientTls
 
         if (cert is not null)
         {
-            options.ClientCertificateContext = Identity(cert, key!);
+            options.ClientCertificateContext = LoadIdentity(cert, key!);
         }
 
         return options;
     }
 
-    private static X509Certificate2Collection Authorities(string path)
+    private static X509Certificate2Collection LoadAuthorities(string path)
     {
         var authorities = new X509Certificate2Collection();
         try
@@ -63,7 +63,7 @@ internal static class ClientTls
             );
     }
 
-    private static SslStreamCertificateContext Identity(string cert, string key)
+    private static SslStreamCertificateContext LoadIdentity(string cert, string key)
     {
         try
         {

@@ -57,14 +57,14 @@ public static class Ctl
             await terminal.Error.WriteLineAsync("error: interrupted");
             return Failure;
         }
-        catch (Exception e) when (Reason(e) is { } reason)
+        catch (Exception e) when (GetReason(e) is { } reason)
         {
             await terminal.Error.WriteLineAsync($"error: {reason}");
             return Failure;
         }
     }
 
-    private static string? Reason(Exception failure) =>
+    private static string? GetReason(Exception failure) =>
         failure switch
         {
             CtlException or IOException or UnauthorizedAccessException => failure.Message,

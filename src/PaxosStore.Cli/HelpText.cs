@@ -22,13 +22,13 @@ internal static class HelpText
         string[] words = [.. arguments.Where(a => !a.StartsWith('-') && !HelpWords.Contains(a))];
         if (CommandTable.Find(words) is { } command)
         {
-            return Of(command);
+            return FormatCommand(command);
         }
 
         var group = CommandTable
             .All.Where(c => words.Length > 0 && c.Words.StartsWith(words[0] + " ", StringComparison.Ordinal))
             .ToArray();
-        return group.Length > 0 ? string.Concat(group.Select(Of)) : All();
+        return group.Length > 0 ? string.Concat(group.Select(FormatCommand)) : All();
     }
 
     private static string All()
@@ -50,10 +50,10 @@ internal static class HelpText
 
             """
         );
-        var width = CommandTable.All.Max(command => Synopsis(command).Length);
+        var width = CommandTable.All.Max(command => FormatSynopsis(command).Length);
         foreach (var command in CommandTable.All)
         {
-            text.Append("  ").Append(Synopsis(command).PadRight(width + 2)).Append(command.Summary).Append('\n');
+            text.Append("  ").Append(FormatSynopsis(command).PadRight(width + 2)).Append(command.Summary).Append('\n');
         }
 
         text.Append("\nOptions (not every command accepts every option):\n");
@@ -76,9 +76,9 @@ internal static class HelpText
         return text.ToString();
     }
 
-    private static string Of(Command command)
+    private static string FormatCommand(Command command)
     {
-        var text = new StringBuilder($"Usage: paxosctl {Synopsis(command)} [--option value]...\n\n");
+        var text = new StringBuilder($"Usage: paxosctl {FormatSynopsis(command)} [--option value]...\n\n");
         AppendWrapped(text, command.Summary);
         if (command.Details.Length > 0)
         {
@@ -100,7 +100,7 @@ internal static class HelpText
         return text.Append('\n').ToString();
     }
 
-    private static string Synopsis(Command command) => string.Join(' ', command.Operands.Prepend(command.Words));
+    private static string FormatSynopsis(Command command) => string.Join(' ', command.Operands.Prepend(command.Words));
 
     private static void AppendOption(StringBuilder text, CtlOption option)
     {

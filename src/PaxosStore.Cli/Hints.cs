@@ -7,7 +7,7 @@ internal static class Hints
 {
     private const string Prefix = "etcdserver: ";
 
-    private static readonly (string Text, string NextStep)[] Known =
+    private static readonly (string Text, string NextStep)[] KnownErrors =
     [
         (
             "not enough started members",
@@ -66,7 +66,7 @@ internal static class Hints
         }
 
         var text = detail.StartsWith(Prefix, StringComparison.Ordinal) ? detail[Prefix.Length..] : detail;
-        var known = Known.FirstOrDefault(hint => text.Contains(hint.Text, StringComparison.Ordinal));
+        var known = KnownErrors.FirstOrDefault(hint => text.Contains(hint.Text, StringComparison.Ordinal));
         return known.NextStep is null ? $"{text} ({refused.StatusCode})" : $"{text}: {known.NextStep}";
     }
 
@@ -76,7 +76,7 @@ internal static class Hints
             is not (StatusCode.InvalidArgument or StatusCode.PermissionDenied or StatusCode.Unauthenticated);
 
     /// <summary>Returns a short description of a connection failure.</summary>
-    internal static string Unreachable(RpcException failure) =>
+    internal static string ExplainUnreachable(RpcException failure) =>
         failure.StatusCode switch
         {
             StatusCode.DeadlineExceeded => "request timed out",

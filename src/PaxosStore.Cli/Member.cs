@@ -21,7 +21,7 @@ internal sealed class Member : IDisposable
             new GrpcChannelOptions
             {
                 MaxReceiveMessageSize = null,
-                HttpHandler = Handler(url, session),
+                HttpHandler = CreateHandler(url, session),
                 DisposeHttpClient = true,
             }
         );
@@ -32,7 +32,7 @@ internal sealed class Member : IDisposable
 
     internal Uri Url { get; }
 
-    private static SocketsHttpHandler Handler(Uri url, Session session)
+    private static SocketsHttpHandler CreateHandler(Uri url, Session session)
     {
         var handler = new SocketsHttpHandler { ConnectTimeout = ConnectTimeout, UseProxy = false };
         if (url.Scheme == Uri.UriSchemeHttps)
@@ -53,11 +53,11 @@ internal sealed class Member : IDisposable
     internal Maintenance.MaintenanceClient Maintenance { get; }
 
     /// <summary>Gets call options with the deadline from <c>--timeout</c>.</summary>
-    internal CallOptions WithDeadline =>
+    internal CallOptions OptionsWithDeadline =>
         new(Headers, TimeProvider.System.GetUtcNow().UtcDateTime + _session.Timeout, _session.Cancellation);
 
     /// <summary>Gets call options without a deadline.</summary>
-    internal CallOptions WithoutDeadline => new(Headers, cancellationToken: _session.Cancellation);
+    internal CallOptions OptionsWithoutDeadline => new(Headers, cancellationToken: _session.Cancellation);
 
     private Metadata? Headers => _session.Token is { } token ? new Metadata { { "token", token } } : null;
 
@@ -75,7 +75,7 @@ internal sealed class Member : IDisposable
             var member = new Member(url, session);
             try
             {
-                var status = await member.Maintenance.StatusAsync(new StatusRequest(), member.WithDeadline);
+                var status = await member.Maintenance.StatusAsync(new StatusRequest(), member.OptionsWithDeadline);
                 if (status is { Leader: not 0, IsLearner: false })
                 {
                     fallback?.Dispose();
@@ -99,7 +99,7 @@ internal sealed class Member : IDisposable
                     throw;
                 }
 
-                failures.Add($"{member.Name}: {Hints.Unreachable(e)}");
+                failures.Add($"{member.Name}: {Hints.ExplainUnreachable(e)}");
             }
         }
 
@@ -133,7 +133,7 @@ internal sealed class Member : IDisposable
             try
             {
                 session.Token = (
-                    await new Auth.AuthClient(member._channel).AuthenticateAsync(request, member.WithDeadline)
+                    await new Auth.AuthClient(member._channel).AuthenticateAsync(request, member.OptionsWithDeadline)
                 ).Token;
                 return;
             }
@@ -144,7 +144,7 @@ internal sealed class Member : IDisposable
             }
             catch (RpcException e) when (!session.Cancellation.IsCancellationRequested && Hints.IsUnreachable(e))
             {
-                failures.Add($"{member.Name}: {Hints.Unreachable(e)}");
+                failures.Add($"{member.Name}: {Hints.ExplainUnreachable(e)}");
             }
         }
 

@@ -16,7 +16,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     internal CancellationToken Cancellation => cancellation;
 
     /// <summary>Gets the request timeout.</summary>
-    internal TimeSpan Timeout => TimeSpan.FromSeconds(Number("timeout", DefaultTimeoutSeconds, 1, 86_400));
+    internal TimeSpan Timeout => TimeSpan.FromSeconds(GetNumberOption("timeout", DefaultTimeoutSeconds, 1, 86_400));
 
     /// <summary>Whether the output is JSON.</summary>
     internal bool Json =>
@@ -81,7 +81,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     internal bool Has(string name) => invocation.Options.ContainsKey(name);
 
     /// <summary>Parses an option as an integer.</summary>
-    internal long Number(string name, long fallback, long min, long max)
+    internal long GetNumberOption(string name, long fallback, long min, long max)
     {
         if (Option(name) is not { } text)
         {
@@ -93,7 +93,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
     }
 
     /// <summary>Parses an operand as an integer.</summary>
-    internal long Number(int index, long min) =>
+    internal long GetNumberOperand(int index, long min) =>
         ParseInteger(Operand(index), min, long.MaxValue)
         ?? throw Usage(
             $"{invocation.Command.Operands[index]}: '{Operand(index)}' is invalid; expected an integer of at "
@@ -133,7 +133,7 @@ internal sealed class Session(Invocation invocation, Terminal terminal, Cancella
         var full = text.Contains("://", StringComparison.Ordinal)
             ? text
             : $"{(Has("cacert") || Has("cert") ? "https" : "http")}://{text}";
-        return OptionValue.Url(full.TrimEnd('/'))
+        return OptionValue.ParseUrl(full.TrimEnd('/'))
             ?? throw Usage(
                 $"--endpoints: '{text}' is invalid; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or "
                     + "https://10.0.0.1:2379"

@@ -20,9 +20,9 @@ internal sealed class Table(params string[] columns)
     internal void Add(params object[] cells) => _rows.Add(cells);
 
     /// <summary>Formats the rows. JSON is an array of objects, or one object if there can be only one row.</summary>
-    internal string Render(bool json, bool single = false) => json ? Json(single) : Text();
+    internal string Render(bool json, bool single = false) => json ? RenderJson(single) : RenderText();
 
-    private string Text()
+    private string RenderText()
     {
         var lines = _rows.Select(row => row.Select(FormatCell).ToArray()).Prepend(columns).ToArray();
         var widths = columns.Select((_, column) => lines.Max(row => row[column].Length)).ToArray();
@@ -41,7 +41,7 @@ internal sealed class Table(params string[] columns)
         return text.ToString();
     }
 
-    private string Json(bool single)
+    private string RenderJson(bool single)
     {
         using var bytes = new MemoryStream();
         using (var writer = new Utf8JsonWriter(bytes, JsonOptions))

@@ -18,14 +18,14 @@ public sealed class Acceptor
     private readonly Admission _admission;
 
     // Invariant: never decreases. No vote has a higher ballot, except AcceptorLog.Decided.
-    private Ballot _promised;
+    private Ballot _promisedBallot;
 
     private Slot _chosenRecorded;
 
     // The highest slot that the local proposer proposed while the disk was behind.
-    private Slot _proposed;
+    private Slot _highestProposedSlot;
 
-    // The log time last reported by the newest known leader. It replaces an older leader's time even if it is lower,
+    // The log time last reported by the newest known leader. This time replaces an older leader's time even if the new time is lower,
     // which happens when a quorum lost the older time in a crash. A later leader that resumed from the older time would
     // shorten every key lease renewed since the crash.
     private (Ballot Leader, TimeSpan Time) _leaderTime;
@@ -92,7 +92,7 @@ public sealed class Acceptor
     }
 
     /// <summary>Gets the highest promised ballot. The acceptor rejects lower ballots.</summary>
-    public Ballot Promised => _promised;
+    public Ballot Promised => _promisedBallot;
 
     /// <summary>Gets the slot through which all values are chosen and stored locally.</summary>
     public Slot Chosen => _log.Chosen;
@@ -104,10 +104,10 @@ public sealed class Acceptor
     public Slot Base => _log.Base;
 
     /// <summary>Whether the node may vote; see <see cref="Hello"/>.</summary>
-    public bool Admitted => _admission.Admitted;
+    public bool IsAdmitted => _admission.IsAdmitted;
 
     /// <summary>Whether the admission record is in the journal or queued for it.</summary>
-    internal bool IsAdmissionRecorded => _admission.Recorded;
+    internal bool IsAdmissionRecorded => _admission.IsRecorded;
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
     public ImmutableArray<Governing> Configurations => _log.Configurations;
@@ -141,10 +141,10 @@ public sealed class Acceptor
         switch (record)
         {
             case PromiseRecord r:
-                _promised = Max(_promised, r.Ballot);
+                _promisedBallot = Max(_promisedBallot, r.Ballot);
                 break;
             case AcceptRecord r:
-                _promised = _rules.PromiseRecovered(r.Ballot, _promised);
+                _promisedBallot = _rules.PromiseRecovered(r.Ballot, _promisedBallot);
                 if (r.Slot > _log.Base)
                 {
                     _log.Hold(r.Slot, r.Ballot, r.Value);
@@ -163,7 +163,7 @@ public sealed class Acceptor
                 _chosenRecorded = _log.Chosen;
                 break;
             case BaseRecord r:
-                _promised = Max(_promised, r.Promised);
+                _promisedBallot = Max(_promisedBallot, r.Promised);
                 _log.MoveChosen(r.Chosen);
                 _chosenRecorded = _log.Chosen;
                 foreach (var peer in r.Peers)
@@ -187,7 +187,7 @@ public sealed class Acceptor
     /// Returns, in order, the messages to replay to a learner that starts with the state at <paramref name="learned"/>.
     /// </summary>
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
-    public IEnumerable<Message> RecoveredLog(Slot learned) => _log.After(learned);
+    public IEnumerable<Message> GetRecoveredLog(Slot learned) => _log.After(learned);
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
@@ -204,14 +204,14 @@ public sealed class Acceptor
 
                 break;
             case Prepare m:
-                if (_rules.MayVote(Admitted))
+                if (_rules.MayVote(IsAdmitted))
                 {
                     OnPrepare(from, m);
                 }
 
                 break;
             case Accept m:
-                if (_rules.MayVote(Admitted))
+                if (_rules.MayVote(IsAdmitted))
                 {
                     OnAccept(from, m, now);
                 }
@@ -236,7 +236,7 @@ public sealed class Acceptor
                 OnInstalled(m.Base);
                 break;
             case Hello m:
-                if (Admitted)
+                if (IsAdmitted)
                 {
                     Promise(m.Void);
                 }
@@ -246,8 +246,8 @@ public sealed class Acceptor
                     m,
                     Configurations,
                     _log.HasUndecidedChange,
-                    _promised,
-                    Slot.Max(_log.Last, _proposed),
+                    _promisedBallot,
+                    Slot.Max(_log.Last, _highestProposedSlot),
                     _effects
                 );
                 break;
@@ -270,11 +270,11 @@ public sealed class Acceptor
     public bool ShowsMissedHistory(NodeId from, Message message) =>
         message is Probe or Prepare or Accept or Confirm
         && _admission.WasFoundedWithout(from)
-        && _log.Newest.Version == 0
+        && _log.LatestConfiguration.Version == 0
         && _admission.HasMissedHistory(_log.HasUndecidedChange);
 
     /// <summary>
-    /// Returns whether to drop a message because the disk is behind and the reply would wait for it. The sender
+    /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal write. The sender
     /// retries. Also records the highest slot that the local proposer proposed: other nodes may vote in those slots, so
     /// they must be reported to a node that has lost its votes.
     /// </summary>
@@ -282,7 +282,7 @@ public sealed class Acceptor
     {
         if (from == _self && message is Accept own)
         {
-            _proposed = Slot.Max(_proposed, own.First + (own.Values.Length - 1));
+            _highestProposedSlot = Slot.Max(_highestProposedSlot, own.First + (own.Values.Length - 1));
         }
 
         return message switch
@@ -297,13 +297,13 @@ public sealed class Acceptor
     public Effects Tick(TimeSpan now)
     {
         _effects.Clear();
-        if (Admitted)
+        if (IsAdmitted)
         {
             return _effects;
         }
 
         _admission.Tick(Configurations.Voters(), now, _options.HeartbeatInterval, _effects);
-        if (_admission.RecognitionTimedOut(now, _options.ElectionTimeout))
+        if (_admission.HasRecognitionTimedOut(now, _options.ElectionTimeout))
         {
             _effects.Stop = StopReason.JournalLost;
         }
@@ -334,13 +334,13 @@ public sealed class Acceptor
 
     private void Promise(Ballot ballot)
     {
-        if (ballot <= _promised)
+        if (ballot <= _promisedBallot)
         {
             return;
         }
 
         // Update memory immediately, so that lower ballots are rejected while the record is being written.
-        _promised = ballot;
+        _promisedBallot = ballot;
         if (_rules.PromiseIsRecorded)
         {
             _effects.Records.Add(new PromiseRecord(ballot));
@@ -376,13 +376,13 @@ public sealed class Acceptor
         // Write the admission record both before and after the base. A crash or a split write may separate the three
         // records, and one copy must survive when the records before the base are deleted.
         _chosenRecorded = _log.Chosen;
-        if (_admission.Recorded)
+        if (_admission.IsRecorded)
         {
             _effects.Records.Add(new AdmittedRecord());
         }
 
-        _effects.Records.Add(new BaseRecord(newBase, _promised, _log.Chosen, _admission.Peers, _joinedAt));
-        if (_admission.Recorded)
+        _effects.Records.Add(new BaseRecord(newBase, _promisedBallot, _log.Chosen, _admission.Peers, _joinedAt));
+        if (_admission.IsRecorded)
         {
             _effects.Records.Add(new AdmittedRecord());
         }
@@ -390,12 +390,11 @@ public sealed class Acceptor
 
     private void OnPrepare(NodeId from, Prepare m)
     {
-        // Reject a proposer that is too far behind to be sent all missing votes. Send it entries to catch up, because
-        // it may not know a leader to ask.
+        // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can catch up, because its node may not know a leader to ask.
         var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Base);
-        if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promised))
+        if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
         {
-            _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promised));
+            _effects.Send(from, Role.Proposer, new PrepareRejected(m.Ballot, _promisedBallot));
             if (tooFarBehind)
             {
                 OnFetch(from, m.Held.Next);
@@ -447,9 +446,9 @@ public sealed class Acceptor
 
     private void OnAccept(NodeId from, Accept m, TimeSpan now)
     {
-        if (!_rules.MayAccept(m.Ballot, _promised))
+        if (!_rules.MayAccept(m.Ballot, _promisedBallot))
         {
-            _effects.Send(from, Role.Proposer, new AcceptRejected(m.Ballot, _promised));
+            _effects.Send(from, Role.Proposer, new AcceptRejected(m.Ballot, _promisedBallot));
             return;
         }
 
@@ -460,8 +459,8 @@ public sealed class Acceptor
             return;
         }
 
-        var before = _promised;
-        _promised = _rules.PromiseAfterAccept(m.Ballot, _promised);
+        var before = _promisedBallot;
+        _promisedBallot = _rules.PromiseAfterAccept(m.Ballot, _promisedBallot);
         var slot = m.First;
         foreach (var value in m.Values)
         {
@@ -471,9 +470,9 @@ public sealed class Acceptor
 
         // A vote record implies the promise. If all slots were already chosen, there is no new vote, so the promise
         // needs its own record.
-        if (_promised > before && _effects.Records.Count == 0 && _rules.VoteIsRecorded)
+        if (_promisedBallot > before && _effects.Records.Count == 0 && _rules.VoteIsRecorded)
         {
-            _effects.Records.Add(new PromiseRecord(_promised));
+            _effects.Records.Add(new PromiseRecord(_promisedBallot));
         }
 
         if (_effects.Records.Count > 0)
@@ -554,7 +553,7 @@ public sealed class Acceptor
 
     private void OnConfirm(NodeId from, Confirm m, TimeSpan now)
     {
-        if (!_rules.MayVote(Admitted))
+        if (!_rules.MayVote(IsAdmitted))
         {
             if (m.Chosen > _log.Chosen)
             {
@@ -565,9 +564,9 @@ public sealed class Acceptor
             return;
         }
 
-        if (!_rules.MayConfirm(m.Ballot, _promised))
+        if (!_rules.MayConfirm(m.Ballot, _promisedBallot))
         {
-            _effects.Send(from, Role.Proposer, new ConfirmRejected(m.Ballot, _promised));
+            _effects.Send(from, Role.Proposer, new ConfirmRejected(m.Ballot, _promisedBallot));
             return;
         }
 
@@ -632,7 +631,7 @@ public sealed class Acceptor
                 continue;
             }
 
-            if (_rules.KeepsBallot(Admitted) && _log.TryGet(slot, out _, out var held) && held.Equals(value))
+            if (_rules.KeepsBallot(IsAdmitted) && _log.TryGet(slot, out _, out var held) && held.Equals(value))
             {
                 continue;
             }
@@ -650,7 +649,7 @@ public sealed class Acceptor
         }
 
         _log.MoveChosen(m.Through);
-        if (!Admitted)
+        if (!IsAdmitted)
         {
             AdmitIfReady();
         }

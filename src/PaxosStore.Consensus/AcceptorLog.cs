@@ -46,7 +46,7 @@ internal sealed class AcceptorLog
     public ImmutableArray<Governing> Configurations => _configurations.From(Chosen.Next);
 
     /// <summary>The newest configuration known to be chosen.</summary>
-    public Configuration Newest => _configurations.Newest;
+    public Configuration LatestConfiguration => _configurations.LatestConfiguration;
 
     /// <summary>Whether the log contains a membership change that is not yet known to be chosen.</summary>
     public bool HasUndecidedChange => _votes.HasChangeAfter(Chosen);

@@ -23,8 +23,8 @@ namespace PaxosStore.Consensus;
 /// </para>
 /// <para>
 /// Such a node asks in two rounds, because a leader may still count a lost vote. The leader's acceptor received the
-/// proposal before that vote was cast, and therefore before the first round. If it accepted the value, or dropped it
-/// because its disk was behind, its reply covers the slot. If it rejected the value, the leader sees the rejection
+/// proposal before that vote was cast, and therefore before the first round. If that acceptor accepted the value, or dropped the value
+/// because its disk was behind, its reply covers the slot. If that acceptor rejected the value, the leader sees the rejection
 /// before any vote cast after the first round, and the second round reports all earlier votes.
 /// </para>
 /// <para>
@@ -43,8 +43,7 @@ internal sealed class Admission(
     SafetyRules rules
 )
 {
-    // The number of election timeouts that a founder waits to be recognized after it missed a membership change. The
-    // founder that can recognize it may be temporarily unreachable.
+    // The number of election timeouts that a founder waits to be recognized after it missed a membership change. The peer that can recognize this founder may be temporarily unreachable.
     private const int TimeoutInElections = 10;
 
     // Invariant: an entry never changes.
@@ -63,17 +62,17 @@ internal sealed class Admission(
     // When this founder started to listen for an existing cluster, whether that period has ended, and when it first
     // received a message from a member that is not a founder.
     private TimeSpan? _listenedSince;
-    private bool _listened = listenTime <= TimeSpan.Zero;
+    private bool _hasListened = listenTime <= TimeSpan.Zero;
     private TimeSpan? _missedSince;
     private ulong _round;
     private Ballot _fencingBallot;
     private Slot _last;
     private TimeSpan _helloAt = TimeSpan.MinValue;
 
-    public bool Admitted { get; private set; }
+    public bool IsAdmitted { get; private set; }
 
     /// <summary>Whether the admission record is in the journal or queued for it.</summary>
-    public bool Recorded { get; private set; }
+    public bool IsRecorded { get; private set; }
 
     /// <summary>Gets the highest promise reported by any peer.</summary>
     public Ballot Promised { get; private set; }
@@ -82,7 +81,7 @@ internal sealed class Admission(
 
     public void Recover(PeerIncarnationRecord record) => _peers.TryAdd(record.Node, record);
 
-    public void Admit() => Admitted = Recorded = true;
+    public void Admit() => IsAdmitted = IsRecorded = true;
 
     /// <summary>
     /// Queues the admission record. The node participates only after the record is durable. A leader relies on the
@@ -90,7 +89,7 @@ internal sealed class Admission(
     /// </summary>
     public void Record(Effects effects)
     {
-        Recorded = true;
+        IsRecorded = true;
         effects.Records.Add(new AdmittedRecord());
         effects.AfterDurable.Add(new Outgoing(self, Role.Acceptor, new AdmissionDurable()));
     }
@@ -99,8 +98,8 @@ internal sealed class Admission(
     public void Tick(ImmutableArray<NodeId> voters, TimeSpan now, TimeSpan interval, Effects effects)
     {
         _listenedSince ??= now;
-        _listened |= now - _listenedSince >= listenTime;
-        if (Admitted || (_helloAt != TimeSpan.MinValue && now - _helloAt < interval))
+        _hasListened |= now - _listenedSince >= listenTime;
+        if (IsAdmitted || (_helloAt != TimeSpan.MinValue && now - _helloAt < interval))
         {
             return;
         }
@@ -122,7 +121,7 @@ internal sealed class Admission(
     public void StartSecondRoundIfReady(ImmutableArray<Governing> governing)
     {
         var voters = governing.Voters();
-        if (!hasLostRecords || Recorded)
+        if (!hasLostRecords || IsRecorded)
         {
             return;
         }
@@ -145,7 +144,7 @@ internal sealed class Admission(
     /// <summary>Returns whether the node meets the conditions for admission.</summary>
     public bool MayAdmit(ImmutableArray<Governing> governing, Slot chosen)
     {
-        if (Recorded)
+        if (IsRecorded)
         {
             return false;
         }
@@ -164,7 +163,7 @@ internal sealed class Admission(
             && HasEnoughReplies(VouchedFor(vouchedVersion => vouchedVersion == 0), founders, isFounder: !joined)
         )
         {
-            return _listened && !MayHaveLostJournal && !HasLostItsVotes(governing);
+            return _hasListened && !MayHaveLostJournal && !HasLostItsVotes(governing);
         }
 
         return !governing.IsVoter(self)
@@ -180,7 +179,7 @@ internal sealed class Admission(
     /// The node must then have been admitted before and lost the record.
     /// </summary>
     public bool HasLostItsVotes(ImmutableArray<Governing> governing) =>
-        !Recorded
+        !IsRecorded
         && !hasLostRecords
         && governing[^1].Configuration is { Version: > 0 } newest
         && newest.IsVoter(self)
@@ -196,7 +195,7 @@ internal sealed class Admission(
     /// </summary>
     /// <param name="changeAccepted">Whether the log contains a membership change not yet known to be chosen.</param>
     public bool HasMissedHistory(bool changeAccepted) =>
-        !hasLostRecords && (founders is [_] ? !changeAccepted : !Recorded && !_isRecognized);
+        !hasLostRecords && (founders is [_] ? !changeAccepted : !IsRecorded && !_isRecognized);
 
     /// <summary>
     /// Records that this founder missed a membership change. Returns true if that proves the journal was lost.
@@ -217,8 +216,8 @@ internal sealed class Admission(
     /// <summary>
     /// Returns whether this founder timed out waiting to be recognized, so its journal counts as lost.
     /// </summary>
-    public bool RecognitionTimedOut(TimeSpan now, TimeSpan electionTimeout) =>
-        !Recorded && MayHaveLostJournal && now - _missedSince >= TimeoutInElections * electionTimeout;
+    public bool HasRecognitionTimedOut(TimeSpan now, TimeSpan electionTimeout) =>
+        !IsRecorded && MayHaveLostJournal && now - _missedSince >= TimeoutInElections * electionTimeout;
 
     private bool HasEnoughReplies(IEnumerable<NodeId> responders, ImmutableArray<NodeId> voters, bool isFounder) =>
         rules.HasEnoughWelcomes(
@@ -247,16 +246,16 @@ internal sealed class Admission(
     {
         // A node that is not admitted may have lost its records of peers. It may vouch only during cluster bootstrap,
         // and only after it has listened for an existing cluster.
-        if (!Admitted && (hasLostRecords || m.HasLostRecords || !_listened || MayHaveLostJournal))
+        if (!IsAdmitted && (hasLostRecords || m.HasLostRecords || !_hasListened || MayHaveLostJournal))
         {
             return;
         }
 
         var newest = governing[^1].Configuration.Version;
         var isMember = governing.Nodes().Contains(from);
-        var isNewcomer = Admitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
+        var isNewcomer = IsAdmitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
         var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), hasLostRecords);
-        if (!_peers.TryGetValue(from, out var known))
+        if (!_peers.TryGetValue(from, out var knownIncarnation))
         {
             // A member that lost records needs a reply from every voter, even one that has no record of it.
             if (!vouches && !(isMember && m.HasLostRecords))
@@ -264,26 +263,26 @@ internal sealed class Admission(
                 return;
             }
 
-            _peers[from] = known = new PeerIncarnationRecord(
+            _peers[from] = knownIncarnation = new PeerIncarnationRecord(
                 from,
                 m.Incarnation,
                 vouches ? newest : Welcome.NotVouched
             );
-            effects.Records.Add(known);
+            effects.Records.Add(knownIncarnation);
         }
 
         effects.AfterDurable.Add(
             new Outgoing(
                 from,
                 Role.Acceptor,
-                new Welcome(known.Incarnation, promised, last, vouches ? newest : known.Configuration, m.Nonce)
+                new Welcome(knownIncarnation.Incarnation, promised, last, vouches ? newest : knownIncarnation.Configuration, m.Nonce)
             )
         );
     }
 
     public void OnWelcome(NodeId from, Welcome m, Effects effects)
     {
-        if (Admitted || !rules.IsAnswer(Nonce, m.Nonce))
+        if (IsAdmitted || !rules.IsAnswer(Nonce, m.Nonce))
         {
             return;
         }

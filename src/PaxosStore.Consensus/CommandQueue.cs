@@ -23,7 +23,7 @@ internal sealed class CommandQueue(PaxosOptions options)
     public bool HasFullBatch => _bytes >= options.BatchBytes;
 
     /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
-    public TimeSpan? BatchDeadline(TimeSpan now) =>
+    public TimeSpan? GetBatchDeadline(TimeSpan now) =>
         _waiting.Count > 0 && _waiting.Count < _targetCount && now < _deadline ? _deadline : null;
 
     /// <summary>Adds all of the commands, or adds none and returns false if they do not fit.</summary>
@@ -48,7 +48,7 @@ internal sealed class CommandQueue(PaxosOptions options)
     }
 
     /// <summary>Sets the next batch's target size and deadline after the last slots in flight were chosen.</summary>
-    public void Answered(int commands, TimeSpan latency, TimeSpan now)
+    public void OnAnswered(int commands, TimeSpan latency, TimeSpan now)
     {
         _targetCount = _waiting.Count + commands;
         _deadline = now + TimeSpan.FromTicks(Math.Min(latency.Ticks / 2, options.MaxBatchDelay.Ticks));

@@ -44,9 +44,9 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
 {
     private readonly List<Governing> _entries = [.. known];
 
-    public Configuration Newest => _entries[^1].Configuration;
+    public Configuration LatestConfiguration => _entries[^1].Configuration;
 
-    /// <summary>First slot that <see cref="Newest"/> governs.</summary>
+    /// <summary>First slot that <see cref="LatestConfiguration"/> governs.</summary>
     public Slot NewestFrom => _entries[^1].From;
 
     public Configuration At(Slot slot)
@@ -78,7 +78,7 @@ internal sealed class ConfigurationHistory(IEnumerable<Governing> known)
     /// </summary>
     public bool Add(Slot slot, Configuration next, SafetyRules rules)
     {
-        if (!rules.Succeeds(Newest.Version, next.Version))
+        if (!rules.Succeeds(LatestConfiguration.Version, next.Version))
         {
             return false;
         }

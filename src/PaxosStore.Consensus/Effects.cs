@@ -16,11 +16,11 @@ public readonly record struct Outgoing(NodeId To, Role Role, Message Message)
         JournalRecord.Overhead * (1 + (Message is Promise promise ? promise.Entries.Length : 0));
 }
 
-/// <summary>A chosen value. The learner delivers them in slot order, without gaps.</summary>
+/// <summary>A chosen value. The learner delivers values in slot order, without gaps.</summary>
 /// <param name="Slot">Its slot.</param>
 /// <param name="Value">The value.</param>
 /// <param name="Next">
-/// The new configuration, or null if the value contains none or an earlier slot already took its version.
+/// The new configuration, or null if the value contains none or an earlier change has the same configuration version.
 /// </param>
 public readonly record struct ChosenValue(Slot Slot, Value Value, Configuration? Next);
 
@@ -66,7 +66,7 @@ public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 /// <param name="Chosen">The chosen watermark.</param>
 /// <param name="Peers">The incarnations of all known peers.</param>
 /// <param name="JoinedAt">
-/// The configuration version at which this node joined, or null for a founder. A snapshot may predate it.
+/// The configuration version at which this node joined, or null for a founder. A snapshot may be older than this version.
 /// </param>
 public sealed record BaseRecord(
     LogBase Base,
@@ -123,7 +123,7 @@ public enum StopReason
 }
 
 /// <summary>
-/// The output of one step of a role. <see cref="Replica"/> decides when to act on it. The role reuses the instance in
+/// The output of one step of a role. <see cref="Replica"/> decides when to perform the effects. The role reuses the instance in
 /// its next step.
 /// </summary>
 public sealed class Effects

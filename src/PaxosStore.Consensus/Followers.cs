@@ -29,7 +29,7 @@ internal sealed class Followers(int window)
             : (chosen, number);
 
     /// <summary>Returns the member's chosen watermark.</summary>
-    public Slot Chosen(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;
+    public Slot GetChosenSlot(NodeId node) => _members.TryGetValue(node, out var member) ? member.Chosen : Slot.Zero;
 
     /// <summary>Whether the member has answered one of the last heartbeats.</summary>
     public bool IsAlive(NodeId node) => Lag(node) is not null;

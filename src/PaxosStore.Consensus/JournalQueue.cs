@@ -59,7 +59,7 @@ internal sealed class JournalQueue(SafetyRules rules)
     }
 
     /// <summary>Marks the current write as durable and returns its records.</summary>
-    public ImmutableArray<JournalRecord> Written()
+    public ImmutableArray<JournalRecord> OnWritten()
     {
         var written = _inProgress;
         _inProgress = [];

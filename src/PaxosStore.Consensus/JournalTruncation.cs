@@ -15,10 +15,10 @@ internal sealed class JournalTruncation(SafetyRules rules)
     private long _baseAt;
 
     /// <summary>Records that the next write is durable.</summary>
-    public void Written(ImmutableArray<JournalRecord> records) => Written(_last + 1, records);
+    public void OnWritten(ImmutableArray<JournalRecord> records) => OnWritten(_last + 1, records);
 
     /// <summary>Records a write that was read from the journal.</summary>
-    public void Written(long number, ImmutableArray<JournalRecord> records)
+    public void OnWritten(long number, ImmutableArray<JournalRecord> records)
     {
         _last = number;
         var highest = Slot.Zero;

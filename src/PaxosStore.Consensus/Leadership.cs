@@ -5,7 +5,7 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// Runs phase 2 for one ballot: the slots in flight, the command queue and the read barriers. The proposer creates an
-/// instance when phase 1 succeeds and discards it when it steps down, so no state leaks between ballots.
+/// instance when phase 1 succeeds and discards the instance on stepping down, so no state leaks between ballots.
 /// </summary>
 internal sealed class Leadership
 {
@@ -14,33 +14,33 @@ internal sealed class Leadership
     private readonly NodeId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
-    private readonly ImmutableArray<Value> _adopted;
+    private readonly ImmutableArray<Value> _adoptedValues;
     private readonly ReadRounds _reads;
     private readonly Followers _followers;
 
-    // _configurations includes all changes proposed under this ballot. _governing holds those that govern the slots
-    // after _chosen, and _recipients holds their members.
+    // _configurations includes all changes proposed under this ballot. _activeConfigurations holds those that govern the slots
+    // after _chosenSlot, and _recipients holds their members.
     private readonly ConfigurationHistory _configurations;
-    private ImmutableArray<Governing> _governing;
+    private ImmutableArray<Governing> _activeConfigurations;
     private ImmutableArray<NodeId> _recipients;
 
     // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
     private Slot _fillThrough;
 
-    // Invariant: _inFlight[i] is the value of slot _chosen + 1 + i.
+    // Invariant: _inFlight[i] is the value of slot _chosenSlot + 1 + i.
     private readonly List<InFlight> _inFlight = [];
     private int _inFlightBytes;
-    private Slot _chosen;
-    private Slot _announced;
+    private Slot _chosenSlot;
+    private Slot _announcedSlot;
 
     // The last slot whose votes are also sent to the learners.
     private Slot _lastSentToLearners;
 
     // Highest slot that each node has voted in under this ballot.
-    private readonly Dictionary<NodeId, Slot> _voted = [];
+    private readonly Dictionary<NodeId, Slot> _votedSlot = [];
 
     private readonly CommandQueue _queue;
-    private bool _noOpRequested;
+    private bool _isNoOpRequested;
 
     private readonly LeaderClock _clock;
 
@@ -69,9 +69,9 @@ internal sealed class Leadership
         );
         _followers = new Followers(HeartbeatsInElectionTimeout);
         _queue = new CommandQueue(options);
-        _chosen = _announced = preparation.Held;
-        _adopted = [.. preparation.Adopted(ballot, now.WallClock)];
-        FirstOwnSlot = _chosen + _adopted.Length + 1;
+        _chosenSlot = _announcedSlot = preparation.Held;
+        _adoptedValues = [.. preparation.Adopted(ballot, now.WallClock)];
+        FirstOwnSlot = _chosenSlot + _adoptedValues.Length + 1;
         _configurations = new ConfigurationHistory(preparation.GoverningFromHeld);
         FillUntilNewestGoverns();
         _reads = new ReadRounds(options, rules, ballot);
@@ -81,7 +81,7 @@ internal sealed class Leadership
     public Ballot Ballot { get; }
 
     /// <summary>Gets the slot through which all values are chosen.</summary>
-    public Slot Chosen => _chosen;
+    public Slot Chosen => _chosenSlot;
 
     /// <summary>
     /// Gets the first slot after the adopted values. The leader serves reads once this slot is chosen.
@@ -92,25 +92,25 @@ internal sealed class Leadership
     /// Whether no quorum has replied for an election timeout. The time is measured in heartbeats sent, so a process
     /// suspension does not count.
     /// </summary>
-    public bool LostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
+    public bool HasLostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
 
     private int HeartbeatsInElectionTimeout => (int)(_options.ElectionTimeout / _options.HeartbeatInterval);
 
     /// <summary>Gets the newest configuration in the log, which may not be in effect yet.</summary>
-    public Configuration Newest => _configurations.Newest;
+    public Configuration LatestConfiguration => _configurations.LatestConfiguration;
 
     /// <summary>Returns the most up-to-date live voter other than this node, or null if there is none.</summary>
-    public NodeId? BestSuccessor()
+    public NodeId? FindBestSuccessor()
     {
         NodeId? best = null;
-        foreach (var voter in Newest.Voters)
+        foreach (var voter in LatestConfiguration.Voters)
         {
             if (voter == _self || !_followers.IsAlive(voter))
             {
                 continue;
             }
 
-            if (best is null || _followers.Chosen(voter) > _followers.Chosen(best.Value))
+            if (best is null || _followers.GetChosenSlot(voter) > _followers.GetChosenSlot(best.Value))
             {
                 best = voter;
             }
@@ -120,21 +120,21 @@ internal sealed class Leadership
     }
 
     /// <summary>Returns the deadline of the current batch, or null if it is not waiting for more commands.</summary>
-    public TimeSpan? BatchDeadline(Instant now) => _queue.BatchDeadline(now.Elapsed);
+    public TimeSpan? GetBatchDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed);
 
     public TimeSpan LogTime(Instant now) => _clock.Read(now.Elapsed);
 
     public void Start(Instant now, Effects effects)
     {
-        foreach (var value in _adopted)
+        foreach (var value in _adoptedValues)
         {
             Track(value, now);
         }
 
-        SendInPieces(_recipients, _chosen.Next, _adopted, effects);
-        _noOpRequested = true;
+        SendInPieces(_recipients, _chosenSlot.Next, _adoptedValues, effects);
+        _isNoOpRequested = true;
         Flush(now, effects);
-        Heartbeat(now, effects);
+        SendHeartbeat(now, effects);
     }
 
     public void OnPropose(NodeId from, Propose m, Instant now, Effects effects)
@@ -147,7 +147,7 @@ internal sealed class Leadership
 
         if (m.Commands.IsEmpty)
         {
-            _noOpRequested = true;
+            _isNoOpRequested = true;
         }
 
         Flush(now, effects);
@@ -172,10 +172,10 @@ internal sealed class Leadership
             return;
         }
 
-        _voted[from] = Slot.Max(_voted.GetValueOrDefault(from), m.First + (m.Count - 1));
+        _votedSlot[from] = Slot.Max(_votedSlot.GetValueOrDefault(from), m.First + (m.Count - 1));
         for (
-            var i = Math.Max(0, (int)(m.First - _chosen.Next));
-            i < _inFlight.Count && i < m.First - _chosen.Next + m.Count;
+            var i = Math.Max(0, (int)(m.First - _chosenSlot.Next));
+            i < _inFlight.Count && i < m.First - _chosenSlot.Next + m.Count;
             i++
         )
         {
@@ -187,7 +187,7 @@ internal sealed class Leadership
 
         var recipients = _recipients;
         AdvanceWatermark(now.Elapsed);
-        if (_chosen == _announced)
+        if (_chosenSlot == _announcedSlot)
         {
             return;
         }
@@ -198,7 +198,7 @@ internal sealed class Leadership
         }
 
         Flush(now, effects);
-        if (_chosen != _announced)
+        if (_chosenSlot != _announcedSlot)
         {
             Announce(effects);
         }
@@ -211,15 +211,15 @@ internal sealed class Leadership
     /// </summary>
     private void Announce(Effects effects)
     {
-        _announced = _chosen;
-        var chosen = new ChosenUpTo(Ballot, _chosen);
+        _announcedSlot = _chosenSlot;
+        var chosen = new ChosenUpTo(Ballot, _chosenSlot);
         foreach (var node in _recipients)
         {
             if (
                 node == _self
-                || _chosen != _lastSentToLearners
-                || !HasVoted(_self, _chosen)
-                || !HasVoted(node, _chosen)
+                || _chosenSlot != _lastSentToLearners
+                || !HasVoted(_self, _chosenSlot)
+                || !HasVoted(node, _chosenSlot)
             )
             {
                 effects.Send(node, Role.Learner, chosen);
@@ -227,7 +227,7 @@ internal sealed class Leadership
         }
     }
 
-    private bool HasVoted(NodeId node, Slot slot) => _voted.GetValueOrDefault(node) >= slot;
+    private bool HasVoted(NodeId node, Slot slot) => _votedSlot.GetValueOrDefault(node) >= slot;
 
     public void OnConfirmed(NodeId from, Confirmed m, Instant now, Effects effects)
     {
@@ -237,7 +237,7 @@ internal sealed class Leadership
         }
 
         _followers.Acknowledge(from, m.Chosen, m.Number);
-        var quorumNumber = _reads.Confirm(from, m.Number, _governing, effects);
+        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects);
         _clock.Acknowledge(quorumNumber);
         if (quorumNumber > _quorumNumberSeen)
         {
@@ -253,7 +253,7 @@ internal sealed class Leadership
     {
         if (now.Elapsed - _heartbeatAt >= _options.HeartbeatInterval)
         {
-            Heartbeat(now, effects);
+            SendHeartbeat(now, effects);
             Resend(now, effects);
             PromoteCandidates(now, effects);
         }
@@ -266,23 +266,23 @@ internal sealed class Leadership
     public Rejection? TryReconfigure(Configuration next, Instant now, Effects effects)
     {
         // A leader cannot remove its own vote. It must first transfer leadership to a remaining voter.
-        if (_configurations.Newest.IsVoter(_self) && !next.IsVoter(_self))
+        if (_configurations.LatestConfiguration.IsVoter(_self) && !next.IsVoter(_self))
         {
             return Rejection.NotLeader;
         }
 
         if (
             !_rules.MayReconfigure(
-                next.Version == Newest.Version + 1,
-                _configurations.NewestFrom <= _chosen.Next,
-                _chosen >= FirstOwnSlot
+                next.Version == LatestConfiguration.Version + 1,
+                _configurations.NewestFrom <= _chosenSlot.Next,
+                _chosenSlot >= FirstOwnSlot
             )
         )
         {
             return Rejection.NotNext;
         }
 
-        if (next.Voters.Any(v => !Newest.IsVoter(v) && !HasCaughtUp(v)))
+        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v)))
         {
             return Rejection.NotCaughtUp;
         }
@@ -304,14 +304,14 @@ internal sealed class Leadership
 
     private void PromoteCandidates(Instant now, Effects effects)
     {
-        foreach (var member in Newest.Members)
+        foreach (var member in LatestConfiguration.Members)
         {
             if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id))
             {
                 continue;
             }
 
-            TryReconfigure(Newest.With(member.Id, MemberKind.Voter), now, effects);
+            TryReconfigure(LatestConfiguration.With(member.Id, MemberKind.Voter), now, effects);
             return;
         }
     }
@@ -326,13 +326,13 @@ internal sealed class Leadership
     public void CheckInvariants()
     {
         ThrowUnless(
-            _inFlight.Count <= Math.Max(_options.PipelineWindow, _adopted.Length + 1),
+            _inFlight.Count <= Math.Max(_options.PipelineWindow, _adoptedValues.Length + 1),
             "more slots in flight than the window"
         );
         ThrowUnless(_queue.Count <= _options.QueueCommands, "the command queue exceeds its limit");
-        ThrowUnless(_announced <= _chosen, "the leader announced a slot that is not chosen");
+        ThrowUnless(_announcedSlot <= _chosenSlot, "the leader announced a slot that is not chosen");
         ThrowUnless(
-            _inFlight.Count <= Math.Max(Newest.Alpha, _adopted.Length),
+            _inFlight.Count <= Math.Max(LatestConfiguration.Alpha, _adoptedValues.Length),
             "a slot is in flight whose voters are not known"
         );
     }
@@ -357,13 +357,13 @@ internal sealed class Leadership
         }
 
         _inFlight.RemoveRange(0, done);
-        _chosen += done;
+        _chosenSlot += done;
         if (done > 0 && _inFlight.Count == 0)
         {
-            _queue.Answered(answered, now - sentAt, now);
+            _queue.OnAnswered(answered, now - sentAt, now);
         }
 
-        if (done > 0 && _configurations.RemoveBefore(_chosen.Next))
+        if (done > 0 && _configurations.RemoveBefore(_chosenSlot.Next))
         {
             RefreshConfigurations();
         }
@@ -379,7 +379,7 @@ internal sealed class Leadership
         {
             if (!_recipients.Contains(node))
             {
-                effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosen));
+                effects.Send(node, Role.Learner, new ChosenUpTo(Ballot, _chosenSlot));
             }
         }
     }
@@ -392,18 +392,18 @@ internal sealed class Leadership
 
     private void RefreshConfigurations()
     {
-        _governing = _configurations.From(_chosen.Next);
-        _recipients = _governing.Nodes();
+        _activeConfigurations = _configurations.From(_chosenSlot.Next);
+        _recipients = _activeConfigurations.Nodes();
     }
 
-    private Slot NextSlot => _chosen + _inFlight.Count + 1;
+    private Slot NextSlot => _chosenSlot + _inFlight.Count + 1;
 
     private bool MayPropose(Instant now) => HasRoom && _rules.MayStamp(_clock.IsPaused(now.Elapsed));
 
     private bool HasRoom =>
         _inFlight.Count < _options.PipelineWindow
         && _inFlightBytes < _options.PipelineBytes
-        && _rules.KnowsVoters(NextSlot, _chosen, Newest.Alpha);
+        && _rules.KnowsVoters(NextSlot, _chosenSlot, LatestConfiguration.Alpha);
 
     /// <summary>
     /// Proposes queued commands while the pipeline window has room. Commands that arrive while slots are in flight, or
@@ -413,43 +413,43 @@ internal sealed class Leadership
     {
         while (MayPropose(now) && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
         {
-            _noOpRequested = false;
+            _isNoOpRequested = false;
             Propose(new Value(Ballot.Round, LogTime(now), now.WallClock, _queue.Take()), now, effects);
         }
     }
 
-    private bool HasPendingWork => _queue.Count > 0 || _noOpRequested;
+    private bool HasPendingWork => _queue.Count > 0 || _isNoOpRequested;
 
     /// <summary>Returns whether to propose the next batch now. The ballot's first new slot is never delayed.</summary>
     private bool IsBatchReady(TimeSpan now) =>
         NextSlot == FirstOwnSlot
         || _queue.HasFullBatch
-        || (_inFlight.Count < _options.EagerSlots && (_noOpRequested || _queue.BatchDeadline(now) is null));
+        || (_inFlight.Count < _options.EagerSlots && (_isNoOpRequested || _queue.GetBatchDeadline(now) is null));
 
     private void Propose(Value value, Instant now, Effects effects)
     {
         var slot = NextSlot;
-        _announced = _chosen;
+        _announcedSlot = _chosenSlot;
         Track(value, now);
         var notifyLearners =
             value.Next is null
             && value.Commands.Length < _options.NotifyLearnersBelow
             && _inFlight is [{ Configuration: { QuorumSize: 2 } voters }]
-            && AllVotersAreCurrent(voters);
+            && AreAllVotersCurrent(voters);
         if (notifyLearners)
         {
             _lastSentToLearners = slot;
         }
 
-        effects.SendTo(_recipients, Role.Acceptor, new Accept(Ballot, slot, [value], _chosen, notifyLearners));
+        effects.SendTo(_recipients, Role.Acceptor, new Accept(Ballot, slot, [value], _chosenSlot, notifyLearners));
     }
 
     /// <summary>
     /// Returns whether all voters have voted recently. Only then are votes sent to learners: reads must wait for such
     /// slots, and would block on one that cannot reach a quorum, for example because a disk is full.
     /// </summary>
-    private bool AllVotersAreCurrent(Configuration configuration) =>
-        configuration.Voters.All(v => HasVoted(v, _chosen + -MaxVoteLag));
+    private bool AreAllVotersCurrent(Configuration configuration) =>
+        configuration.Voters.All(v => HasVoted(v, _chosenSlot + -MaxVoteLag));
 
     private void Track(Value value, Instant now)
     {
@@ -465,27 +465,27 @@ internal sealed class Leadership
         RefreshConfigurations();
     }
 
-    private void Heartbeat(Instant now, Effects effects)
+    private void SendHeartbeat(Instant now, Effects effects)
     {
         _heartbeatAt = now.Elapsed;
         _heartbeatsWithoutQuorum++;
         var number = _reads.NextNumber();
-        _followers.RecordHeartbeat(number, _chosen);
-        effects.SendTo(_recipients, Role.Acceptor, NewConfirm(number, now));
+        _followers.RecordHeartbeat(number, _chosenSlot);
+        effects.SendTo(_recipients, Role.Acceptor, CreateConfirm(number, now));
     }
 
-    private Confirm NewConfirm(long number, Instant now) =>
-        new(Ballot, number, _chosen, _clock.RecordRequest(number, now.Elapsed));
+    private Confirm CreateConfirm(long number, Instant now) =>
+        new(Ballot, number, _chosenSlot, _clock.RecordRequest(number, now.Elapsed));
 
     private void StartReadRound(Instant now, Effects effects)
     {
-        if (!_rules.ReadsOpen(_chosen, FirstOwnSlot) || !_reads.TryBegin(Barrier, out var number))
+        if (!_rules.ReadsOpen(_chosenSlot, FirstOwnSlot) || !_reads.TryBegin(Barrier, out var number))
         {
             return;
         }
 
-        effects.SendTo(_governing.Voters(), Role.Acceptor, NewConfirm(number, now));
-        _reads.CompleteConfirmed(_governing, effects);
+        effects.SendTo(_activeConfigurations.Voters(), Role.Acceptor, CreateConfirm(number, now));
+        _reads.CompleteConfirmed(_activeConfigurations, effects);
     }
 
     /// <summary>
@@ -493,7 +493,7 @@ internal sealed class Leadership
     /// local acceptor has voted. This proposer receives that vote before any learner can count it.
     /// </summary>
     private Slot Barrier =>
-        HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosen, _lastSentToLearners) : _chosen;
+        HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners) : _chosenSlot;
 
     /// <summary>Resends the values that a voter has not acknowledged within two heartbeat intervals.</summary>
     private void Resend(Instant now, Effects effects)
@@ -509,7 +509,7 @@ internal sealed class Leadership
             return;
         }
 
-        foreach (var voter in _governing.Voters())
+        foreach (var voter in _activeConfigurations.Voters())
         {
             var lacking = _inFlight.FindIndex(0, due, s =>
                 s.Configuration.IsVoter(voter) && !s.Votes.Contains(s.Configuration.SetOf(voter))
@@ -519,7 +519,7 @@ internal sealed class Leadership
                 continue;
             }
 
-            SendInPieces([voter], _chosen + lacking + 1, [.. _inFlight[lacking..due].Select(s => s.Value)], effects);
+            SendInPieces([voter], _chosenSlot + lacking + 1, [.. _inFlight[lacking..due].Select(s => s.Value)], effects);
         }
 
         foreach (var slot in _inFlight.Take(due))
@@ -542,7 +542,7 @@ internal sealed class Leadership
                 bytes += values[end].Size;
             }
 
-            effects.SendTo(to, Role.Acceptor, new Accept(Ballot, first + begin, values[begin..end], _chosen));
+            effects.SendTo(to, Role.Acceptor, new Accept(Ballot, first + begin, values[begin..end], _chosenSlot));
             begin = end;
         }
     }

@@ -14,20 +14,20 @@ public sealed class Learner
     private readonly SafetyRules _rules;
     private readonly long _memberSince;
     private readonly Effects _effects = new();
-    private readonly SnapshotFetch _snapshot;
+    private readonly SnapshotFetch _snapshotFetch;
 
-    // _configurations includes all delivered changes. _governing holds those that govern the slots after _delivered.
+    // _configurations includes all delivered changes. _activeConfigurations holds those that govern the slots after _lastDeliveredSlot.
     private ConfigurationHistory _configurations;
-    private ImmutableArray<Governing> _governing;
+    private ImmutableArray<Governing> _activeConfigurations;
 
-    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_delivered, _delivered +
+    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_lastDeliveredSlot, _lastDeliveredSlot +
     // LearnerWindow].
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
     private readonly ImmutableArray<(Slot, Value)>.Builder _missing = ImmutableArray.CreateBuilder<(Slot, Value)>();
 
-    // Invariant: never decreases; _delivered ≤ _known once a watermark has been received.
-    private Slot _delivered;
-    private Slot _known;
+    // Invariant: never decreases; _lastDeliveredSlot ≤ _highestChosenSlot once a watermark has been received.
+    private Slot _lastDeliveredSlot;
+    private Slot _highestChosenSlot;
     private (Ballot Ballot, Slot Chosen) _watermark;
     private NodeId? _leader;
 
@@ -36,15 +36,15 @@ public sealed class Learner
     private (Ballot Ballot, Slot Slot) _leadersVote;
 
     private TimeSpan _behindSince;
-    private TimeSpan _fetchUntil;
-    private bool _fetching;
+    private TimeSpan _fetchDeadline;
+    private bool _isFetching;
     private int _nextPeer;
-    private bool _rereading;
+    private bool _isRereading;
 
     // Whether this node has been removed. It keeps running until a quorum of the new configuration releases it.
-    private bool _leaving;
+    private bool _isLeaving;
     private readonly HashSet<NodeId> _releasedBy = [];
-    private TimeSpan _askedToLeave;
+    private TimeSpan _askedToLeaveAt;
     private TimeSpan _polledAt;
 
     /// <summary>Creates a learner that delivers the slots after <paramref name="start"/>.</summary>
@@ -64,42 +64,42 @@ public sealed class Learner
         _options = options;
         _memberSince = memberSince;
         _rules = rules;
-        _snapshot = new SnapshotFetch(options);
+        _snapshotFetch = new SnapshotFetch(options);
         _configurations = new ConfigurationHistory(start.Configurations);
-        _delivered = start.Through;
+        _lastDeliveredSlot = start.Through;
         LogTime = start.LogTime;
         RefreshConfigurations();
     }
 
-    /// <summary>Gets the known configurations that govern the slots after <see cref="Delivered"/>.</summary>
-    public ImmutableArray<Governing> Governing => _governing;
+    /// <summary>Gets the known configurations that govern the slots after <see cref="LastDeliveredSlot"/>.</summary>
+    public ImmutableArray<Governing> ActiveConfigurations => _activeConfigurations;
 
     /// <summary>Highest log time delivered.</summary>
     public TimeSpan LogTime { get; private set; }
 
-    /// <summary>Gets the log base for a snapshot taken at <see cref="Delivered"/>.</summary>
-    public LogBase Base => new(_delivered, LogTime, _governing);
+    /// <summary>Gets the log base for a snapshot taken at <see cref="LastDeliveredSlot"/>.</summary>
+    public LogBase Base => new(_lastDeliveredSlot, LogTime, _activeConfigurations);
 
     /// <summary>Highest slot delivered.</summary>
-    public Slot Delivered => _delivered;
+    public Slot LastDeliveredSlot => _lastDeliveredSlot;
 
     /// <summary>Gets the highest known chosen watermark.</summary>
-    public Slot Known => Slot.Max(_known, _delivered);
+    public Slot HighestChosenSlot => Slot.Max(_highestChosenSlot, _lastDeliveredSlot);
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
     public Effects Step(NodeId from, Message message, TimeSpan now)
     {
-        Begin();
+        BeginStep();
         switch (message)
         {
             case LocallyAccepted m:
-                var before = _delivered;
+                var before = _lastDeliveredSlot;
                 StoreVotes(m);
                 OnWatermark(m.Ballot, m.Chosen);
-                if (_rereading && _delivered > before && _known > _delivered)
+                if (_isRereading && _lastDeliveredSlot > before && _highestChosenSlot > _lastDeliveredSlot)
                 {
-                    Reread();
+                    RereadLocalVotes();
                 }
 
                 break;
@@ -116,37 +116,37 @@ public sealed class Learner
             case Entries m:
                 OnEntries(from, m, now);
                 break;
-            case Truncated m when m.Chosen > _delivered:
-                _known = Slot.Max(_known, m.Chosen);
-                if (m.Base > _delivered)
+            case Truncated m when m.Chosen > _lastDeliveredSlot:
+                _highestChosenSlot = Slot.Max(_highestChosenSlot, m.Chosen);
+                if (m.Base > _lastDeliveredSlot)
                 {
-                    _snapshot.Begin(from, _delivered, now, _effects);
+                    _snapshotFetch.Begin(from, _lastDeliveredSlot, now, _effects);
                 }
 
                 break;
             case SnapshotGone m:
-                _snapshot.OnGone(from, m.Slot);
+                _snapshotFetch.OnGone(from, m.Slot);
                 break;
-            case NotMember m when _leaving && m.Version >= _configurations.Newest.Version:
+            case NotMember m when _isLeaving && m.Version >= _configurations.LatestConfiguration.Version:
                 OnReleased(from);
                 break;
         }
 
         CountVotes();
-        End(now);
+        EndStep(now);
         return _effects;
     }
 
     /// <summary>Advances the timers and fetches values that are still missing.</summary>
     public Effects Tick(TimeSpan now)
     {
-        Begin();
-        if (_snapshot.Tick(now, _effects))
+        BeginStep();
+        if (_snapshotFetch.Tick(now, _effects))
         {
             _nextPeer++;
         }
 
-        if (_leaving)
+        if (_isLeaving)
         {
             AskToLeave(now);
         }
@@ -156,74 +156,74 @@ public sealed class Learner
             PollPeer(now);
         }
 
-        if (_fetching && now >= _fetchUntil)
+        if (_isFetching && now >= _fetchDeadline)
         {
             // The fetch timed out, so try another peer.
-            _fetching = false;
+            _isFetching = false;
             _nextPeer++;
-            _rereading = true;
-            Reread();
+            _isRereading = true;
+            RereadLocalVotes();
         }
 
-        End(now);
+        EndStep(now);
         return _effects;
     }
 
     /// <summary>
-    /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls <see cref="Stored"/>.
+    /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls <see cref="OnPieceStored"/>.
     /// </summary>
-    public bool Expects(NodeId from, SnapshotPiece piece) =>
-        piece.Base.Through > _delivered && _snapshot.Expects(from, piece);
+    public bool IsExpectedPiece(NodeId from, SnapshotPiece piece) =>
+        piece.Base.Through > _lastDeliveredSlot && _snapshotFetch.IsExpectedPiece(from, piece);
 
     /// <summary>Records that the caller has started to store the expected piece.</summary>
-    public void Storing() => _snapshot.Storing();
+    public void BeginStoringPiece() => _snapshotFetch.BeginStoringPiece();
 
     /// <summary>Records that the expected piece is stored. The learner requests the next one after a pause.</summary>
-    public Effects Stored(SnapshotPiece piece, TimeSpan now)
+    public Effects OnPieceStored(SnapshotPiece piece, TimeSpan now)
     {
-        Begin();
-        _snapshot.Stored(piece, now, _effects);
-        End(now);
+        BeginStep();
+        _snapshotFetch.OnPieceStored(piece, now, _effects);
+        EndStep(now);
         return _effects;
     }
 
     /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
     public Effects Install(LogBase snapshot, TimeSpan now)
     {
-        Begin();
-        _snapshot.Installed();
-        if (snapshot.Through > _delivered)
+        BeginStep();
+        _snapshotFetch.OnInstalled();
+        if (snapshot.Through > _lastDeliveredSlot)
         {
-            _delivered = snapshot.Through;
+            _lastDeliveredSlot = snapshot.Through;
             if (snapshot.LogTime > LogTime)
             {
                 LogTime = snapshot.LogTime;
             }
 
-            foreach (var slot in _votes.Keys.Where(s => s <= _delivered.Number).ToArray())
+            foreach (var slot in _votes.Keys.Where(s => s <= _lastDeliveredSlot.Number).ToArray())
             {
                 _votes.Remove(slot);
             }
 
             _configurations = new ConfigurationHistory(snapshot.Configurations);
-            _fetching = false;
+            _isFetching = false;
             RefreshConfigurations();
             _effects.Send(_self, Role.Acceptor, new Installed(snapshot));
             DeliverVotes(_watermark.Ballot, _watermark.Chosen);
         }
 
-        End(now);
+        EndStep(now);
         return _effects;
     }
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
-    public void Abandon() => _snapshot.End();
+    public void AbandonSnapshotTransfer() => _snapshotFetch.End();
 
     private void RefreshConfigurations()
     {
-        _governing = _configurations.From(_delivered.Next);
-        _effects.Send(_self, Role.Proposer, new Configured(_governing));
-        var leaving = _configurations.Newest.Version >= _memberSince && !_governing.Nodes().Contains(_self);
+        _activeConfigurations = _configurations.From(_lastDeliveredSlot.Next);
+        _effects.Send(_self, Role.Proposer, new Configured(_activeConfigurations));
+        var leaving = _configurations.LatestConfiguration.Version >= _memberSince && !_activeConfigurations.Nodes().Contains(_self);
         if (leaving)
         {
             _releasedBy.Clear();
@@ -234,30 +234,30 @@ public sealed class Learner
             _effects.Stop = StopReason.Removed;
         }
 
-        _leaving = leaving;
+        _isLeaving = leaving;
     }
 
     /// <summary>
     /// Asks the remaining voters to release this removed node. Until a quorum of them has recorded as chosen every slot
-    /// that this node could vote in, they need its promises. If it left earlier, a cluster that shrinks from two nodes
+    /// that this node could vote in, they need this node's promises. If this node left earlier, a cluster that shrinks from two nodes
     /// to one could stall forever.
     /// </summary>
     private void AskToLeave(TimeSpan now)
     {
-        if (now - _askedToLeave < _options.HeartbeatInterval * 2)
+        if (now - _askedToLeaveAt < _options.HeartbeatInterval * 2)
         {
             return;
         }
 
-        _askedToLeave = now;
-        _effects.SendTo(_configurations.Newest.Voters, Role.Acceptor, new Fetch(_delivered.Next));
+        _askedToLeaveAt = now;
+        _effects.SendTo(_configurations.LatestConfiguration.Voters, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next));
     }
 
     /// <summary>Polls a peer after a long idle period, in case the cluster has stopped sending to this node.</summary>
     private void PollPeer(TimeSpan now)
     {
         _polledAt = now;
-        if (_fetching || _snapshot.IsInProgress)
+        if (_isFetching || _snapshotFetch.IsInProgress)
         {
             return;
         }
@@ -269,36 +269,36 @@ public sealed class Learner
     private void OnReleased(NodeId from)
     {
         _releasedBy.Add(from);
-        var newest = _configurations.Newest;
-        if (_rules.MayLeave(newest.SetOf(_releasedBy).Count >= newest.QuorumSize))
+        var latestConfiguration = _configurations.LatestConfiguration;
+        if (_rules.MayLeave(latestConfiguration.SetOf(_releasedBy).Count >= latestConfiguration.QuorumSize))
         {
             _effects.Stop = StopReason.Removed;
         }
     }
 
-    private void Begin()
+    private void BeginStep()
     {
         _effects.Clear();
         _missing.Clear();
     }
 
-    private void End(TimeSpan now)
+    private void EndStep(TimeSpan now)
     {
         if (_effects.Deliver.Count > 0)
         {
             _behindSince = _polledAt = now;
-            _effects.Send(_self, Role.Acceptor, new Learned(_delivered, _missing.ToImmutable()));
+            _effects.Send(_self, Role.Acceptor, new Learned(_lastDeliveredSlot, _missing.ToImmutable()));
         }
 
-        if (_known <= _delivered)
+        if (_highestChosenSlot <= _lastDeliveredSlot)
         {
             _behindSince = now;
-            _rereading = false;
+            _isRereading = false;
             return;
         }
 
-        var maxWait = _known - _delivered > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
-        if (!_fetching && !_snapshot.IsInProgress && now - _behindSince >= maxWait)
+        var maxWait = _highestChosenSlot - _lastDeliveredSlot > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
+        if (!_isFetching && !_snapshotFetch.IsInProgress && now - _behindSince >= maxWait)
         {
             Fetch(now);
         }
@@ -311,11 +311,11 @@ public sealed class Learner
         var slot = m.First;
         foreach (var value in m.Values)
         {
-            var ahead = slot - _delivered;
+            var ahead = slot - _lastDeliveredSlot;
             if (
                 ahead > 0
                 && ahead <= _options.LearnerWindow
-                && (!_votes.TryGetValue(slot.Number, out var held) || m.Ballot >= held.Ballot)
+                && (!_votes.TryGetValue(slot.Number, out var existingVote) || m.Ballot >= existingVote.Ballot)
             )
             {
                 _votes[slot.Number] = (m.Ballot, value);
@@ -332,7 +332,7 @@ public sealed class Learner
     private void CountVotes()
     {
         var (ballot, slot) = _ownVote;
-        if (slot != _delivered.Next || !_rules.AreQuorum(_ownVote, _leadersVote))
+        if (slot != _lastDeliveredSlot.Next || !_rules.AreQuorum(_ownVote, _leadersVote))
         {
             return;
         }
@@ -346,9 +346,9 @@ public sealed class Learner
 
     private void OnWatermark(Ballot ballot, Slot chosen)
     {
-        _known = Slot.Max(_known, chosen);
+        _highestChosenSlot = Slot.Max(_highestChosenSlot, chosen);
         if (
-            chosen > _delivered
+            chosen > _lastDeliveredSlot
             && (ballot > _watermark.Ballot || (ballot == _watermark.Ballot && chosen > _watermark.Chosen))
         )
         {
@@ -362,23 +362,23 @@ public sealed class Learner
     private void DeliverVotes(Ballot leaderBallot, Slot chosen)
     {
         while (
-            _delivered < chosen
-            && _votes.TryGetValue(_delivered.Number + 1, out var vote)
+            _lastDeliveredSlot < chosen
+            && _votes.TryGetValue(_lastDeliveredSlot.Number + 1, out var vote)
             && _rules.LocalVoteIsChosen(vote.Ballot, leaderBallot)
         )
         {
-            Deliver(_delivered.Next, vote.Value);
+            Deliver(_lastDeliveredSlot.Next, vote.Value);
         }
     }
 
     private void OnEntries(NodeId from, Entries m, TimeSpan now)
     {
-        _known = Slot.Max(_known, m.Chosen);
-        var before = _delivered;
+        _highestChosenSlot = Slot.Max(_highestChosenSlot, m.Chosen);
+        var before = _lastDeliveredSlot;
         var slot = m.First;
         foreach (var value in m.Values)
         {
-            if (_rules.IsNext(slot, _delivered))
+            if (_rules.IsNext(slot, _lastDeliveredSlot))
             {
                 _missing.Add((slot, value));
                 Deliver(slot, value);
@@ -389,16 +389,16 @@ public sealed class Learner
 
         DeliverVotes(_watermark.Ballot, _watermark.Chosen);
         // Without progress, let the fetch time out. Retrying immediately would spin if the peers lack the slot too.
-        if (_delivered == before)
+        if (_lastDeliveredSlot == before)
         {
             return;
         }
 
-        _fetching = false;
+        _isFetching = false;
 
         // Continue with the peer that replied, even if its request had already timed out.
-        _nextPeer = Math.Max(0, Peers().IndexOf(from));
-        if (_known > _delivered)
+        _nextPeer = Math.Max(0, GetPeers().IndexOf(from));
+        if (_highestChosenSlot > _lastDeliveredSlot)
         {
             Fetch(now);
         }
@@ -406,7 +406,7 @@ public sealed class Learner
 
     private void Deliver(Slot slot, Value value)
     {
-        _delivered = Slot.Max(_delivered, slot);
+        _lastDeliveredSlot = Slot.Max(_lastDeliveredSlot, slot);
         _votes.Remove(slot.Number);
         if (value.LogTime > LogTime)
         {
@@ -415,41 +415,41 @@ public sealed class Learner
 
         var isNext = value.Next is { } next && _configurations.Add(slot, next, _rules);
         _effects.Deliver.Add(new ChosenValue(slot, value, isNext ? value.Next : null));
-        if (_configurations.RemoveBefore(_delivered.Next) || isNext)
+        if (_configurations.RemoveBefore(_lastDeliveredSlot.Next) || isNext)
         {
             RefreshConfigurations();
         }
     }
 
     /// <summary>Asks the local acceptor for votes that were outside the learner's window when they were cast.</summary>
-    private void Reread() => _effects.Send(_self, Role.Acceptor, new Fetch(_delivered.Next));
+    private void RereadLocalVotes() => _effects.Send(_self, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next));
 
     private void Fetch(TimeSpan now)
     {
-        _fetching = true;
-        _fetchUntil = now + _options.HeartbeatInterval * 2;
+        _isFetching = true;
+        _fetchDeadline = now + _options.HeartbeatInterval * 2;
         AskNextPeer();
     }
 
     private void AskNextPeer()
     {
-        var peers = Peers();
+        var peers = GetPeers();
         var peer = peers[_nextPeer % peers.Length];
         if (peer == _self && peers.Length > 1)
         {
             peer = peers[++_nextPeer % peers.Length];
         }
 
-        _effects.Send(peer, Role.Acceptor, new Fetch(_delivered.Next));
+        _effects.Send(peer, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next));
     }
 
     /// <summary>
     /// Returns the known members and the leader. The leader is included because all known members may have been
     /// removed.
     /// </summary>
-    private ImmutableArray<NodeId> Peers()
+    private ImmutableArray<NodeId> GetPeers()
     {
-        var peers = _governing.Nodes();
+        var peers = _activeConfigurations.Nodes();
         return _leader is { } leader && !peers.Contains(leader) ? peers.Add(leader) : peers;
     }
 }

@@ -16,33 +16,33 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
 
     // The configurations that govern the suffix: first without, then with the changes reported in promises.
     private ImmutableArray<Governing> _fromHeld = governing;
-    private ImmutableArray<Governing> _governing = governing;
+    private ImmutableArray<Governing> _activeConfigurations = governing;
     private bool _reportsNext;
 
     /// <summary>
     /// Whether the voters of the whole suffix are known. A node that joined, or that started from such a node's
     /// snapshot, does not know the voters of slots before the configurations that it received on joining.
     /// </summary>
-    public bool KnowsVoters => _governing[0].From <= Held.Next;
+    public bool KnowsVoters => _activeConfigurations[0].From <= Held.Next;
 
     /// <summary>Whether this node and a quorum of every configuration that governs the suffix have promised.</summary>
     public bool HasQuorum =>
         KnowsVoters
         && rules.LeadsOnPromises(HasPromised(self))
         && rules
-            .ToPrepare(_governing)
+            .ToPrepare(_activeConfigurations)
             .All(g => rules.IsQuorum(rules.CountVoters(g.Configuration.SetOf(_promised), _messages), g.Configuration));
 
     /// <summary>
     /// Whether this node votes in every configuration that governs the suffix. Valid once there is a quorum.
     /// </summary>
-    public bool MayLead => rules.MayLead(_governing.IsVoterInAll(self));
+    public bool MayLead => rules.MayLead(_activeConfigurations.IsVoterInAll(self));
 
     /// <summary>The nodes that promised and may lead in place of this one.</summary>
-    public IEnumerable<NodeId> Successors => _promised.Where(voter => _governing.IsVoterInAll(voter)).Order();
+    public IEnumerable<NodeId> Successors => _promised.Where(voter => _activeConfigurations.IsVoterInAll(voter)).Order();
 
     /// <summary>The nodes whose promises count.</summary>
-    public ImmutableArray<NodeId> Voters => _governing.Voters();
+    public ImmutableArray<NodeId> Voters => _activeConfigurations.Voters();
 
     /// <summary>Gets the configurations that govern the suffix, ignoring changes after <see cref="Held"/>.</summary>
     public ImmutableArray<Governing> GoverningFromHeld => _fromHeld;
@@ -98,7 +98,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     /// </summary>
     private void FindGoverning()
     {
-        _governing = _fromHeld;
+        _activeConfigurations = _fromHeld;
         if (!_reportsNext)
         {
             return;
@@ -113,7 +113,7 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
             }
         }
 
-        _governing = history.From(Held.Next);
+        _activeConfigurations = history.From(Held.Next);
     }
 
     private static bool CoversAllAfter(Slot held, SortedDictionary<long, long> covered)

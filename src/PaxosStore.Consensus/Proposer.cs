@@ -41,14 +41,14 @@ public sealed class Proposer
 
     // The configurations that govern the undelivered slots. They select the nodes to probe; phase 1 determines its own
     // configurations from the promises.
-    private ImmutableArray<Governing> _governing;
+    private ImmutableArray<Governing> _activeConfigurations;
 
     // Invariant: belongs to this node and increases with each attempt.
     private Ballot _ballot;
     private long _highestRound;
 
     private Ballot _leaderBallot;
-    private bool _leaderAlive;
+    private bool _isLeaderAlive;
     private TimeSpan? _leaderSeenAt;
     private TimeSpan? _deadline;
     private TimeSpan _resendAt;
@@ -82,7 +82,7 @@ public sealed class Proposer
     )
     {
         _self = self;
-        _governing = governing;
+        _activeConfigurations = governing;
         _options = options;
         _rules = rules;
         _random = new SplitMix(seed);
@@ -101,7 +101,7 @@ public sealed class Proposer
         _phase switch
         {
             ProposerPhase.Leading => _self,
-            _ when _leaderAlive => _leaderBallot.Node,
+            _ when _isLeaderAlive => _leaderBallot.Node,
             _ => null,
         };
 
@@ -112,7 +112,7 @@ public sealed class Proposer
     public Slot? Chosen => _leadership?.Chosen;
 
     /// <summary>Returns when the current batch needs a <see cref="Tick"/>, or null if no batch is waiting.</summary>
-    public TimeSpan? BatchDeadline(Instant now) => _leadership?.BatchDeadline(now);
+    public TimeSpan? GetBatchDeadline(Instant now) => _leadership?.GetBatchDeadline(now);
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
@@ -158,7 +158,7 @@ public sealed class Proposer
                 OnReconfigure(from, m, now);
                 break;
             case Configured m:
-                _governing = m.Governing;
+                _activeConfigurations = m.Governing;
                 break;
             case HandOver m:
                 HandOver(m.To);
@@ -179,19 +179,19 @@ public sealed class Proposer
         if (_leadership is { } leadership)
         {
             leadership.Tick(now, _effects);
-            if (leadership.LostQuorum)
+            if (leadership.HasLostQuorum)
             {
                 StepDown(now);
             }
         }
         else
         {
-            if (_leaderAlive && _leaderSeenAt is { } seen && now.Elapsed - seen >= _options.ElectionTimeout)
+            if (_isLeaderAlive && _leaderSeenAt is { } seen && now.Elapsed - seen >= _options.ElectionTimeout)
             {
-                _leaderAlive = false;
+                _isLeaderAlive = false;
             }
 
-            if (_rules.MayLead(_governing.IsVoterInAll(_self)))
+            if (_rules.MayLead(_activeConfigurations.IsVoterInAll(_self)))
             {
                 TickElection(now.Elapsed);
             }
@@ -218,7 +218,7 @@ public sealed class Proposer
 
     private void TickElection(TimeSpan now)
     {
-        _deadline ??= _governing.Voters() is [_] ? now : now + RandomTimeout();
+        _deadline ??= _activeConfigurations.Voters() is [_] ? now : now + GetRandomTimeout();
         if (now >= _deadline)
         {
             if (_phase == ProposerPhase.Preparing)
@@ -234,7 +234,7 @@ public sealed class Proposer
         }
     }
 
-    private TimeSpan RandomTimeout() => _options.ElectionTimeout * (1 + _random.NextUnit());
+    private TimeSpan GetRandomTimeout() => _options.ElectionTimeout * (1 + _random.NextUnit());
 
     /// <summary>Returns a random exponential backoff, so that one of several competing proposers wins.</summary>
     private TimeSpan BackOff() =>
@@ -243,11 +243,11 @@ public sealed class Proposer
     private void StartProbe(TimeSpan now)
     {
         _phase = ProposerPhase.Probing;
-        _leaderAlive = false;
+        _isLeaderAlive = false;
         _probe++;
         _probeGrants.Clear();
         _deadline = now + (_options.ElectionTimeout / 2) + BackOff();
-        foreach (var voter in _governing.Voters())
+        foreach (var voter in _activeConfigurations.Voters())
         {
             _effects.Send(voter, Role.Proposer, new Probe(_probe));
         }
@@ -270,7 +270,7 @@ public sealed class Proposer
         }
 
         _probeGrants.Add(from);
-        if (_governing.All(g => _rules.IsQuorum(g.Configuration.SetOf(_probeGrants).Count, g.Configuration)))
+        if (_activeConfigurations.All(g => _rules.IsQuorum(g.Configuration.SetOf(_probeGrants).Count, g.Configuration)))
         {
             Prepare(now.Elapsed);
         }
@@ -281,7 +281,7 @@ public sealed class Proposer
         _highestRound = _rules.NextRound(_highestRound, _promisedAtStart);
         _ballot = new Ballot(_highestRound, _self);
         _phase = ProposerPhase.Preparing;
-        _preparation = new Preparation(_self, _governing, _rules);
+        _preparation = new Preparation(_self, _activeConfigurations, _rules);
         _deadline = now + _options.ElectionTimeout + BackOff();
         SendPrepare(now);
     }
@@ -314,7 +314,7 @@ public sealed class Proposer
         _preparation.Add(from, m);
         if (_preparation.HasQuorum && _preparation.MayLead)
         {
-            Lead(now);
+            BecomeLeader(now);
         }
         else if (_preparation.HasQuorum)
         {
@@ -326,7 +326,7 @@ public sealed class Proposer
         }
     }
 
-    private void Lead(Instant now)
+    private void BecomeLeader(Instant now)
     {
         _phase = ProposerPhase.Leading;
         _failedAttempts = 0;
@@ -342,7 +342,7 @@ public sealed class Proposer
     private void Yield(TimeSpan now)
     {
         _phase = ProposerPhase.Idle;
-        _deadline = now + RandomTimeout();
+        _deadline = now + GetRandomTimeout();
         foreach (var successor in _preparation.Successors.Take(1))
         {
             _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
@@ -371,9 +371,9 @@ public sealed class Proposer
         // Another proposer completed phase 1, so follow it.
         _phase = ProposerPhase.Idle;
         _failedAttempts = 0;
-        _leaderAlive = true;
+        _isLeaderAlive = true;
         _leaderSeenAt = now.Elapsed;
-        _deadline = now.Elapsed + RandomTimeout();
+        _deadline = now.Elapsed + GetRandomTimeout();
     }
 
     private void OnRejected(Ballot asked, Ballot promised, Instant now)
@@ -401,7 +401,7 @@ public sealed class Proposer
     /// </summary>
     private void HandOver(NodeId? to)
     {
-        if (_leadership is { } leadership && (to ?? leadership.BestSuccessor()) is { } successor && successor != _self)
+        if (_leadership is { } leadership && (to ?? leadership.FindBestSuccessor()) is { } successor && successor != _self)
         {
             _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
         }
@@ -415,7 +415,7 @@ public sealed class Proposer
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
         var isAhead = _phase == ProposerPhase.Leading || (_phase == ProposerPhase.Preparing && _ballot > ballot);
-        if (isAhead || ballot < _leaderBallot || !_rules.MayLead(_governing.IsVoterInAll(_self)))
+        if (isAhead || ballot < _leaderBallot || !_rules.MayLead(_activeConfigurations.IsVoterInAll(_self)))
         {
             return;
         }
@@ -428,8 +428,8 @@ public sealed class Proposer
         _leadership!.Abandon(_effects);
         _leadership = null;
         _phase = ProposerPhase.Idle;
-        _leaderAlive = false;
-        _deadline = now.Elapsed + RandomTimeout();
+        _isLeaderAlive = false;
+        _deadline = now.Elapsed + GetRandomTimeout();
     }
 
     // Client requests.

@@ -52,12 +52,12 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     {
         _confirmed[from] = Math.Max(_confirmed.GetValueOrDefault(from), number);
         CompleteConfirmed(governing, effects);
-        return QuorumNumber(governing);
+        return GetQuorumNumber(governing);
     }
 
     public void CompleteConfirmed(ImmutableArray<Governing> governing, Effects effects)
     {
-        var quorumNumber = QuorumNumber(governing);
+        var quorumNumber = GetQuorumNumber(governing);
         while (_rounds.TryPeek(out var round) && rules.RoundConfirmed(quorumNumber, round.Number))
         {
             _rounds.Dequeue();
@@ -81,7 +81,7 @@ internal sealed class ReadRounds(PaxosOptions options, SafetyRules rules, Ballot
     /// Returns the highest number acknowledged by a quorum of every governing configuration. Any newer leader needs a
     /// quorum of the configuration of the first unchosen slot, and one of these quorums overlaps it.
     /// </summary>
-    private long QuorumNumber(ImmutableArray<Governing> governing)
+    private long GetQuorumNumber(ImmutableArray<Governing> governing)
     {
         var min = long.MaxValue;
         Span<long> numbers = stackalloc long[64];

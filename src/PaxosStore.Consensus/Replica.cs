@@ -59,15 +59,15 @@ public sealed class Replica
     private readonly PaxosOptions _options;
     private readonly JournalQueue _journal;
     private readonly JournalTruncation _truncation;
-    private readonly Ready[] _ready = [new(), new(), new()];
-    private readonly List<Outgoing> _released = [];
+    private readonly ReplicaOutput[] _outputs = [new(), new(), new()];
+    private readonly List<Outgoing> _releasedMessages = [];
     private readonly Slot _minSlotToLead;
-    private ImmutableArray<Message> _recovered;
+    private ImmutableArray<Message> _recoveredMessages;
 
     // Written by one role, read by others.
-    private long _applied;
-    private volatile bool _diskIsBehind;
-    private volatile bool _stopped;
+    private long _appliedSlot;
+    private volatile bool _isDiskBehind;
+    private volatile bool _isStopped;
 
     /// <summary>
     /// Builds the roles from the journal and the snapshot. Call <see cref="Begin"/> and <see cref="BeginLearner"/>
@@ -85,7 +85,7 @@ public sealed class Replica
         _truncation = new JournalTruncation(rules);
         foreach (var write in start.Journal)
         {
-            _truncation.Written(write.Number, write.Records);
+            _truncation.OnWritten(write.Number, write.Records);
         }
 
         var isNewJournal = start.Journal.Count == 0;
@@ -117,9 +117,9 @@ public sealed class Replica
         }
 
         Learner = new Learner(_self, learnerBase, options, memberSince: joinedAt ?? 0, rules);
-        _recovered = [.. Acceptor.RecoveredLog(Learner.Delivered)];
+        _recoveredMessages = [.. Acceptor.GetRecoveredLog(Learner.LastDeliveredSlot)];
 
-        Proposer = new Proposer(_self, Acceptor.Configurations, options, HighestUsedBallot(start), start.Seed, rules);
+        Proposer = new Proposer(_self, Acceptor.Configurations, options, GetHighestUsedBallot(start), start.Seed, rules);
     }
 
     /// <summary>Gets the role that runs for leader and proposes values.</summary>
@@ -138,14 +138,14 @@ public sealed class Replica
     public bool LacksState { get; }
 
     /// <summary>Whether the write backlog has reached <see cref="PaxosOptions.BacklogBytes"/>.</summary>
-    public bool DiskIsBehind => _diskIsBehind;
+    public bool IsDiskBehind => _isDiskBehind;
 
     /// <summary>Runs the acceptor's first step, which writes the records queued at startup.</summary>
-    public Ready Begin()
+    public ReplicaOutput Begin()
     {
-        var ready = Clear(Role.Acceptor);
-        ready.Write = _journal.Next();
-        return ready;
+        var output = Clear(Role.Acceptor);
+        output.RecordsToWrite = _journal.Next();
+        return output;
     }
 
     /// <summary>
@@ -153,50 +153,50 @@ public sealed class Replica
     /// requesting the next.
     /// </summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public IEnumerable<Ready> BeginLearner(Instant now)
+    public IEnumerable<ReplicaOutput> BeginLearner(Instant now)
     {
-        foreach (var message in _recovered)
+        foreach (var message in _recoveredMessages)
         {
             yield return Step(Role.Learner, _self, message, now);
         }
 
-        _recovered = [];
+        _recoveredMessages = [];
     }
 
     /// <summary>Handles one input of one role.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public Ready Step(Role role, NodeId from, Message message, Instant now)
+    public ReplicaOutput Step(Role role, NodeId from, Message message, Instant now)
     {
-        var ready = Clear(role);
-        if (_stopped)
+        var output = Clear(role);
+        if (_isStopped)
         {
-            return ready;
+            return output;
         }
 
         switch (role)
         {
             case Role.Proposer:
-                return Dispatch(ready, Proposer.Step(from, message, now));
+                return Dispatch(output, Proposer.Step(from, message, now));
             case Role.Acceptor:
-                return _diskIsBehind && Acceptor.ShouldDropWhileDiskIsBehind(from, message)
-                    ? ready
-                    : Persist(ready, Acceptor.Step(from, message, now.Elapsed));
+                return _isDiskBehind && Acceptor.ShouldDropWhileDiskIsBehind(from, message)
+                    ? output
+                    : Persist(output, Acceptor.Step(from, message, now.Elapsed));
             case Role.Learner when message is SnapshotRequest request:
-                ready.Serve = (from, request);
-                return ready;
+                output.PieceToServe = (from, request);
+                return output;
             case Role.Learner when message is SnapshotPiece piece:
-                if (!Learner.Expects(from, piece))
+                if (!Learner.IsExpectedPiece(from, piece))
                 {
-                    return ready;
+                    return output;
                 }
 
-                Learner.Storing();
-                ready.Store = piece;
-                return ready;
+                Learner.BeginStoringPiece();
+                output.PieceToStore = piece;
+                return output;
             case Role.Learner:
                 return ShouldDropCatchUp(from, message)
-                    ? ready
-                    : Learn(ready, Learner.Step(from, message, now.Elapsed));
+                    ? output
+                    : Learn(output, Learner.Step(from, message, now.Elapsed));
             default:
                 throw new ArgumentOutOfRangeException(nameof(role), role, "A replica does not have this role.");
         }
@@ -204,48 +204,48 @@ public sealed class Replica
 
     /// <summary>Advances the timers of one role.</summary>
     /// <exception cref="InvariantViolationException">The node must stop.</exception>
-    public Ready Tick(Role role, Instant now)
+    public ReplicaOutput Tick(Role role, Instant now)
     {
-        var ready = Clear(role);
-        if (_stopped)
+        var output = Clear(role);
+        if (_isStopped)
         {
-            return ready;
+            return output;
         }
 
         return role switch
         {
-            Role.Proposer => Volatile.Read(ref _applied) < _minSlotToLead.Number
-                ? ready
-                : Dispatch(ready, Proposer.Tick(now)),
-            Role.Acceptor => Persist(ready, Acceptor.Tick(now.Elapsed)),
-            _ => Learn(ready, Learner.Tick(now.Elapsed)),
+            Role.Proposer => Volatile.Read(ref _appliedSlot) < _minSlotToLead.Number
+                ? output
+                : Dispatch(output, Proposer.Tick(now)),
+            Role.Acceptor => Persist(output, Acceptor.Tick(now.Elapsed)),
+            _ => Learn(output, Learner.Tick(now.Elapsed)),
         };
     }
 
     /// <summary>Reports that the current journal write is durable.</summary>
-    public Ready Written()
+    public ReplicaOutput OnWritten()
     {
-        var ready = Clear(Role.Acceptor);
-        _truncation.Written(_journal.Written());
-        if (_stopped)
+        var output = Clear(Role.Acceptor);
+        _truncation.OnWritten(_journal.OnWritten());
+        if (_isStopped)
         {
-            return ready;
+            return output;
         }
 
-        _released.Clear();
-        ready.Send = _released;
-        ready.Delete = _truncation.Next();
-        return AdvanceJournal(ready, _released);
+        _releasedMessages.Clear();
+        output.MessagesToSend = _releasedMessages;
+        output.DeleteThroughWrite = _truncation.Next();
+        return AdvanceJournal(output, _releasedMessages);
     }
 
     /// <summary>Reports that a snapshot piece has been stored.</summary>
-    public Ready Stored(SnapshotPiece piece, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Stored(piece, now));
+    public ReplicaOutput OnPieceStored(SnapshotPiece piece, TimeSpan now) => Learn(Clear(Role.Learner), Learner.OnPieceStored(piece, now));
 
     /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
-    public Ready Install(LogBase snapshot, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
+    public ReplicaOutput Install(LogBase snapshot, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
-    public void Abandon() => Learner.Abandon();
+    public void AbandonSnapshotTransfer() => Learner.AbandonSnapshotTransfer();
 
     /// <summary>Queues the records that the journal lacks at startup, and updates the acceptor to match.</summary>
     private void QueueStartupRecords(ReplicaStart start, LogBase logBase, long? joinedAt, SafetyRules rules)
@@ -269,62 +269,62 @@ public sealed class Replica
         }
     }
 
-    private Ballot HighestUsedBallot(ReplicaStart start) =>
+    private Ballot GetHighestUsedBallot(ReplicaStart start) =>
         start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;
 
-    private Ready Clear(Role role)
+    private ReplicaOutput Clear(Role role)
     {
-        var ready = _ready[(int)role];
-        ready.Clear();
-        return ready;
+        var output = _outputs[(int)role];
+        output.Clear();
+        return output;
     }
 
-    private Ready Dispatch(Ready ready, Effects effects)
+    private ReplicaOutput Dispatch(ReplicaOutput output, Effects effects)
     {
-        ready.Apply = effects.Deliver;
-        ready.Stop = effects.Stop;
+        output.ValuesToApply = effects.Deliver;
+        output.Stop = effects.Stop;
 
         // A node that must stop sends nothing, because its messages may contradict records that it has lost.
         if (effects.Stop == StopReason.None)
         {
-            ready.Send = effects.Now;
+            output.MessagesToSend = effects.Now;
         }
         else
         {
-            _stopped = true;
+            _isStopped = true;
         }
 
-        return ready;
+        return output;
     }
 
-    private Ready Persist(Ready ready, Effects effects)
+    private ReplicaOutput Persist(ReplicaOutput output, Effects effects)
     {
-        if (Dispatch(ready, effects).Stop != StopReason.None)
+        if (Dispatch(output, effects).Stop != StopReason.None)
         {
-            return ready;
+            return output;
         }
 
         _journal.Add(effects.Records, effects.AfterDurable);
-        return AdvanceJournal(ready, effects.Now);
+        return AdvanceJournal(output, effects.Now);
     }
 
-    private Ready AdvanceJournal(Ready ready, List<Outgoing> released)
+    private ReplicaOutput AdvanceJournal(ReplicaOutput output, List<Outgoing> released)
     {
-        ready.Write = _journal.Next();
+        output.RecordsToWrite = _journal.Next();
         _journal.Release(released);
-        _diskIsBehind = _journal.Bytes >= _options.BacklogBytes;
-        return ready;
+        _isDiskBehind = _journal.Bytes >= _options.BacklogBytes;
+        return output;
     }
 
-    private Ready Learn(Ready ready, Effects effects)
+    private ReplicaOutput Learn(ReplicaOutput output, Effects effects)
     {
-        Volatile.Write(ref _applied, Learner.Delivered.Number);
-        if (_diskIsBehind)
+        Volatile.Write(ref _appliedSlot, Learner.LastDeliveredSlot.Number);
+        if (_isDiskBehind)
         {
             effects.Now.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));
         }
 
-        return Dispatch(ready, effects);
+        return Dispatch(output, effects);
     }
 
     /// <summary>
@@ -332,5 +332,5 @@ public sealed class Replica
     /// The learner retries later.
     /// </summary>
     private bool ShouldDropCatchUp(NodeId peer, Message message) =>
-        _diskIsBehind && peer != _self && message is Fetch or Entries;
+        _isDiskBehind && peer != _self && message is Fetch or Entries;
 }

@@ -13,8 +13,8 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private Slot _above;
     private SnapshotPiece? _first;
     private int _next;
-    private bool _requested;
-    private bool _storing;
+    private bool _isRequested;
+    private bool _isStoring;
     private TimeSpan _dueAt;
     private TimeSpan _maxWait = options.ElectionTimeout;
 
@@ -36,14 +36,14 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         RequestPiece(now, effects);
     }
 
-    public bool Expects(NodeId from, SnapshotPiece piece)
+    public bool IsExpectedPiece(NodeId from, SnapshotPiece piece)
     {
-        if (!IsInProgress || from != _from || !_requested)
+        if (!IsInProgress || from != _from || !_isRequested)
         {
             return false;
         }
 
-        if (_first is null || !SameSnapshot(piece, _first))
+        if (_first is null || !IsSameSnapshot(piece, _first))
         {
             return piece.Index == 0;
         }
@@ -52,23 +52,23 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     }
 
     /// <summary>Suspends the peer's timeout while the received piece is being stored.</summary>
-    public void Storing() => _storing = _requested;
+    public void BeginStoringPiece() => _isStoring = _isRequested;
 
-    public void Stored(SnapshotPiece piece, TimeSpan now, Effects effects)
+    public void OnPieceStored(SnapshotPiece piece, TimeSpan now, Effects effects)
     {
         if (!IsInProgress)
         {
             return;
         }
 
-        if (_first is null || !SameSnapshot(piece, _first))
+        if (_first is null || !IsSameSnapshot(piece, _first))
         {
             _first = piece with { Data = default };
         }
 
         _next = piece.Index + 1;
-        _requested = false;
-        _storing = false;
+        _isRequested = false;
+        _isStoring = false;
         _dueAt = now + options.SnapshotPause;
         if (_dueAt <= now && _next < piece.Count)
         {
@@ -90,16 +90,16 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     /// <summary>Requests the next piece when it is due. Returns true if the peer timed out.</summary>
     public bool Tick(TimeSpan now, Effects effects)
     {
-        if (!IsInProgress || now < _dueAt || _storing || (!_requested && _next == _first?.Count))
+        if (!IsInProgress || now < _dueAt || _isStoring || (!_isRequested && _next == _first?.Count))
         {
             return false;
         }
 
-        if (_requested)
+        if (_isRequested)
         {
             // Keep the stored pieces, so that a peer with the same snapshot can resume the transfer.
             IsInProgress = false;
-            _requested = false;
+            _isRequested = false;
             _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
             return true;
         }
@@ -109,7 +109,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     }
 
     /// <summary>Ends the transfer and resets the timeout after a snapshot is installed.</summary>
-    public void Installed()
+    public void OnInstalled()
     {
         End();
         _maxWait = options.ElectionTimeout;
@@ -121,11 +121,11 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         IsInProgress = false;
         _first = null;
         _next = 0;
-        _requested = false;
-        _storing = false;
+        _isRequested = false;
+        _isStoring = false;
     }
 
-    private static bool SameSnapshot(SnapshotPiece a, SnapshotPiece b) =>
+    private static bool IsSameSnapshot(SnapshotPiece a, SnapshotPiece b) =>
         a.Base.Through == b.Base.Through && a.Count == b.Count && a.Digest.Span.SequenceEqual(b.Digest.Span);
 
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
@@ -133,7 +133,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private void RequestPiece(TimeSpan now, Effects effects)
     {
         IsInProgress = true;
-        _requested = true;
+        _isRequested = true;
         _dueAt = now + _maxWait;
         effects.Send(_from, Role.Learner, new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, _next));
     }

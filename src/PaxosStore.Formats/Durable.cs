@@ -110,7 +110,7 @@ public static partial class Durable
         using var handle = Open(directory, ReadOnly);
         if (handle.IsInvalid)
         {
-            throw Failed("open", directory);
+            throw CreateError("open", directory);
         }
 
         Sync(handle, directory);
@@ -126,7 +126,7 @@ public static partial class Durable
         }
         else if (FDataSync(handle) != 0)
         {
-            throw Failed("flush", path);
+            throw CreateError("flush", path);
         }
     }
 
@@ -134,11 +134,11 @@ public static partial class Durable
     {
         if (FSync(handle) != 0)
         {
-            throw Failed("flush", path);
+            throw CreateError("flush", path);
         }
     }
 
-    private static IOException Failed(string what, string path) =>
+    private static IOException CreateError(string what, string path) =>
         new($"can't {what} {path} ({Marshal.GetLastPInvokeErrorMessage()}): nothing written there can be relied on");
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]

@@ -127,9 +127,9 @@ public sealed record StoreStatus(
 
 /// <summary>One member of the cluster.</summary>
 /// <param name="Id">The identity.</param>
-/// <param name="Name">The human-readable name; empty until it has started once.</param>
+/// <param name="Name">The human-readable name; empty until the member has started once.</param>
 /// <param name="PeerUrls">The peer URLs.</param>
-/// <param name="ClientUrls">The client URLs; empty until it has started once.</param>
+/// <param name="ClientUrls">The client URLs; empty until the member has started once.</param>
 /// <param name="IsNonVoting">Whether the member is non-voting (a learner in etcd's terms).</param>
 public sealed record MemberInfo(
     ulong Id,

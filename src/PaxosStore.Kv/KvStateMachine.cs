@@ -169,9 +169,9 @@ public sealed class KvStateMachine
 
         // Compaction comes first, so that every revision of this batch is readable on its view.
         _state.Quota.CompactUnderPressure();
-        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FirstExpired(_state.LogTime) is { } due; i++)
+        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FindFirstExpired(_state.LogTime) is { } expiredLeaseId; i++)
         {
-            _state.EndLease(due);
+            _state.EndLease(expiredLeaseId);
         }
 
         _state.Quota.Reevaluate();
@@ -203,9 +203,9 @@ public sealed class KvStateMachine
         if (number < session.AcknowledgedBelow || session.Find(number) is not null)
         {
             // The result of an acknowledged request has been discarded, but the client has already received it.
-            var known = session.Find(number) ?? Stamp(new RefusedResult(KvErrorCode.ClientSessionExpired));
+            var cachedResult = session.Find(number) ?? Stamp(new RefusedResult(KvErrorCode.ClientSessionExpired));
             session.Acknowledge(envelope.AcknowledgedBelow);
-            return new AppliedCommand(client, number, known, Repeat: true);
+            return new AppliedCommand(client, number, cachedResult, Repeat: true);
         }
 
         _state.CommandInBatch = index;

@@ -22,9 +22,9 @@ public readonly record struct LogBatch(
     public string Describe() =>
         Commands.Count == 0
             ? "no command"
-            : string.Join(", ", Commands.CountBy(KindOf).Select(kind => $"{kind.Value} {kind.Key}"));
+            : string.Join(", ", Commands.CountBy(GetKind).Select(kind => $"{kind.Value} {kind.Key}"));
 
-    private static string KindOf(ReadOnlyMemory<byte> command)
+    private static string GetKind(ReadOnlyMemory<byte> command)
     {
         try
         {

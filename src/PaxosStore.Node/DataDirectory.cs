@@ -25,7 +25,7 @@ internal sealed class DataDirectory : IDisposable
     public const string RecoverName = "recover.json";
 
     /// <summary>The request file written by <c>paxosctl auth-off</c>.</summary>
-    public const string AuthOffName = "auth-off.json";
+    public const string AuthOffFileName = "auth-off.json";
 
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
@@ -59,10 +59,10 @@ internal sealed class DataDirectory : IDisposable
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
     /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
-    public long Bytes => Size(JournalIn(Path)) + Size(SnapshotPath);
+    public long Bytes => GetSize(GetJournalPath(Path)) + GetSize(SnapshotPath);
 
     /// <summary>The directory of the journal's files within a node's directory.</summary>
-    public static string JournalIn(string path) => System.IO.Path.Combine(path, Journal);
+    public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
 
     /// <summary>Opens a directory for reading, and locks it if a node has used it. Creates nothing.</summary>
     /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
@@ -78,7 +78,7 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Creates and locks the directory for writing. Fails if another process did so since it was opened.
+    /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this process opened it.
     /// </summary>
     /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
     public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
@@ -140,7 +140,7 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Durably records that the journal contains the given write.</summary>
-    public void RequireWrite(long number) =>
+    public void RecordLastJournalWrite(long number) =>
         UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
 
     /// <summary>
@@ -169,8 +169,8 @@ internal sealed class DataDirectory : IDisposable
         return target;
     }
 
-    /// <summary>Durably deletes processed <c>paxosctl</c> request files, so that no request runs twice.</summary>
-    public void DeleteRequests(params string[] names)
+    /// <summary>Durably deletes processed <c>paxosctl</c> marker files, so that no request runs twice.</summary>
+    public void DeleteMarkerFiles(params string[] names)
     {
         foreach (var name in names.Where(Has))
         {
@@ -195,7 +195,7 @@ internal sealed class DataDirectory : IDisposable
     /// Sums the file sizes during enumeration. <see cref="FileInfo.Length"/> would throw for a concurrently deleted
     /// file.
     /// </summary>
-    private static long Size(string directory) =>
+    private static long GetSize(string directory) =>
         Directory.Exists(directory)
             ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum()
             : 0;

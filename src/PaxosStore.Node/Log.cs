@@ -94,7 +94,7 @@ internal static partial class Log
     [LoggerMessage(21, LogLevel.Information, "handed leadership over to {Leader}")]
     public static partial void HandedOver(this ILogger log, string leader);
 
-    [LoggerMessage(22, LogLevel.Error, "the state differs from the other members' at slot={Slot}")]
+    [LoggerMessage(22, LogLevel.Error, "the state differs from that of the other members at slot={Slot}")]
     public static partial void StateDiffers(this ILogger log, long slot);
 
     [LoggerMessage(23, LogLevel.Information, "connected to peer={Address}")]

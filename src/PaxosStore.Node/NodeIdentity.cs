@@ -31,7 +31,7 @@ internal sealed record NodeIdentity(
         new(record.ClusterId, new NodeId(record.MemberId), record.Incarnation, record.HasLostRecords, record.JournalId);
 
     /// <summary>Returns a random nonzero 64-bit ID.</summary>
-    public static ulong RandomId() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
+    public static ulong CreateRandomId() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 
     /// <summary>The configuration that a new cluster starts with.</summary>
     public static Configuration FirstConfiguration(NodeSettings settings) =>

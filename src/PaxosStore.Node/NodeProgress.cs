@@ -2,7 +2,7 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node;
 
-/// <summary>The progress of the node. Its actors write it; any thread may read it.</summary>
+/// <summary>The progress of the node. Only the node's actors update this object; any thread may read it.</summary>
 internal sealed class NodeProgress(KvView initial)
 {
     private sealed record Point(KvView View, TimeSpan At);
@@ -29,11 +29,11 @@ internal sealed class NodeProgress(KvView initial)
     public long ChosenSlot => Volatile.Read(ref _chosenSlot);
 
     /// <summary>Records that all slots up to this one are chosen.</summary>
-    public void Chosen(long slot) => Volatile.Write(ref _chosenSlot, Math.Max(slot, ChosenSlot));
+    public void RecordChosen(long slot) => Volatile.Write(ref _chosenSlot, Math.Max(slot, ChosenSlot));
 
-    public void CaughtUp() => _hasCaughtUp = true;
+    public void RecordCaughtUp() => _hasCaughtUp = true;
 
-    public void Applied(KvView view, TimeSpan now) => Volatile.Write(ref _applied, new Point(view, now));
+    public void RecordApplied(KvView view, TimeSpan now) => Volatile.Write(ref _applied, new Point(view, now));
 
     /// <summary>Publishes a view of the same state that needs less memory.</summary>
     public void ReplaceView(KvView view) =>
@@ -42,7 +42,7 @@ internal sealed class NodeProgress(KvView initial)
     /// <summary>
     /// Estimates the log time at this moment, to show the remaining time of key leases on an idle cluster.
     /// </summary>
-    public TimeSpan EstimatedLogTime(TimeSpan now)
+    public TimeSpan EstimateLogTime(TimeSpan now)
     {
         var point = Volatile.Read(ref _applied);
         return point.View.LogTime + (now - point.At);

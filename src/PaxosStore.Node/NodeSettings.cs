@@ -100,7 +100,7 @@ public sealed record NodeSettings
     /// <summary>How much history this member asks the cluster to keep.</summary>
     public Retention Retention { get; init; }
 
-    /// <summary>The number of log entries between snapshots, unless the state is much larger than the log.</summary>
+    /// <summary>The number of log entries between snapshots. Snapshots are less frequent if the state is much larger than the log.</summary>
     public required int SnapshotCount { get; init; }
 
     /// <summary>The time without a heartbeat after which a node may start an election.</summary>
@@ -128,13 +128,13 @@ public sealed record NodeSettings
 
     /// <summary>Id of the cluster: a digest of token and member ids.</summary>
     public ulong ClusterId =>
-        Digest(string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x"))));
+        ComputeDigest(string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x"))));
 
     /// <summary>Id of the member with a peer URL.</summary>
     public ulong MemberIdOf(Uri peerUrl)
     {
         ArgumentNullException.ThrowIfNull(peerUrl);
-        return Digest(FormatUrl(peerUrl));
+        return ComputeDigest(FormatUrl(peerUrl));
     }
 
     /// <summary>Whether connections to an address use TLS.</summary>
@@ -182,14 +182,14 @@ public sealed record NodeSettings
     {
         ArgumentNullException.ThrowIfNull(values);
         var name = values.Get(NodeOptions.Name);
-        var advertisePeer = SingleUrl(values, NodeOptions.AdvertisePeerUrls);
+        var advertisePeer = ReadSingleUrl(values, NodeOptions.AdvertisePeerUrls);
         var settings = new NodeSettings
         {
             Name = name,
             DataDirectory = Path.GetFullPath(
                 values.Get(NodeOptions.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"
             ),
-            Sql = Storage(
+            Sql = ReadStorage(
                 values.Get(NodeOptions.UsesSql),
                 values.Get(NodeOptions.SqlProvider),
                 values.Get(NodeOptions.SqlConnection)
@@ -200,19 +200,19 @@ public sealed record NodeSettings
                     ? NodeOptions.AdvertiseClientUrls
                     : NodeOptions.ListenClientUrls
             ),
-            ListenPeerUrl = SingleUrl(values, NodeOptions.ListenPeerUrls),
+            ListenPeerUrl = ReadSingleUrl(values, NodeOptions.ListenPeerUrls),
             PeerTls = ReadPeerTls(values),
             AdvertisePeerUrl = advertisePeer,
             AdvertisePeerUrlIsDefault =
                 !values.Has(NodeOptions.AdvertisePeerUrls) && !values.Has(NodeOptions.InitialCluster),
             ListenPeerUrlIsDefault = !values.Has(NodeOptions.ListenPeerUrls),
             InitialCluster = values.Has(NodeOptions.InitialCluster)
-                ? Members(values.Get(NodeOptions.InitialCluster))
-                : Members([(name, advertisePeer)]),
+                ? ReadMembers(values.Get(NodeOptions.InitialCluster))
+                : ReadMembers([(name, advertisePeer)]),
             ClusterToken = values.Get(NodeOptions.ClusterToken),
             ClusterState = values.Get(NodeOptions.State),
             MaxNonVoting = values.Get(NodeOptions.MaxNonVoting),
-            QuotaBytes = Quota(values.Get(NodeOptions.Quota)),
+            QuotaBytes = ReadQuota(values.Get(NodeOptions.Quota)),
             MaxFeatureLevel = values.Has(NodeOptions.MaxFeatureLevel)
                 ? values.Get(NodeOptions.MaxFeatureLevel)
                 : FeatureLevel.Latest,
@@ -235,7 +235,7 @@ public sealed record NodeSettings
     /// <summary>Returns the node's name and IDs, without any secrets.</summary>
     public override string ToString() => $"{Name} ({MemberId:x}) of {ClusterId:x}";
 
-    private static SqlStorage? Storage(bool usesSql, string provider, string connection) =>
+    private static SqlStorage? ReadStorage(bool usesSql, string provider, string connection) =>
         (usesSql, connection.Length > 0) switch
         {
             (false, false) => null,
@@ -264,7 +264,7 @@ public sealed record NodeSettings
             SelfSignedYears = values.Get(NodeOptions.SelfSignedYears),
         };
 
-    private static SortedDictionary<string, Uri> Members(IEnumerable<(string Name, Uri Url)> entries)
+    private static SortedDictionary<string, Uri> ReadMembers(IEnumerable<(string Name, Uri Url)> entries)
     {
         var members = new SortedDictionary<string, Uri>(StringComparer.Ordinal);
         foreach (var (name, url) in entries)
@@ -283,7 +283,7 @@ public sealed record NodeSettings
         return members;
     }
 
-    private static Uri SingleUrl(OptionValues values, ConfigOption<Uri[]> option) =>
+    private static Uri ReadSingleUrl(OptionValues values, ConfigOption<Uri[]> option) =>
         values.Get(option) switch
         {
             [var one] => one,
@@ -293,7 +293,7 @@ public sealed record NodeSettings
         };
 
     // As in etcd: 0 means the default, and a negative number no quota.
-    private static long Quota(long bytes) =>
+    private static long ReadQuota(long bytes) =>
         bytes switch
         {
             0 => DefaultQuotaBytes,
@@ -363,7 +363,7 @@ public sealed record NodeSettings
         }
     }
 
-    private ulong Digest(string text)
+    private ulong ComputeDigest(string text)
     {
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes($"{ClusterToken}\n{text}"));
         return (BinaryPrimitives.ReadUInt64BigEndian(hash) & long.MaxValue) | 1;

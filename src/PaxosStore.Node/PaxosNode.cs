@@ -18,7 +18,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node;
 
-/// <summary>One running node: its directory, its ActorSystem, its roles.</summary>
+/// <summary>A running node, which owns a data directory, an ActorSystem and the Paxos actors.</summary>
 public sealed class PaxosNode : IAsyncDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
@@ -27,7 +27,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly NodeSettings _settings;
     private readonly ILogger _log;
     private readonly DataDirectory _directory;
-    private readonly bool _throttler;
+    private readonly bool _isThrottlingEnabled;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly NodeProgress _progress;
@@ -35,28 +35,28 @@ public sealed class PaxosNode : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Task _serving;
+    private readonly Task _housekeeping;
     private readonly ActorSystem _system;
-    private volatile bool _terminating;
+    private volatile bool _isTerminating;
     private int _disposed;
 
-    private PaxosNode(NodeStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
+    private PaxosNode(NodeStart startup, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
-        _settings = start.Settings;
+        _settings = startup.Settings;
         _log = log;
         _directory = directory;
-        _throttler = throttler;
+        _isThrottlingEnabled = throttler;
 
         _context = new NodeContext(_settings, TimeProvider.System, meters);
-        _context.SetIdentity(start.Identity);
+        _context.SetIdentity(startup.Identity);
         _progress = new NodeProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         Admin = new StoreAdmin(_context, _store, _progress);
 
         _system = CreateSystem();
         _ = FailOnTerminationAsync(_system);
-        StartActors(_system, start);
-        _serving = ServeAsync();
+        StartActors(_system, startup);
+        _housekeeping = RunHousekeepingAsync();
     }
 
     /// <summary>The node's ActorSystem.</summary>
@@ -77,7 +77,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private bool IsLeader => _progress.Leader == _context.Self.Value;
 
     /// <summary>
-    /// Reads the data directory and starts a node. It serves once enough members of its cluster run; see
+    /// Reads the data directory and starts a node. The node accepts requests when a quorum is running; see
     /// <see cref="Ready"/>.
     /// </summary>
     /// <exception cref="NodeStartupException">The node can't start.</exception>
@@ -90,9 +90,9 @@ public sealed class PaxosNode : IAsyncDisposable
         var directory = DataDirectory.Open(settings.DataDirectory);
         try
         {
-            var start = new NodeStart(settings, directory, log);
+            var startup = new NodeStart(settings, directory, log);
             directory.Claim();
-            return new PaxosNode(start, log, directory, throttler, meters);
+            return new PaxosNode(startup, log, directory, throttler, meters);
         }
         catch
         {
@@ -128,7 +128,7 @@ public sealed class PaxosNode : IAsyncDisposable
     /// <summary>Stops the actors, closes the peer connections and releases the data directory.</summary>
     public async ValueTask DisposeAsync()
     {
-        // Both the host and the container call this.
+        // Called twice: by the hosted service and by the dependency injection container.
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
         {
             return;
@@ -136,17 +136,17 @@ public sealed class PaxosNode : IAsyncDisposable
 
         await HandOverAsync().ConfigureAwait(false);
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await _serving.ConfigureAwait(false);
+        await _housekeeping.ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
         _directory.Dispose();
         _stopping.Dispose();
     }
 
-    private void StartActors(ActorSystem system, NodeStart start)
+    private void StartActors(ActorSystem system, NodeStart startup)
     {
         _context.Connect(system);
-        var services = new NodeServices(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
+        var services = new NodeServices(_state, _progress, _store, _directory, startup, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new NodeSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new PeerPings(_context)), "peer-pings");
@@ -158,7 +158,7 @@ public sealed class PaxosNode : IAsyncDisposable
         try
         {
             var tls = PeerTls.Open(_settings, _log, TimeProvider.System);
-            return AkkaConfig.Start(_settings, _log, tls, _throttler, _directory, _context.Metrics);
+            return AkkaConfig.Start(_settings, _log, tls, _isThrottlingEnabled, _directory, _context.Metrics);
         }
         catch (Exception e) when (e is not NodeStartupException && e.GetBaseException() is SocketException socket)
         {
@@ -175,7 +175,7 @@ public sealed class PaxosNode : IAsyncDisposable
     private async Task FailOnTerminationAsync(ActorSystem system)
     {
         await system.WhenTerminated.ConfigureAwait(false);
-        if (!_terminating)
+        if (!_isTerminating)
         {
             Fail("its ActorSystem terminated unexpectedly; restart the node");
         }
@@ -183,7 +183,7 @@ public sealed class PaxosNode : IAsyncDisposable
 
     private async Task TerminateAsync()
     {
-        _terminating = true;
+        _isTerminating = true;
         var first = await Task.WhenAny(_system.Terminate(), Task.Delay(StopTimeout)).ConfigureAwait(false);
         if (!_system.WhenTerminated.IsCompleted)
         {
@@ -200,7 +200,7 @@ public sealed class PaxosNode : IAsyncDisposable
         {
             if (_context.LastWrite > 0)
             {
-                _directory.RequireWrite(_context.LastWrite);
+                _directory.RecordLastJournalWrite(_context.LastWrite);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -210,12 +210,12 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Disables authentication if the data directory contains a request file. Write access to the directory is
+    /// Disables authentication if <c>paxosctl auth-off</c> left its marker file in the data directory. Write access to the directory is
     /// sufficient authorization.
     /// </summary>
     private async Task SwitchAuthOffAsync()
     {
-        if (!_directory.Has(DataDirectory.AuthOffName))
+        if (!_directory.Has(DataDirectory.AuthOffFileName))
         {
             return;
         }
@@ -223,12 +223,12 @@ public sealed class PaxosNode : IAsyncDisposable
         await _store
             .ExecuteAsync(new AuthSwitchCommand(Enable: false) { Caller = Caller.Node }, _stopping.Token)
             .ConfigureAwait(false);
-        _directory.DeleteRequests(DataDirectory.AuthOffName);
+        _directory.DeleteMarkerFiles(DataDirectory.AuthOffFileName);
         _log.AuthSwitchedOff();
     }
 
     /// <summary>Waits until the node is ready, then runs background maintenance until it stops.</summary>
-    private async Task ServeAsync()
+    private async Task RunHousekeepingAsync()
     {
         var housekeeper = new Housekeeper(_context, _store, _progress, _directory, _log);
         try
@@ -238,7 +238,7 @@ public sealed class PaxosNode : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The node stops.
+            // Expected during shutdown.
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -258,7 +258,7 @@ public sealed class PaxosNode : IAsyncDisposable
             }
             catch (KvException)
             {
-                // The cluster has no quorum yet. The host reports a long wait.
+                // The cluster has no quorum yet. Do not log here: the host warns if the wait is long.
                 await Task.Delay(_settings.HeartbeatInterval, _stopping.Token);
             }
         }

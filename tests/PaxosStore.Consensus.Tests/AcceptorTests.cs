@@ -90,7 +90,7 @@ public class AcceptorTests
         Assert.Equal(
             ["Entries #1", "LocallyAccepted #3"],
             acceptor
-                .RecoveredLog(Slot.Zero)
+                .GetRecoveredLog(Slot.Zero)
                 .Select(m =>
                     m switch
                     {
@@ -102,20 +102,20 @@ public class AcceptorTests
         );
         Assert.Equal(
             ["3"],
-            acceptor.RecoveredLog(new Slot(2)).OfType<LocallyAccepted>().Select(a => $"{a.First.Number}")
+            acceptor.GetRecoveredLog(new Slot(2)).OfType<LocallyAccepted>().Select(a => $"{a.First.Number}")
         );
 
         var cut = Admitted(Vote(1), Vote(2), Vote(3), new BaseRecord(At(1), Leader, new Slot(2), []));
-        var behind = Assert.IsType<Entries>(Assert.Single(cut.RecoveredLog(Slot.Zero)));
+        var behind = Assert.IsType<Entries>(Assert.Single(cut.GetRecoveredLog(Slot.Zero)));
         Assert.Equal((new Slot(1), 0, new Slot(2)), (behind.First, behind.Values.Length, behind.Chosen));
-        Assert.Equal(2, cut.RecoveredLog(new Slot(1)).Count());
+        Assert.Equal(2, cut.GetRecoveredLog(new Slot(1)).Count());
     }
 
     [Fact]
     public void A_journal_that_is_missing_a_chosen_value_stops_the_node()
     {
         var acceptor = Admitted(Vote(2), new ChosenRecord(new Slot(2)));
-        Assert.Throws<InvariantViolationException>(() => acceptor.RecoveredLog(Slot.Zero).ToArray());
+        Assert.Throws<InvariantViolationException>(() => acceptor.GetRecoveredLog(Slot.Zero).ToArray());
     }
 
     [Fact]

@@ -420,9 +420,9 @@ public class AdmissionTests
 
         Assert.IsType<AdmittedRecord>(Assert.Single(effects.Records));
         var durable = Assert.Single(effects.AfterDurable);
-        Assert.False(acceptor.Admitted);
+        Assert.False(acceptor.IsAdmitted);
         acceptor.Step(durable.To, durable.Message, TimeSpan.Zero);
-        Assert.True(acceptor.Admitted);
+        Assert.True(acceptor.IsAdmitted);
     }
 
     /// <summary>

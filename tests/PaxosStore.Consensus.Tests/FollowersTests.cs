@@ -38,10 +38,10 @@ public sealed class FollowersTests
     [Fact]
     public void A_late_response_does_not_lower_a_followers_position()
     {
-        Assert.Equal(Slot.Zero, _followers.Chosen(Node));
+        Assert.Equal(Slot.Zero, _followers.GetChosenSlot(Node));
         _followers.Acknowledge(Node, new Slot(7), 2);
         _followers.Acknowledge(Node, new Slot(5), 1);
-        Assert.Equal(new Slot(7), _followers.Chosen(Node));
+        Assert.Equal(new Slot(7), _followers.GetChosenSlot(Node));
     }
 
     [Fact]

@@ -31,7 +31,7 @@ public class JournalTruncationTests
     [Fact]
     public void Truncation_stops_at_a_write_with_a_vote_above_the_base()
     {
-        _cut.Written(7, [Vote(1)]);
+        _cut.OnWritten(7, [Vote(1)]);
         Write(Vote(2), Vote(9));
         Write(Vote(3));
         Write(Base(3));
@@ -43,7 +43,7 @@ public class JournalTruncationTests
         Assert.Equal(10, _cut.Next());
     }
 
-    private void Write(params JournalRecord[] records) => _cut.Written([.. records]);
+    private void Write(params JournalRecord[] records) => _cut.OnWritten([.. records]);
 
     private static AcceptRecord Vote(long slot) => new(new Slot(slot), Ballot, NoOp);
 

@@ -211,11 +211,11 @@ public class LeaderTests
         Choose(2);
         Propose(4);
         AssertProposed();
-        Assert.Equal(TimeSpan.FromMilliseconds(_ms + 4), _leader.BatchDeadline(Now));
+        Assert.Equal(TimeSpan.FromMilliseconds(_ms + 4), _leader.GetBatchDeadline(Now));
 
         Propose(5);
         AssertProposed("3: 3 4 5");
-        Assert.Null(_leader.BatchDeadline(Now));
+        Assert.Null(_leader.GetBatchDeadline(Now));
     }
 
     [Theory]

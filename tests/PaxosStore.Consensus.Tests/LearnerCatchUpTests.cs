@@ -40,7 +40,7 @@ public class LearnerCatchUpTests
             o.To == N1 && o.Message is Learned { Through.Number: 2, Missing.IsEmpty: true }
         );
         Assert.Empty(Delivered(Step(N2, new ChosenUpTo(new Ballot(1, N3), new Slot(2)))));
-        Assert.Equal(new Slot(2), _learner.Delivered);
+        Assert.Equal(new Slot(2), _learner.LastDeliveredSlot);
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public class LearnerCatchUpTests
             [1, 2],
             Delivered(Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2), V(3)], Slot.Zero)))
         );
-        Assert.Equal(new Slot(3), _learner.Known);
+        Assert.Equal(new Slot(3), _learner.HighestChosenSlot);
     }
 
     [Fact]
@@ -112,7 +112,7 @@ public class LearnerCatchUpTests
         Tick(Heartbeat);
         foreach (var helper in (NodeId[])[N3, N2])
         {
-            var next = _learner.Delivered.Next;
+            var next = _learner.LastDeliveredSlot.Next;
             var effects = Step(helper, new Entries(next, [V((int)next.Number)], new Slot(9)), 120);
             Assert.Equal([(helper, next.Number + 1)], Fetches(effects));
             Assert.Equal(
@@ -124,7 +124,7 @@ public class LearnerCatchUpTests
         Assert.Empty(Fetches(Step(N3, new Entries(new Slot(3), [], new Slot(9)), 130)));
         Assert.Empty(Delivered(Step(N3, new Entries(new Slot(5), [V(5)], new Slot(9)), 140)));
         Assert.Equal([3, 4], Delivered(Step(N3, new Entries(new Slot(2), [V(2), V(3), V(4)], new Slot(4)), 150)));
-        Assert.Equal(new Slot(9), _learner.Known);
+        Assert.Equal(new Slot(9), _learner.HighestChosenSlot);
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public class LearnerCatchUpTests
             (N2, new Slot(0)),
             (Assert.Single(effects.Now).To, Assert.IsType<SnapshotRequest>(effects.Now[0].Message).Above)
         );
-        Assert.Equal(new Slot(7), _learner.Known);
+        Assert.Equal(new Slot(7), _learner.HighestChosenSlot);
         Assert.Empty(Fetches(Tick(Heartbeat)));
         var piece = new SnapshotPiece(
             new LogBase(new Slot(6), TimeSpan.FromSeconds(4), [new Governing(new Slot(1), Three)]),
@@ -156,8 +156,8 @@ public class LearnerCatchUpTests
             new byte[] { 1 },
             new byte[] { 2 }
         );
-        Assert.True(_learner.Expects(N2, piece));
-        Assert.False(_learner.Expects(N3, piece));
+        Assert.True(_learner.IsExpectedPiece(N2, piece));
+        Assert.False(_learner.IsExpectedPiece(N3, piece));
     }
 
     [Fact]
@@ -165,7 +165,7 @@ public class LearnerCatchUpTests
     {
         Step(N1, new LocallyAccepted(Leader, new Slot(1), [V(1), V(2)], new Slot(2)));
         Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(3))).Now);
-        Assert.Equal(new Slot(3), _learner.Known);
+        Assert.Equal(new Slot(3), _learner.HighestChosenSlot);
         Assert.Empty(Step(N2, new Truncated(new Slot(2), new Slot(2))).Now);
     }
 
@@ -181,7 +181,7 @@ public class LearnerCatchUpTests
         Assert.Equal([4], Delivered(effects));
         Assert.Equal(
             (new Slot(4), TimeSpan.FromSeconds(5), next),
-            (_learner.Delivered, _learner.LogTime, _learner.Governing[^1].Configuration)
+            (_learner.LastDeliveredSlot, _learner.LogTime, _learner.ActiveConfigurations[^1].Configuration)
         );
 
         Assert.Empty(
@@ -192,7 +192,7 @@ public class LearnerCatchUpTests
                 )
                 .Now
         );
-        Assert.Equal(next, _learner.Governing[^1].Configuration);
+        Assert.Equal(next, _learner.ActiveConfigurations[^1].Configuration);
     }
 
     [Fact]

@@ -51,8 +51,8 @@ public class LearnerTests
                 Assert.Equal(second[delivered - 1], chosen.Value);
             }
 
-            Assert.Equal(new Slot(delivered), learner.Delivered);
-            Assert.True(learner.Known >= learner.Delivered);
+            Assert.Equal(new Slot(delivered), learner.LastDeliveredSlot);
+            Assert.True(learner.HighestChosenSlot >= learner.LastDeliveredSlot);
         }
 
         return delivered;

@@ -14,42 +14,42 @@ public class ReplicaTests
     public void A_vote_is_sent_after_its_write_and_concurrent_votes_share_the_next_write()
     {
         var first = Accept(1);
-        Assert.Single(first.Write.OfType<AcceptRecord>());
-        Assert.DoesNotContain(first.Send, o => o.Message is Accepted);
+        Assert.Single(first.RecordsToWrite.OfType<AcceptRecord>());
+        Assert.DoesNotContain(first.MessagesToSend, o => o.Message is Accepted);
         for (var slot = 2; slot <= 4; slot++)
         {
-            Assert.Empty(Accept(slot).Write);
+            Assert.Empty(Accept(slot).RecordsToWrite);
         }
 
-        var done = _replica.Written();
+        var done = _replica.OnWritten();
         Assert.Equal([1L], Votes(done));
-        Assert.Equal(3, done.Write.OfType<AcceptRecord>().Count());
-        Assert.Equal([2L, 3L, 4L], Votes(_replica.Written()));
+        Assert.Equal(3, done.RecordsToWrite.OfType<AcceptRecord>().Count());
+        Assert.Equal([2L, 3L, 4L], Votes(_replica.OnWritten()));
     }
 
     [Fact]
     public void A_backlogged_disk_blocks_new_writes_and_catch_up()
     {
         var large = new byte[1 << 20];
-        for (var slot = 1; !_replica.DiskIsBehind; slot++)
+        for (var slot = 1; !_replica.IsDiskBehind; slot++)
         {
             Accept(slot, large);
         }
 
-        Assert.Empty(Accept(1_000).Send);
+        Assert.Empty(Accept(1_000).MessagesToSend);
         var entries = new Entries(new Slot(1), [Value(large)], new Slot(1));
-        Assert.Empty(Step(Role.Learner, entries).Apply);
+        Assert.Empty(Step(Role.Learner, entries).ValuesToApply);
 
         // Heartbeats still get an answer.
-        Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero, TimeSpan.Zero)).Send, o =>
+        Assert.Contains(Step(Role.Acceptor, new Confirm(Ballot, 1, Slot.Zero, TimeSpan.Zero)).MessagesToSend, o =>
             o.Message is Confirmed
         );
-        while (_replica.DiskIsBehind)
+        while (_replica.IsDiskBehind)
         {
-            _replica.Written();
+            _replica.OnWritten();
         }
 
-        Assert.Single(Step(Role.Learner, entries).Apply);
+        Assert.Single(Step(Role.Learner, entries).ValuesToApply);
     }
 
     /// <summary>
@@ -65,8 +65,8 @@ public class ReplicaTests
             Accept(1);
         }
 
-        Assert.True(_replica.DiskIsBehind);
-        Assert.InRange(_replica.Written().Send.Count, 1, max);
+        Assert.True(_replica.IsDiskBehind);
+        Assert.InRange(_replica.OnWritten().MessagesToSend.Count, 1, max);
     }
 
     [Fact]
@@ -77,11 +77,11 @@ public class ReplicaTests
         Assert.True(hollow.LacksState);
         for (var second = 1; second < 60; second++)
         {
-            Assert.Empty(hollow.Tick(Role.Proposer, At(second)).Send);
+            Assert.Empty(hollow.Tick(Role.Proposer, At(second)).MessagesToSend);
         }
 
         hollow.Install(later, TimeSpan.FromSeconds(60));
-        Assert.Contains(Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).Send.ToArray()), o =>
+        Assert.Contains(Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).MessagesToSend.ToArray()), o =>
             o.Message is Probe
         );
     }
@@ -95,9 +95,9 @@ public class ReplicaTests
             StopReason.JournalLost,
             fresh.Step(Role.Acceptor, Leader, new Welcome(11, Ballot, new Slot(3), 0), At(1)).Stop
         );
-        Assert.Empty(fresh.Written().Send);
+        Assert.Empty(fresh.OnWritten().MessagesToSend);
         Assert.Empty(
-            fresh.Step(Role.Learner, Leader, new Entries(new Slot(1), [Value([1])], new Slot(1)), At(1)).Apply
+            fresh.Step(Role.Learner, Leader, new Entries(new Slot(1), [Value([1])], new Slot(1)), At(1)).ValuesToApply
         );
     }
 
@@ -136,10 +136,10 @@ public class ReplicaTests
         );
         var founder = new Replica(new ReplicaStart(Self, alone, 10) { Journal = [journal] }, new PaxosOptions());
 
-        Assert.Empty(founder.Tick(Role.Proposer, At(1)).Send);
+        Assert.Empty(founder.Tick(Role.Proposer, At(1)).MessagesToSend);
         Assert.Equal(
             [Self, later],
-            founder.Tick(Role.Proposer, At(9)).Send.Where(o => o.Message is Probe).Select(o => o.To)
+            founder.Tick(Role.Proposer, At(9)).MessagesToSend.Where(o => o.Message is Probe).Select(o => o.To)
         );
     }
 
@@ -159,10 +159,10 @@ public class ReplicaTests
             JoinedAt = joined.Version,
         };
         var first = new Replica(start, new PaxosOptions());
-        var journal = new List<JournalWrite> { new(1, first.Begin().Write) };
+        var journal = new List<JournalWrite> { new(1, first.Begin().RecordsToWrite) };
         var snapshot = new LogBase(new Slot(9), TimeSpan.Zero, [new Governing(new Slot(1), before)]);
-        first.Written();
-        journal.Add(new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).Write));
+        first.OnWritten();
+        journal.Add(new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite));
 
         var second = new Replica(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
         foreach (var voter in before.Voters)
@@ -177,15 +177,15 @@ public class ReplicaTests
         return new Replica(new ReplicaStart(Self, Beginning, 10) { Journal = [journal] }, new PaxosOptions());
     }
 
-    private Ready Accept(int slot, byte[]? command = null) =>
+    private ReplicaOutput Accept(int slot, byte[]? command = null) =>
         Step(Role.Acceptor, new Accept(Ballot, new Slot(slot), [Value(command ?? [1])], Slot.Zero));
 
-    private Ready Step(Role role, Message message) => _replica.Step(role, Leader, message, At(0));
+    private ReplicaOutput Step(Role role, Message message) => _replica.Step(role, Leader, message, At(0));
 
     private static Value Value(byte[] command) => new(1, TimeSpan.Zero, 0, [command]);
 
     private static Instant At(int second) => new(TimeSpan.FromSeconds(second), 0);
 
-    private static long[] Votes(Ready ready) =>
-        [.. ready.Send.Select(o => o.Message).OfType<Accepted>().Select(a => a.First.Number)];
+    private static long[] Votes(ReplicaOutput ready) =>
+        [.. ready.MessagesToSend.Select(o => o.Message).OfType<Accepted>().Select(a => a.First.Number)];
 }

@@ -24,7 +24,7 @@ internal sealed partial class Script
     /// </summary>
     private void Change(Node asked, string[] members)
     {
-        var newest = asked.Replica.Learner.Governing[^1].Configuration;
+        var newest = asked.Replica.Learner.ActiveConfigurations[^1].Configuration;
         var next = newest.With(
             members
                 .Select(m => m.Split(':'))
@@ -38,7 +38,7 @@ internal sealed partial class Script
 
     private void Join(string name, Node teller)
     {
-        var told = new LogBase(Slot.Zero, TimeSpan.Zero, teller.Replica.Learner.Governing);
+        var told = new LogBase(Slot.Zero, TimeSpan.Zero, teller.Replica.Learner.ActiveConfigurations);
         Start(
             _nodes[IdOf(name).Value] = new Node(
                 IdOf(name),
@@ -57,9 +57,9 @@ internal sealed partial class Script
     }
 
     /// <summary>Snapshots have two pieces, and nodes store them at once.</summary>
-    private void MoveSnapshots(Node node, Ready ready)
+    private void MoveSnapshots(Node node, ReplicaOutput ready)
     {
-        if (ready.Serve is var (to, request))
+        if (ready.PieceToServe is var (to, request))
         {
             Message answer =
                 node.Snapshot is { } snapshot && snapshot.Through > request.Above
@@ -68,12 +68,12 @@ internal sealed partial class Script
             _waiting.Add((node.Id, new Outgoing(to, Role.Learner, answer)));
         }
 
-        if (ready.Store is not { } piece)
+        if (ready.PieceToStore is not { } piece)
         {
             return;
         }
 
-        Perform(node, node.Replica.Stored(piece, _now));
+        Perform(node, node.Replica.OnPieceStored(piece, _now));
         if (piece.Index + 1 < piece.Count)
         {
             return;

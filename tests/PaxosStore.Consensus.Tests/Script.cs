@@ -232,32 +232,32 @@ internal sealed partial class Script
     /// <summary>
     /// Executes a replica's effects. Writes are durable immediately; the simulator covers faulty disks.
     /// </summary>
-    private void Perform(Node node, Ready ready)
+    private void Perform(Node node, ReplicaOutput ready)
     {
         if (!node.Up)
         {
             return;
         }
 
-        var write = ready.Write;
+        var write = ready.RecordsToWrite;
         foreach (var record in write)
         {
             _out.AppendLine($"    disk: {Text(record)}");
         }
 
-        foreach (var message in ready.Send)
+        foreach (var message in ready.MessagesToSend)
         {
             _waiting.Add((node.Id, message));
         }
 
-        foreach (var chosen in ready.Apply)
+        foreach (var chosen in ready.ValuesToApply)
         {
             var isVoid = chosen.Value.Next is not null && chosen.Next is null;
             _out.AppendLine($"    n{node.Id} applies {chosen.Slot} {Text(chosen.Value)}{(isVoid ? " (void)" : "")}");
         }
 
         MoveSnapshots(node, ready);
-        node.Journal.RemoveAll(w => w.Number <= ready.Delete);
+        node.Journal.RemoveAll(w => w.Number <= ready.DeleteThroughWrite);
         if (ready.Stop != StopReason.None)
         {
             _out.AppendLine($"    n{node.Id} stops for good: {ready.Stop}");
@@ -270,7 +270,7 @@ internal sealed partial class Script
         }
 
         node.Journal.Add(new JournalWrite(++node.Written, write));
-        Perform(node, node.Replica.Written());
+        Perform(node, node.Replica.OnWritten());
     }
 
     private void State()
@@ -282,7 +282,7 @@ internal sealed partial class Script
             _out.AppendLine(
                 node.Up
                     ? $"  n{node.Id} {proposer.Phase} {proposer.Ballot} promised {acceptor.Promised} chosen "
-                        + $"{acceptor.Chosen} applied {node.Replica.Learner.Delivered}"
+                        + $"{acceptor.Chosen} applied {node.Replica.Learner.LastDeliveredSlot}"
                     : $"  n{node.Id} down"
             );
         }

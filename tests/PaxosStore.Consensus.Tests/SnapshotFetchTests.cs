@@ -45,9 +45,9 @@ public class SnapshotFetchTests
         for (var index = 0; index < 3; index++)
         {
             var now = Ms(10 * index);
-            Assert.True(fetch.Expects(Peer, Piece(index)));
-            fetch.Storing();
-            fetch.Stored(Piece(index), now, effects);
+            Assert.True(fetch.IsExpectedPiece(Peer, Piece(index)));
+            fetch.BeginStoringPiece();
+            fetch.OnPieceStored(Piece(index), now, effects);
             Assert.Equal(index + 1, fetch.Pieces);
             fetch.Tick(now + Ms(4), effects);
             Assert.Null(Asked(effects, Peer));
@@ -72,16 +72,16 @@ public class SnapshotFetchTests
     public void Only_the_requested_piece_from_the_requested_peer_is_accepted()
     {
         var (fetch, effects) = Begun();
-        Assert.False(fetch.Expects(Other, Piece(0)));
-        Assert.False(fetch.Expects(Peer, Piece(1)));
-        fetch.Stored(Piece(0), Ms(0), effects);
-        Assert.False(fetch.Expects(Peer, Piece(1)));
+        Assert.False(fetch.IsExpectedPiece(Other, Piece(0)));
+        Assert.False(fetch.IsExpectedPiece(Peer, Piece(1)));
+        fetch.OnPieceStored(Piece(0), Ms(0), effects);
+        Assert.False(fetch.IsExpectedPiece(Peer, Piece(1)));
         fetch.Tick(Ms(5), effects);
 
-        Assert.True(fetch.Expects(Peer, Piece(1)));
-        Assert.False(fetch.Expects(Peer, Piece(0)));
-        Assert.False(fetch.Expects(Peer, Piece(2)));
-        Assert.False(fetch.Expects(Other, Piece(1)));
+        Assert.True(fetch.IsExpectedPiece(Peer, Piece(1)));
+        Assert.False(fetch.IsExpectedPiece(Peer, Piece(0)));
+        Assert.False(fetch.IsExpectedPiece(Peer, Piece(2)));
+        Assert.False(fetch.IsExpectedPiece(Other, Piece(1)));
     }
 
     [Theory]
@@ -91,12 +91,12 @@ public class SnapshotFetchTests
     public void A_different_snapshot_restarts_the_transfer(int through, int digest, int count)
     {
         var (fetch, effects) = Begun();
-        fetch.Stored(Piece(0), Ms(0), effects);
+        fetch.OnPieceStored(Piece(0), Ms(0), effects);
         fetch.Tick(Ms(5), effects);
 
-        Assert.False(fetch.Expects(Peer, Piece(1, through, digest, count)));
-        Assert.True(fetch.Expects(Peer, Piece(0, through, digest, count)));
-        fetch.Stored(Piece(0, through, digest, count), Ms(5), effects);
+        Assert.False(fetch.IsExpectedPiece(Peer, Piece(1, through, digest, count)));
+        Assert.True(fetch.IsExpectedPiece(Peer, Piece(0, through, digest, count)));
+        fetch.OnPieceStored(Piece(0, through, digest, count), Ms(5), effects);
         effects.Clear();
         fetch.Tick(Ms(10), effects);
         Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(through), 1), Asked(effects, Peer));
@@ -106,7 +106,7 @@ public class SnapshotFetchTests
     public void A_transfer_resumes_from_the_next_peer_after_a_timeout()
     {
         var (fetch, effects) = Begun();
-        fetch.Stored(Piece(0), Ms(0), effects);
+        fetch.OnPieceStored(Piece(0), Ms(0), effects);
         fetch.Tick(Ms(5), effects);
         effects.Clear();
         Assert.False(fetch.Tick(Ms(604), effects));
@@ -115,7 +115,7 @@ public class SnapshotFetchTests
 
         fetch.Begin(Other, new Slot(4), Ms(610), effects);
         Assert.Equal(new SnapshotRequest(new Slot(4), new Slot(10), 1), Asked(effects, Other));
-        Assert.True(fetch.Expects(Other, Piece(1)));
+        Assert.True(fetch.IsExpectedPiece(Other, Piece(1)));
     }
 
     [Fact]
@@ -131,7 +131,7 @@ public class SnapshotFetchTests
             Assert.True(fetch.Tick(now, effects));
         }
 
-        fetch.Installed();
+        fetch.OnInstalled();
         fetch.Begin(Peer, new Slot(10), now, effects);
         Assert.True(fetch.Tick(now + Ms(600), effects));
     }
@@ -153,8 +153,8 @@ public class SnapshotFetchTests
 
             if (fetch.IsInProgress)
             {
-                Assert.True(fetch.Expects(Peer, Piece(fetch.Pieces)));
-                fetch.Stored(Piece(fetch.Pieces), now, effects);
+                Assert.True(fetch.IsExpectedPiece(Peer, Piece(fetch.Pieces)));
+                fetch.OnPieceStored(Piece(fetch.Pieces), now, effects);
                 fetch.Tick(now += Ms(5), effects);
             }
 
@@ -166,7 +166,7 @@ public class SnapshotFetchTests
     public void The_peer_timeout_does_not_apply_to_storing()
     {
         var (fetch, effects) = Begun();
-        fetch.Storing();
+        fetch.BeginStoringPiece();
 
         Assert.False(fetch.Tick(Ms(5_000), effects));
         Assert.True(fetch.IsInProgress);
@@ -179,14 +179,14 @@ public class SnapshotFetchTests
         fetch.Begin(Other, new Slot(4), Ms(1), effects);
 
         Assert.Null(Asked(effects, Other));
-        Assert.True(fetch.Expects(Peer, Piece(0)));
+        Assert.True(fetch.IsExpectedPiece(Peer, Piece(0)));
     }
 
     [Fact]
     public void A_transfer_ends_when_the_peer_does_not_have_the_snapshot()
     {
         var (fetch, effects) = Begun();
-        fetch.Stored(Piece(0), Ms(0), effects);
+        fetch.OnPieceStored(Piece(0), Ms(0), effects);
         fetch.OnGone(Other, new Slot(10));
         fetch.OnGone(Peer, new Slot(9));
         Assert.True(fetch.IsInProgress);

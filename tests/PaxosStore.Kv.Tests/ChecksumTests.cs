@@ -203,8 +203,8 @@ public class ChecksumTests
             $"{machine.View.Checksum:X32}",
             $"{machine.View.HashKv(0).Hash:X8}",
             Bytes.Digest(machine.View)[..32],
-            $"{AuthHash.Of("id", new AuthToken("ann", 300, TimeSpan.FromSeconds(7))):X32}",
-            $"{AuthHash.Of([1, 2, 3]):X32}",
+            $"{AuthHash.Compute("id", new AuthToken("ann", 300, TimeSpan.FromSeconds(7))):X32}",
+            $"{AuthHash.Compute([1, 2, 3]):X32}",
         ];
         Assert.Equal(
             [
@@ -235,12 +235,12 @@ public class ChecksumTests
             }
         )
         {
-            Assert.True(seen.Add(AuthHash.Of(id, new AuthToken(user, ttl, TimeSpan.FromTicks(deadline)))));
+            Assert.True(seen.Add(AuthHash.Compute(id, new AuthToken(user, ttl, TimeSpan.FromTicks(deadline)))));
         }
 
         foreach (var records in new byte[][] { [], [0], [0, 0], [1], new byte[16], new byte[17] })
         {
-            Assert.True(seen.Add(AuthHash.Of(records)));
+            Assert.True(seen.Add(AuthHash.Compute(records)));
         }
     }
 

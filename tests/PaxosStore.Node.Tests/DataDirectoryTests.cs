@@ -39,13 +39,13 @@ public sealed class DataDirectoryTests : IDisposable
     public void A_journal_without_an_identity_file_fails_startup_and_stays_unchanged()
     {
         var file = Path.Combine(
-            Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName,
+            Directory.CreateDirectory(DataDirectory.GetJournalPath(_path)).FullName,
             "0000000000000001.log"
         );
         var content = new byte[5_000];
         content[3] = 1;
         File.WriteAllBytes(file, content);
-        File.Copy(file, Path.Combine(DataDirectory.JournalIn(_path), "0000000000000009.log"));
+        File.Copy(file, Path.Combine(DataDirectory.GetJournalPath(_path), "0000000000000009.log"));
         var settings = TestNode.Settings($"data-dir = \"{_path}\"");
         var reason = Assert.Throws<NodeStartupException>(() => PaxosNode.Start(settings, NullLogger.Instance)).Message;
         Assert.Contains("'identity' is missing", reason, StringComparison.Ordinal);
@@ -57,7 +57,7 @@ public sealed class DataDirectoryTests : IDisposable
     public async Task The_size_can_be_read_while_files_are_created_and_deleted()
     {
         using var directory = DataDirectory.Open(_path);
-        var journal = Directory.CreateDirectory(DataDirectory.JournalIn(_path)).FullName;
+        var journal = Directory.CreateDirectory(DataDirectory.GetJournalPath(_path)).FullName;
         File.WriteAllText(Path.Combine(journal, "stays"), "12345");
         using var cancellation = new CancellationTokenSource();
         var churn = Task.Run(() =>

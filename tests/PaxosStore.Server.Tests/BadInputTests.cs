@@ -20,29 +20,29 @@ public sealed class BadInputTests
         Assert.Equal(message, Load.ErrorOf(argument));
 
     [Theory]
-    [InlineData("--name", "", "--name: '' is not usable; expected a name")]
-    [InlineData("--name", "a b", "--name: 'a b' is not usable; expected a name")]
+    [InlineData("--name", "", "--name: '' is invalid; expected a name")]
+    [InlineData("--name", "a b", "--name: 'a b' is invalid; expected a name")]
     [InlineData(
         "--request-timeout",
         "soon",
-        "--request-timeout: 'soon' is not usable; expected a duration such as 100ms"
+        "--request-timeout: 'soon' is invalid; expected a duration such as 100ms"
     )]
-    [InlineData("--request-timeout", "-5", "--request-timeout: '-5' is not usable; expected a duration")]
+    [InlineData("--request-timeout", "-5", "--request-timeout: '-5' is invalid; expected a duration")]
     [InlineData("--request-timeout", "0", "expected a duration from 1ms to 24h")]
     [InlineData(
         "--pipeline-window",
         "0",
-        "--pipeline-window: '0' is not usable; expected a whole number of at least 1"
+        "--pipeline-window: '0' is invalid; expected a whole number of at least 1"
     )]
     [InlineData(
         "--log-level",
         "loud",
-        "--log-level: 'loud' is not usable; expected debug or info or warn or error or dpanic or panic or fatal"
+        "--log-level: 'loud' is invalid; expected debug or info or warn or error or dpanic or panic or fatal"
     )]
     [InlineData(
         "--grpc-keepalive-timeout",
         "1m30",
-        "--grpc-keepalive-timeout: '1m30' is not usable; expected a duration such as 100ms"
+        "--grpc-keepalive-timeout: '1m30' is invalid; expected a duration such as 100ms"
     )]
     [InlineData("--bcrypt-cost", "3", "expected a whole number from 4 to 31")]
     [InlineData("--auth-token", "paper", "'paper' is neither 'simple' nor 'jwt,sign-method=METHOD")]
@@ -59,7 +59,7 @@ public sealed class BadInputTests
     [InlineData(
         "--initial-cluster-state",
         "old",
-        "--initial-cluster-state: 'old' is not usable; expected new or existing"
+        "--initial-cluster-state: 'old' is invalid; expected new or existing"
     )]
     [InlineData("--quota-backend-bytes", "2GB", "expected a whole number of bytes such as 4294967296")]
     [InlineData("--auto-compaction-mode", "daily", "expected periodic or revision")]
@@ -78,19 +78,19 @@ public sealed class BadInputTests
     [InlineData(
         "--listen-client-urls",
         "http://127.0.0.1",
-        "is not usable; expected URLs with an IP address or localhost"
+        "is invalid; expected URLs with an IP address or localhost"
     )]
     [InlineData(
         "--listen-client-urls",
         "http://example.org:2379",
-        "is not usable; expected URLs with an IP address or localhost"
+        "is invalid; expected URLs with an IP address or localhost"
     )]
     [InlineData(
         "--listen-client-urls",
         "http://127.0.0.1:99999",
-        "--listen-client-urls: 'http://127.0.0.1:99999' is not usable"
+        "--listen-client-urls: 'http://127.0.0.1:99999' is invalid"
     )]
-    [InlineData("--listen-client-urls", "http://127.0.0.1:2379/v3", "is not usable")]
+    [InlineData("--listen-client-urls", "http://127.0.0.1:2379/v3", "is invalid")]
     [InlineData("--initial-cluster", "http://127.0.0.1:2380", "expected members as name=url")]
     public void An_invalid_value_error_names_the_flag_the_value_and_the_expected_format(
         string flag,
@@ -125,7 +125,7 @@ public sealed class BadInputTests
     [InlineData("name = x", "'name' must be inside paxosstore { ... }")]
     [InlineData("raft { }", "unknown section 'raft'")]
     [InlineData("paxosstore = 5", "'paxosstore' must be a section")]
-    [InlineData("paxosstore {\n  log-level = loud\n}", "paxosstore.log-level: 'loud' is not usable; expected debug or")]
+    [InlineData("paxosstore {\n  log-level = loud\n}", "paxosstore.log-level: 'loud' is invalid; expected debug or")]
     [InlineData("paxosstore {\n  name { a = 1 }\n}", "paxosstore.name must be one value")]
     [InlineData(
         "paxosstore {\n\n  listen-peer-urls = http://127.0.0.1:2380\n}",
@@ -178,7 +178,7 @@ public sealed class BadInputTests
     [Fact]
     public void A_switch_is_true_or_false() =>
         Assert.Equal(
-            "--strict-reconfig-check: 'maybe' is not usable; expected true or false",
+            "--strict-reconfig-check: 'maybe' is invalid; expected true or false",
             Load.ErrorOf("--strict-reconfig-check=maybe")
         );
 

@@ -324,7 +324,7 @@ public sealed class CertificateTests : IDisposable
     )
     {
         using var certificate = identity.Load();
-        return CertificateCheck.Refusal(files.Settings, files.Current, certificate, shown, use);
+        return CertificateCheck.GetRefusal(files.Settings, files.Current, certificate, shown, use);
     }
 
     private sealed class Clock : TimeProvider

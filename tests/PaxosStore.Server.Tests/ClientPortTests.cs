@@ -257,7 +257,7 @@ public sealed class ClientPortTests : IDisposable
             .WebHost.UseKestrelCore()
             .ConfigureKestrel(kestrel =>
             {
-                foreach (var secure in CrossChecks.TlsUrls(options))
+                foreach (var secure in CrossChecks.GetTlsUrls(options))
                 {
                     kestrel.Listen(Ports.Address(secure), secure.Port, tls.Use);
                 }

@@ -99,7 +99,7 @@ public sealed class EtcdConfigFileTests
     [InlineData("name: x\nsnapshot-cuont: 7\n", ", line 2: unknown key snapshot-cuont; did you mean snapshot-count?")]
     [InlineData(
         "name: x\nsnapshot-count: many\n",
-        ", line 2: snapshot-count: 'many' is not usable; expected a whole number"
+        ", line 2: snapshot-count: 'many' is invalid; expected a whole number"
     )]
     [InlineData("name: [x\n", ": not valid YAML: ")]
     [InlineData("- name\n", ", line 1: expected keys with values, as in 'name: n1'")]

@@ -269,6 +269,6 @@ public sealed class EtcdFlagTests
             (Path.GetFileName(node.DataDirectory), node.ClusterToken, node.ElectionTimeout)
         );
         Assert.Equal("/x", Load.With(environment, "--data-dir", "/x").Node.DataDirectory);
-        Assert.StartsWith("etcd Version: ", Lifecycle.VersionText(asEtcd: true), StringComparison.Ordinal);
+        Assert.StartsWith("etcd Version: ", Lifecycle.GetVersionText(asEtcd: true), StringComparison.Ordinal);
     }
 }

@@ -71,13 +71,13 @@ public sealed class HelpTests
         var end = page.IndexOf(TableEnd, StringComparison.Ordinal);
         if (Environment.GetEnvironmentVariable("PAXOSSTORE_UPDATE_DOCS") == "1")
         {
-            page = page[..start] + HelpText.Markdown() + page[end..];
+            page = page[..start] + HelpText.RenderMarkdown() + page[end..];
             File.WriteAllText(Path.Combine(Repository.Root, path), page);
             end = page.IndexOf(TableEnd, StringComparison.Ordinal);
         }
 
         Assert.True(
-            HelpText.Markdown() == page[start..end],
+            HelpText.RenderMarkdown() == page[start..end],
             $"{path} is out of date: run this test with PAXOSSTORE_UPDATE_DOCS=1"
         );
     }

@@ -58,7 +58,7 @@ public sealed class LogTests
     [InlineData("a b", "\"a b\"")]
     [InlineData("a=b", "\"a=b\"")]
     public void A_value_is_quoted_where_it_would_not_be_read_as_one_word(string value, string written) =>
-        Assert.Equal(written, LineFormatter.Quoted(value));
+        Assert.Equal(written, LineFormatter.Quote(value));
 
     private static string Line(
         LogLevel level,

@@ -11,19 +11,19 @@ internal sealed class LeaderMonitor : IDisposable
 {
     private readonly IKvStore _store;
     private readonly TimeProvider _time;
-    private readonly TimeSpan _grace;
+    private readonly TimeSpan _gracePeriod;
     private readonly ITimer _timer;
     private readonly Lock _gate = new();
-    private CancellationTokenSource _lost = new();
+    private CancellationTokenSource _leaderLost = new();
     private long _lastSeen;
 
     public LeaderMonitor(IKvStore store, IOptions<CommonOptions> options, TimeProvider time)
     {
         _store = store;
         _time = time;
-        _grace = options.Value.LeaderLossGrace;
+        _gracePeriod = options.Value.LeaderLossGrace;
         _lastSeen = _time.GetTimestamp();
-        var period = TimeSpan.FromMilliseconds(Math.Max(10, _grace.TotalMilliseconds / 6));
+        var period = TimeSpan.FromMilliseconds(Math.Max(10, _gracePeriod.TotalMilliseconds / 6));
         _timer = _time.CreateTimer(_ => Check(), null, period, period);
     }
 
@@ -34,7 +34,7 @@ internal sealed class LeaderMonitor : IDisposable
         {
             lock (_gate)
             {
-                return _lost.Token;
+                return _leaderLost.Token;
             }
         }
     }
@@ -48,10 +48,10 @@ internal sealed class LeaderMonitor : IDisposable
             {
                 _lastSeen = _time.GetTimestamp();
             }
-            else if (_time.GetElapsedTime(_lastSeen) >= _grace)
+            else if (_time.GetElapsedTime(_lastSeen) >= _gracePeriod)
             {
-                toCancel = _lost;
-                _lost = new CancellationTokenSource();
+                toCancel = _leaderLost;
+                _leaderLost = new CancellationTokenSource();
                 _lastSeen = _time.GetTimestamp();
             }
         }
@@ -64,7 +64,7 @@ internal sealed class LeaderMonitor : IDisposable
         _timer.Dispose();
         lock (_gate)
         {
-            _lost.Dispose();
+            _leaderLost.Dispose();
         }
     }
 }

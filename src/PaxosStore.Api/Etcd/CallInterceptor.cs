@@ -63,9 +63,9 @@ internal sealed class CallInterceptor(
 
     private RpcException Translate(Exception exception, ServerCallContext context)
     {
-        if (EtcdErrors.Map(exception, context) is { } known)
+        if (EtcdErrors.Map(exception, context) is { } rpcError)
         {
-            return EtcdErrors.IsLockOrElection(context.Method) ? EtcdErrors.ForLockOrElection(known) : known;
+            return EtcdErrors.IsLockOrElection(context.Method) ? EtcdErrors.ForLockOrElection(rpcError) : rpcError;
         }
 
         logger.RequestFailed(context.Method, exception);

@@ -168,10 +168,10 @@ public static class EtcdApi
 
         // Every handler takes only the HttpContext. To bind other parameters, ASP.NET would load several libraries and
         // compile code at every start.
-        endpoints.Map("/version", http => EtcdHttp.VersionAsync(http, options));
-        endpoints.Map("/health", http => EtcdHttp.HealthAsync(http, store, options));
-        endpoints.Map("/livez/{check?}", http => Probes.LivezAsync(http, store, options));
-        endpoints.Map("/readyz/{check?}", http => Probes.ReadyzAsync(http, store, options));
+        endpoints.Map("/version", http => EtcdHttp.HandleVersionAsync(http, options));
+        endpoints.Map("/health", http => EtcdHttp.HandleHealthAsync(http, store, options));
+        endpoints.Map("/livez/{check?}", http => Probes.HandleLivezAsync(http, store, options));
+        endpoints.Map("/readyz/{check?}", http => Probes.HandleReadyzAsync(http, store, options));
         endpoints.Map("/debug/vars", DebugVars.WriteAsync);
     }
 

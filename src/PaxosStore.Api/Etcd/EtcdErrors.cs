@@ -12,19 +12,19 @@ namespace PaxosStore.Api.Etcd;
 internal static class EtcdErrors
 {
     // Request validation.
-    internal static RpcException EmptyKey => Error(StatusCode.InvalidArgument, "key is not provided");
-    internal static RpcException KeyNotFound => Error(StatusCode.InvalidArgument, "key not found");
-    internal static RpcException ValueProvided => Error(StatusCode.InvalidArgument, "value is provided");
-    internal static RpcException LeaseProvided => Error(StatusCode.InvalidArgument, "lease is provided");
-    internal static RpcException TooManyOps => Error(StatusCode.InvalidArgument, "too many operations in txn request");
+    internal static RpcException EmptyKey => CreateError(StatusCode.InvalidArgument, "key is not provided");
+    internal static RpcException KeyNotFound => CreateError(StatusCode.InvalidArgument, "key not found");
+    internal static RpcException ValueProvided => CreateError(StatusCode.InvalidArgument, "value is provided");
+    internal static RpcException LeaseProvided => CreateError(StatusCode.InvalidArgument, "lease is provided");
+    internal static RpcException TooManyOps => CreateError(StatusCode.InvalidArgument, "too many operations in txn request");
     internal static RpcException DuplicateKey =>
-        Error(StatusCode.InvalidArgument, "duplicate key given in txn request");
-    internal static RpcException InvalidSort => Error(StatusCode.InvalidArgument, "invalid sort option");
-    internal static RpcException InvalidCompare => Error(StatusCode.InvalidArgument, "invalid compare option");
-    internal static RpcException RequestTooLarge => Error(StatusCode.InvalidArgument, "request is too large");
-    internal static RpcException LeaseTtlTooLarge => Error(StatusCode.OutOfRange, "too large lease TTL");
+        CreateError(StatusCode.InvalidArgument, "duplicate key given in txn request");
+    internal static RpcException InvalidSort => CreateError(StatusCode.InvalidArgument, "invalid sort option");
+    internal static RpcException InvalidCompare => CreateError(StatusCode.InvalidArgument, "invalid compare option");
+    internal static RpcException RequestTooLarge => CreateError(StatusCode.InvalidArgument, "request is too large");
+    internal static RpcException LeaseTtlTooLarge => CreateError(StatusCode.OutOfRange, "too large lease TTL");
     internal static RpcException BadRequestNumber =>
-        Error(StatusCode.InvalidArgument, "paxosstore-request must be <client>/<number>/<lowest pending number>");
+        CreateError(StatusCode.InvalidArgument, "paxosstore-request must be <client>/<number>/<lowest pending number>");
     internal static RpcException BadMessage =>
         new(new Status(StatusCode.Internal, "grpc: error unmarshalling request"));
 
@@ -36,60 +36,60 @@ internal static class EtcdErrors
 
     // Revisions and leases.
     internal static RpcException Compacted =>
-        Error(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
+        CreateError(StatusCode.OutOfRange, "mvcc: required revision has been compacted");
     internal static RpcException FutureRevision =>
-        Error(StatusCode.OutOfRange, "mvcc: required revision is a future revision");
-    internal static RpcException LeaseNotFound => Error(StatusCode.NotFound, "requested lease not found");
-    internal static RpcException LeaseExists => Error(StatusCode.FailedPrecondition, "lease already exists");
+        CreateError(StatusCode.OutOfRange, "mvcc: required revision is a future revision");
+    internal static RpcException LeaseNotFound => CreateError(StatusCode.NotFound, "requested lease not found");
+    internal static RpcException LeaseExists => CreateError(StatusCode.FailedPrecondition, "lease already exists");
 
     // Membership.
-    internal static RpcException MemberBadUrls => Error(StatusCode.InvalidArgument, "given member URLs are invalid");
-    internal static RpcException MemberNotFound => Error(StatusCode.NotFound, "member not found");
-    internal static RpcException PeerUrlExists => Error(StatusCode.FailedPrecondition, "Peer URLs already exists");
+    internal static RpcException MemberBadUrls => CreateError(StatusCode.InvalidArgument, "given member URLs are invalid");
+    internal static RpcException MemberNotFound => CreateError(StatusCode.NotFound, "member not found");
+    internal static RpcException PeerUrlExists => CreateError(StatusCode.FailedPrecondition, "Peer URLs already exists");
     internal static RpcException TooManyLearners =>
-        Error(StatusCode.FailedPrecondition, "too many learner members in cluster");
+        CreateError(StatusCode.FailedPrecondition, "too many learner members in cluster");
     internal static RpcException MemberNotLearner =>
-        Error(StatusCode.FailedPrecondition, "can only promote a learner member");
+        CreateError(StatusCode.FailedPrecondition, "can only promote a learner member");
     internal static RpcException LearnerNotReady =>
-        Error(StatusCode.FailedPrecondition, "can only promote a learner member which is in sync with leader");
-    internal static RpcException NotLeader => Error(StatusCode.FailedPrecondition, "not leader");
-    internal static RpcException BadLeaderTransferee => Error(StatusCode.FailedPrecondition, "bad leader transferee");
+        CreateError(StatusCode.FailedPrecondition, "can only promote a learner member which is in sync with leader");
+    internal static RpcException NotLeader => CreateError(StatusCode.FailedPrecondition, "not leader");
+    internal static RpcException BadLeaderTransferee => CreateError(StatusCode.FailedPrecondition, "bad leader transferee");
 
     // etcd also uses the code Unknown for this error.
     internal static RpcException MemberNotEnoughStarted =>
-        Error(StatusCode.Unknown, "re-configuration failed due to not enough started members");
+        CreateError(StatusCode.Unknown, "re-configuration failed due to not enough started members");
 
     // etcd has no error for this case.
     internal static RpcException Reconfiguring =>
-        Error(StatusCode.Unavailable, "another membership change is in progress, try again shortly");
+        CreateError(StatusCode.Unavailable, "another membership change is in progress, try again shortly");
 
     // Authentication and authorization.
-    internal static RpcException UserEmpty => Error(StatusCode.InvalidArgument, "user name is empty");
-    internal static RpcException RoleEmpty => Error(StatusCode.InvalidArgument, "role name is empty");
+    internal static RpcException UserEmpty => CreateError(StatusCode.InvalidArgument, "user name is empty");
+    internal static RpcException RoleEmpty => CreateError(StatusCode.InvalidArgument, "role name is empty");
     internal static RpcException AuthFailed =>
-        Error(StatusCode.InvalidArgument, "authentication failed, invalid user ID or password");
-    internal static RpcException PermissionNotGiven => Error(StatusCode.InvalidArgument, "permission not given");
-    internal static RpcException InvalidAuthManagement => Error(StatusCode.InvalidArgument, "invalid auth management");
-    internal static RpcException AuthOldRevision => Error(StatusCode.InvalidArgument, "revision of auth store is old");
-    internal static RpcException RootUserNotExist => Error(StatusCode.FailedPrecondition, "root user does not exist");
+        CreateError(StatusCode.InvalidArgument, "authentication failed, invalid user ID or password");
+    internal static RpcException PermissionNotGiven => CreateError(StatusCode.InvalidArgument, "permission not given");
+    internal static RpcException InvalidAuthManagement => CreateError(StatusCode.InvalidArgument, "invalid auth management");
+    internal static RpcException AuthOldRevision => CreateError(StatusCode.InvalidArgument, "revision of auth store is old");
+    internal static RpcException RootUserNotExist => CreateError(StatusCode.FailedPrecondition, "root user does not exist");
     internal static RpcException RootRoleNotExist =>
-        Error(StatusCode.FailedPrecondition, "root user does not have root role");
-    internal static RpcException UserExists => Error(StatusCode.FailedPrecondition, "user name already exists");
-    internal static RpcException UserNotFound => Error(StatusCode.FailedPrecondition, "user name not found");
-    internal static RpcException RoleExists => Error(StatusCode.FailedPrecondition, "role name already exists");
-    internal static RpcException RoleNotFound => Error(StatusCode.FailedPrecondition, "role name not found");
+        CreateError(StatusCode.FailedPrecondition, "root user does not have root role");
+    internal static RpcException UserExists => CreateError(StatusCode.FailedPrecondition, "user name already exists");
+    internal static RpcException UserNotFound => CreateError(StatusCode.FailedPrecondition, "user name not found");
+    internal static RpcException RoleExists => CreateError(StatusCode.FailedPrecondition, "role name already exists");
+    internal static RpcException RoleNotFound => CreateError(StatusCode.FailedPrecondition, "role name not found");
     internal static RpcException RoleNotGranted =>
-        Error(StatusCode.FailedPrecondition, "role is not granted to the user");
+        CreateError(StatusCode.FailedPrecondition, "role is not granted to the user");
     internal static RpcException PermissionNotGranted =>
-        Error(StatusCode.FailedPrecondition, "permission is not granted to the role");
+        CreateError(StatusCode.FailedPrecondition, "permission is not granted to the role");
     internal static RpcException AuthNotEnabled =>
-        Error(StatusCode.FailedPrecondition, "authentication is not enabled");
-    internal static RpcException PermissionDenied => Error(StatusCode.PermissionDenied, "permission denied");
-    internal static RpcException InvalidAuthToken => Error(StatusCode.Unauthenticated, "invalid auth token");
+        CreateError(StatusCode.FailedPrecondition, "authentication is not enabled");
+    internal static RpcException PermissionDenied => CreateError(StatusCode.PermissionDenied, "permission denied");
+    internal static RpcException InvalidAuthToken => CreateError(StatusCode.Unauthenticated, "invalid auth token");
 
     // bcrypt ignores all bytes after the first 72, so a truncated password would also be accepted.
     internal static RpcException PasswordTooLong =>
-        Error(StatusCode.InvalidArgument, "password is longer than 72 bytes");
+        CreateError(StatusCode.InvalidArgument, "password is longer than 72 bytes");
 
     // This error is missing from etcd's error table, so etcd sends it with the code Unknown and no prefix.
     internal static RpcException NoPasswordUser =>
@@ -97,24 +97,24 @@ internal static class EtcdErrors
 
     // Downgrades.
     internal static RpcException DowngradeVersionFormat =>
-        Error(StatusCode.InvalidArgument, "wrong downgrade target version format");
+        CreateError(StatusCode.InvalidArgument, "wrong downgrade target version format");
     internal static RpcException DowngradeVersion =>
-        Error(StatusCode.InvalidArgument, "invalid downgrade target version");
-    internal static RpcException NoDowngrade => Error(StatusCode.FailedPrecondition, "no inflight downgrade job");
+        CreateError(StatusCode.InvalidArgument, "invalid downgrade target version");
+    internal static RpcException NoDowngrade => CreateError(StatusCode.FailedPrecondition, "no inflight downgrade job");
 
     // Capacity and availability.
-    internal static RpcException NoSpace => Error(StatusCode.ResourceExhausted, "mvcc: database space exceeded");
-    internal static RpcException UnknownAlarm => Error(StatusCode.InvalidArgument, "unknown alarm");
-    internal static RpcException TooManyRequests => Error(StatusCode.ResourceExhausted, "too many requests");
-    internal static RpcException NoLeader => Error(StatusCode.Unavailable, "no leader");
-    internal static RpcException LeaderChanged => Error(StatusCode.Unavailable, "leader changed");
-    internal static RpcException RequestTimedOut => Error(StatusCode.Unavailable, "request timed out");
-    internal static RpcException ServerStopped => Error(StatusCode.Unavailable, "server stopped");
-    internal static RpcException CorruptCluster => Error(StatusCode.DataLoss, "corrupt cluster");
+    internal static RpcException NoSpace => CreateError(StatusCode.ResourceExhausted, "mvcc: database space exceeded");
+    internal static RpcException UnknownAlarm => CreateError(StatusCode.InvalidArgument, "unknown alarm");
+    internal static RpcException TooManyRequests => CreateError(StatusCode.ResourceExhausted, "too many requests");
+    internal static RpcException NoLeader => CreateError(StatusCode.Unavailable, "no leader");
+    internal static RpcException LeaderChanged => CreateError(StatusCode.Unavailable, "leader changed");
+    internal static RpcException RequestTimedOut => CreateError(StatusCode.Unavailable, "request timed out");
+    internal static RpcException ServerStopped => CreateError(StatusCode.Unavailable, "server stopped");
+    internal static RpcException CorruptCluster => CreateError(StatusCode.DataLoss, "corrupt cluster");
 
     // Cancellation by the client.
-    internal static RpcException RequestCanceled => Error(StatusCode.Cancelled, "request canceled");
-    internal static RpcException WatchCanceled => Error(StatusCode.Cancelled, "watch canceled");
+    internal static RpcException RequestCanceled => CreateError(StatusCode.Cancelled, "request canceled");
+    internal static RpcException WatchCanceled => CreateError(StatusCode.Cancelled, "watch canceled");
     internal static RpcException DeadlineExceeded =>
         new(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
 
@@ -136,7 +136,7 @@ internal static class EtcdErrors
     internal const string WatchDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
     internal const string WatchEmptyRange = "mvcc: watcher range is empty";
 
-    /// <summary>Formats an error as a watch cancel reason. Clients parse it, so it uses Go's format.</summary>
+    /// <summary>Formats an error as a watch cancel reason. The text uses Go's format, because clients parse it.</summary>
     internal static string WatchRefused(RpcException error) =>
         $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
@@ -148,7 +148,7 @@ internal static class EtcdErrors
     /// version.
     /// </summary>
     internal static RpcException NotForLearner(bool atLeast36) =>
-        Error(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner");
+        CreateError(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner");
 
     /// <summary>
     /// Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.
@@ -184,13 +184,13 @@ internal static class EtcdErrors
             KvErrorCode.FutureRevision => FutureRevision,
             KvErrorCode.LeaseNotFound => LeaseNotFound,
             KvErrorCode.LeaseExists => LeaseExists,
-            KvErrorCode.TooCostly => Error(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
+            KvErrorCode.TooCostly => CreateError(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
             KvErrorCode.RequestTooLarge => RequestTooLarge,
             KvErrorCode.ClientSessionExpired => RequestTimedOut,
-            KvErrorCode.RequestForgotten => Error(StatusCode.Aborted, "request is no longer remembered"),
+            KvErrorCode.RequestForgotten => CreateError(StatusCode.Aborted, "request is no longer remembered"),
             KvErrorCode.NoSpace => NoSpace,
             KvErrorCode.NotReady => NoLeader,
-            KvErrorCode.FeatureLevelTooLow => Error(StatusCode.FailedPrecondition, "not capable"),
+            KvErrorCode.FeatureLevelTooLow => CreateError(StatusCode.FailedPrecondition, "not capable"),
             KvErrorCode.MemberNotFound => MemberNotFound,
             KvErrorCode.PeerUrlExists => PeerUrlExists,
             KvErrorCode.TooManyNonVoting => TooManyLearners,
@@ -249,5 +249,5 @@ internal static class EtcdErrors
 
     private static RpcException Plain(string text) => new(new Status(StatusCode.Unknown, text));
 
-    private static RpcException Error(StatusCode code, string text) => new(new Status(code, "etcdserver: " + text));
+    private static RpcException CreateError(StatusCode code, string text) => new(new Status(code, "etcdserver: " + text));
 }

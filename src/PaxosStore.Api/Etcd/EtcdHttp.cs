@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Etcd;
 internal static class EtcdHttp
 {
     /// <summary>Handles <c>GET /version</c>.</summary>
-    internal static async Task VersionAsync(HttpContext http, EtcdApiOptions options)
+    internal static async Task HandleVersionAsync(HttpContext http, EtcdApiOptions options)
     {
         if (await RejectIfNotGetAsync(http))
         {
@@ -18,7 +18,7 @@ internal static class EtcdHttp
 
         var version = options.ReportedVersion;
         var cluster = options.ClusterVersion;
-        await JsonAsync(
+        await WriteJsonAsync(
             http,
             StatusCodes.Status200OK,
             $$"""{"etcdserver":"{{version}}","etcdcluster":"{{cluster}}"}"""
@@ -29,7 +29,7 @@ internal static class EtcdHttp
     /// Handles <c>GET /health</c>. The member is healthy if no alarm is active (except those in <c>?exclude=</c>), it
     /// has a leader, and a linearizable read succeeds. With <c>?serializable=true</c>, a serializable read is enough.
     /// </summary>
-    internal static async Task HealthAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
+    internal static async Task HandleHealthAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
     {
         if (await RejectIfNotGetAsync(http))
         {
@@ -39,8 +39,8 @@ internal static class EtcdHttp
         var failure = await FindProblemAsync(http, store, options);
         await (
             failure is null
-                ? JsonAsync(http, StatusCodes.Status200OK, """{"health":"true","reason":""}""")
-                : JsonAsync(
+                ? WriteJsonAsync(http, StatusCodes.Status200OK, """{"health":"true","reason":""}""")
+                : WriteJsonAsync(
                     http,
                     StatusCodes.Status503ServiceUnavailable,
                     $$"""{"health":"false","reason":"{{failure}}"}"""
@@ -94,7 +94,7 @@ internal static class EtcdHttp
             : null;
     }
 
-    private static Task JsonAsync(HttpContext http, int status, string body)
+    private static Task WriteJsonAsync(HttpContext http, int status, string body)
     {
         http.Response.StatusCode = status;
         http.Response.ContentType = "application/json";

@@ -16,21 +16,21 @@ internal static class Probes
 {
     internal const string NoState = "this member has not caught up with its cluster yet";
 
-    private static readonly Check[] Live = [new("serializable_read", SerializableReadAsync), new("apply", ApplyAsync)];
+    private static readonly Check[] Live = [new("serializable_read", CheckSerializableReadAsync), new("apply", CheckApplyAsync)];
 
     private static readonly Check[] Ready =
     [
-        new("data_corruption", DataCorruptionAsync),
-        new("serializable_read", SerializableReadAsync),
-        new("linearizable_read", LinearizableReadAsync),
-        new("non_learner", NonLearnerAsync),
-        new("vote", VoteAsync),
+        new("data_corruption", CheckDataCorruptionAsync),
+        new("serializable_read", CheckSerializableReadAsync),
+        new("linearizable_read", CheckLinearizableReadAsync),
+        new("non_learner", CheckNonLearnerAsync),
+        new("vote", CheckVoteAsync),
     ];
 
-    internal static Task LivezAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
+    internal static Task HandleLivezAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
         RunChecksAsync(http, Live, store, options);
 
-    internal static Task ReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
+    internal static Task HandleReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
         RunChecksAsync(http, Ready, store, options);
 
     /// <summary>Performs a read with the probe timeout.</summary>
@@ -93,7 +93,7 @@ internal static class Probes
     }
 
     /// <summary>Also passes while the member is catching up, because a restart would not help.</summary>
-    private static Task<string?> SerializableReadAsync(
+    private static Task<string?> CheckSerializableReadAsync(
         IKvStore store,
         EtcdApiOptions options,
         CancellationToken disconnected
@@ -102,13 +102,13 @@ internal static class Probes
             ? ReadAsync(store, ReadConsistency.Serializable, options.HealthTimeout, disconnected)
             : Task.FromResult<string?>(null);
 
-    private static Task<string?> LinearizableReadAsync(
+    private static Task<string?> CheckLinearizableReadAsync(
         IKvStore store,
         EtcdApiOptions options,
         CancellationToken disconnected
     ) => ReadAsync(store, ReadConsistency.Linearizable, options.HealthTimeout, disconnected);
 
-    private static Task<string?> DataCorruptionAsync(
+    private static Task<string?> CheckDataCorruptionAsync(
         IKvStore store,
         EtcdApiOptions options,
         CancellationToken disconnected
@@ -122,16 +122,16 @@ internal static class Probes
         return Task.FromResult(store.View.HasAlarm(AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
     }
 
-    private static Task<string?> ApplyAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
+    private static Task<string?> CheckApplyAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
         Task.FromResult(store.Status.StuckSlot is { } slot ? $"applying slot {slot} is stuck; see the log" : null);
 
-    private static Task<string?> NonLearnerAsync(
+    private static Task<string?> CheckNonLearnerAsync(
         IKvStore store,
         EtcdApiOptions options,
         CancellationToken disconnected
     ) => Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
 
-    private static Task<string?> VoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
+    private static Task<string?> CheckVoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
         Task.FromResult(
             store.Status.LacksVote
                 ? "this member's vote does not count until it has recovered possibly lost journal records from "

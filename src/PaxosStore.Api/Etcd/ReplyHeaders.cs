@@ -18,9 +18,9 @@ internal sealed class ReplyHeaders(IKvStore store)
     {
         get
         {
-            if (_identity is { } known)
+            if (_identity is { } cachedIdentity)
             {
-                return known;
+                return cachedIdentity;
             }
 
             var status = store.Status;

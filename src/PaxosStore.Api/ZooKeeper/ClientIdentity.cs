@@ -26,8 +26,8 @@ internal sealed class ClientIdentity
             return;
         }
 
-        Add(new AclId("x509", JavaSubject.Of(certificate.SubjectName)));
-        Credentials = new Credentials(CertifiedUser: Credentials.UserOf(certificate));
+        Add(new AclId("x509", JavaSubject.Format(certificate.SubjectName)));
+        Credentials = new Credentials(CertifiedUser: Credentials.GetUser(certificate));
     }
 
     public ImmutableArray<AclId> Ids { get; private set; } = [];

@@ -7,23 +7,23 @@ namespace PaxosStore.Api.ZooKeeper;
 /// <summary>Formats a certificate subject as Java does (RFC 2253), because x509 ACLs use that format.</summary>
 internal static class JavaSubject
 {
-    public static string Of(X500DistinguishedName subject) =>
+    public static string Format(X500DistinguishedName subject) =>
         string.Join(
             ',',
-            subject.EnumerateRelativeDistinguishedNames().Select(part => string.Join('+', Attributes(part)))
+            subject.EnumerateRelativeDistinguishedNames().Select(part => string.Join('+', ReadAttributes(part)))
         );
 
-    private static IEnumerable<string> Attributes(X500RelativeDistinguishedName part)
+    private static IEnumerable<string> ReadAttributes(X500RelativeDistinguishedName part)
     {
         for (var set = new AsnReader(part.RawData, AsnEncodingRules.BER).ReadSetOf(); set.HasData; )
         {
             var attribute = set.ReadSequence();
             var oid = attribute.ReadObjectIdentifier();
-            yield return Keyword(oid) is { } keyword ? $"{keyword}={Text(attribute)}" : $"{oid}={Hex(attribute)}";
+            yield return GetKeyword(oid) is { } keyword ? $"{keyword}={Text(attribute)}" : $"{oid}={ToHex(attribute)}";
         }
     }
 
-    private static string? Keyword(string oid) =>
+    private static string? GetKeyword(string oid) =>
         oid switch
         {
             "2.5.4.3" => "CN",
@@ -38,20 +38,20 @@ internal static class JavaSubject
             _ => null,
         };
 
-    private static string Hex(AsnReader value) => "#" + Convert.ToHexStringLower(value.PeekEncodedValue().Span);
+    private static string ToHex(AsnReader value) => "#" + Convert.ToHexStringLower(value.PeekEncodedValue().Span);
 
     /// <summary>Decodes a string without validating its character set, which real certificates often violate.</summary>
     private static string Text(AsnReader value) =>
         (UniversalTagNumber)value.PeekTag().TagValue switch
         {
             UniversalTagNumber.UTF8String or UniversalTagNumber.PrintableString or UniversalTagNumber.IA5String =>
-                Escaped(value, Encoding.UTF8),
-            UniversalTagNumber.T61String => Escaped(value, Encoding.Latin1),
-            UniversalTagNumber.BMPString => Escaped(value, Encoding.BigEndianUnicode),
-            _ => Hex(value),
+                Escape(value, Encoding.UTF8),
+            UniversalTagNumber.T61String => Escape(value, Encoding.Latin1),
+            UniversalTagNumber.BMPString => Escape(value, Encoding.BigEndianUnicode),
+            _ => ToHex(value),
         };
 
-    private static string Escaped(AsnReader value, Encoding encoding)
+    private static string Escape(AsnReader value, Encoding encoding)
     {
         var text = encoding.GetString(value.PeekContentBytes().Span);
         var first = text.AsSpan().IndexOfAnyExcept(' ');

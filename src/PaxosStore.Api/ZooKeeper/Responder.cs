@@ -43,16 +43,16 @@ internal sealed class Responder(
         {
             Request.Read read => Read(xid, read, read.Watches ? Register(read) : tree),
             Request.MultiRead multi => Read(xid, multi, tree),
-            Request.Ping or Request.CloseSession => Reply(xid, tree.Revision),
-            Request.Sync sync => Reply(xid, tree.Revision).Text(sync.Path),
-            Request.AddWatch add => Reply(xid, Register(add).Revision).Int(0),
+            Request.Ping or Request.CloseSession => WriteReply(xid, tree.Revision),
+            Request.Sync sync => WriteReply(xid, tree.Revision).Text(sync.Path),
+            Request.AddWatch add => WriteReply(xid, Register(add).Revision).Int(0),
             Request.CheckWatches check => Check(xid, check),
             Request.SetWatches set => Restore(xid, set),
             Request.GetEphemerals get => Ephemerals(xid, get.Prefix),
-            Request.WhoAmI => Reply(xid, tree.Revision)
+            Request.WhoAmI => WriteReply(xid, tree.Revision)
                 .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
-            Request.Sasl => Reply(xid, 0).Buffer(null),
-            Request.Refused refused => Reply(
+            Request.Sasl => WriteReply(xid, 0).Buffer(null),
+            Request.Refused refused => WriteReply(
                 xid,
                 refused.Error == ZnodeError.Unimplemented ? -1 : tree.Revision,
                 refused.Error
@@ -79,7 +79,7 @@ internal sealed class Responder(
 
     private Watcher GetOrCreateWatcher() => Watcher ??= new Watcher(sessionId, identity);
 
-    private JuteWriter Reply(int xid, long revision, ZnodeError error = ZnodeError.None)
+    private JuteWriter WriteReply(int xid, long revision, ZnodeError error = ZnodeError.None)
     {
         Watcher?.Send(output, revision);
         return output.Reply(xid, revision, error);
@@ -99,13 +99,13 @@ internal sealed class Responder(
     {
         var node = tree.Find(read.Path);
         var error = CheckRead(read, node);
-        Reply(xid, tree.Revision, error);
-        return error == ZnodeError.None ? Body(output, read, node!, tree) : output;
+        WriteReply(xid, tree.Revision, error);
+        return error == ZnodeError.None ? WriteBody(output, read, node!, tree) : output;
     }
 
     private JuteWriter Read(int xid, Request.MultiRead multi, ZnodeTree tree)
     {
-        var start = Reply(xid, tree.Revision).Length;
+        var start = WriteReply(xid, tree.Revision).Length;
         foreach (var read in multi.Reads)
         {
             if (output.Length - start > MaxMultiReadBytes)
@@ -121,14 +121,14 @@ internal sealed class Responder(
             }
             else
             {
-                Body(output.Item(read.Type), read, node!, tree);
+                WriteBody(output.Item(read.Type), read, node!, tree);
             }
         }
 
         return output.EndOfItems();
     }
 
-    private JuteWriter Body(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree) =>
+    private JuteWriter WriteBody(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree) =>
         read.Type switch
         {
             OpCode.GetData => writer.Buffer(node.Data).Stat(node.Stat),
@@ -157,7 +157,7 @@ internal sealed class Responder(
         var paths = ZnodeSession
             .Ephemerals(view, sessionId)
             .Where(path => path.StartsWith(prefix, StringComparison.Ordinal));
-        return Reply(xid, view.Revision).Vector(paths.ToArray(), static (w, path) => w.Text(path));
+        return WriteReply(xid, view.Revision).Vector(paths.ToArray(), static (w, path) => w.Text(path));
     }
 
     /// <summary>
@@ -177,7 +177,7 @@ internal sealed class Responder(
     private JuteWriter Check(int xid, Request.CheckWatches check)
     {
         var (isHeld, revision) = watches.Check(GetOrCreateWatcher(), check);
-        return Reply(xid, revision, isHeld ? ZnodeError.None : ZnodeError.NoWatcher);
+        return WriteReply(xid, revision, isHeld ? ZnodeError.None : ZnodeError.NoWatcher);
     }
 
     /// <summary>
@@ -217,7 +217,7 @@ internal sealed class Responder(
             output.Event(watch.Missed, watch.Path);
         }
 
-        return Reply(xid, revision);
+        return WriteReply(xid, revision);
 
         ZnodeChange Missed(long? changedAt, ZnodeChange change) =>
             changedAt switch

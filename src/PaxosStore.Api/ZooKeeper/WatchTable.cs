@@ -66,13 +66,13 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         lock (_gate)
         {
             var revision = MoveTo(store.View).Revision;
-            var held = GetKinds(watcher, request.Path);
+            var registeredKinds = GetKinds(watcher, request.Path);
             if (request.Removes)
             {
-                Set(watcher, request.Path, held & ~request.Kinds);
+                Set(watcher, request.Path, registeredKinds & ~request.Kinds);
             }
 
-            return ((held & request.Kinds) != 0, revision);
+            return ((registeredKinds & request.Kinds) != 0, revision);
         }
     }
 
@@ -197,16 +197,16 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
 
         // A dictionary allows removing and overwriting entries while it is enumerated.
-        foreach (var (watcher, held) in watchers)
+        foreach (var (watcher, registeredKinds) in watchers)
         {
-            if ((held & kinds) != 0)
+            if ((registeredKinds & kinds) != 0)
             {
                 _fired.Add(watcher);
             }
 
-            if ((held & kinds & OneShot) != 0)
+            if ((registeredKinds & kinds & OneShot) != 0)
             {
-                Set(watcher, path, held & ~(kinds & OneShot));
+                Set(watcher, path, registeredKinds & ~(kinds & OneShot));
             }
         }
     }

@@ -39,7 +39,7 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
         {
             if (_paths.Remove(path))
             {
-                _bytes -= Size(path);
+                _bytes -= GetSize(path);
             }
         }
     }
@@ -110,16 +110,16 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity)
             while (_events.TryPeek(out var next) && next.Revision <= through)
             {
                 output.Event(next.Change, next.Path, next.Revision);
-                _bytes -= Size(_events.Dequeue().Path);
+                _bytes -= GetSize(_events.Dequeue().Path);
             }
         }
     }
 
-    private static int Size(string path) => 64 + (2 * path.Length);
+    private static int GetSize(string path) => 64 + (2 * path.Length);
 
     private void ChargeMemory(string path)
     {
-        if ((_bytes += Size(path)) > MaxBytes)
+        if ((_bytes += GetSize(path)) > MaxBytes)
         {
             Fail(KvErrorCode.Overloaded);
         }

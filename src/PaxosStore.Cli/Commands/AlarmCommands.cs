@@ -8,7 +8,7 @@ internal static class AlarmCommands
     internal static async Task<int> ListAsync(Session session)
     {
         using var member = await Member.ConnectToAnyAsync(session);
-        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.WithDeadline);
+        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.OptionsWithDeadline);
         var table = new Table("member", "alarm");
         foreach (var alarm in reply.Alarms)
         {
@@ -30,7 +30,7 @@ internal static class AlarmCommands
     internal static async Task<int> DisarmAsync(Session session)
     {
         using var member = await Member.ConnectToAnyAsync(session);
-        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.WithDeadline);
+        var reply = await member.Maintenance.AlarmAsync(new AlarmRequest(), member.OptionsWithDeadline);
         foreach (var alarm in reply.Alarms)
         {
             var request = new AlarmRequest
@@ -39,7 +39,7 @@ internal static class AlarmCommands
                 MemberID = alarm.MemberID,
                 Alarm = alarm.Alarm,
             };
-            await member.Maintenance.AlarmAsync(request, member.WithDeadline);
+            await member.Maintenance.AlarmAsync(request, member.OptionsWithDeadline);
             await session.PrintAsync($"disarmed {Name(alarm)} of {Id(alarm)}");
         }
 

@@ -36,7 +36,7 @@ internal static class LogCommands
             throw new CtlException("there is no log entry to export: restore a backup instead");
         }
 
-        if (log.LastSlot < session.Number("slot", 0, 0, long.MaxValue))
+        if (log.LastSlot < session.GetNumberOption("slot", 0, 0, long.MaxValue))
         {
             throw new CtlException(
                 $"the log ends at slot {log.LastSlot}: choose that slot or another member's directory"
@@ -83,7 +83,7 @@ internal static class LogCommands
     {
         var directory = session.Option("data-dir")
             ?? throw session.Usage("--data-dir is required: a stopped node's directory");
-        var through = session.Number("slot", long.MaxValue, 0, long.MaxValue);
+        var through = session.GetNumberOption("slot", long.MaxValue, 0, long.MaxValue);
         var log = TranslateErrors(() => OfflineLog.Read(Path.GetFullPath(directory), through));
         if (log.Damage is { } damage)
         {

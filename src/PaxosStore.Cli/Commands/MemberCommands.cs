@@ -11,7 +11,7 @@ internal static class MemberCommands
         using var member = await Member.ConnectToAnyAsync(session);
         var reply = await member.Cluster.MemberListAsync(
             new MemberListRequest { Linearizable = true },
-            member.WithDeadline
+            member.OptionsWithDeadline
         );
         var table = new Table("id", "name", "peer urls", "client urls", "votes", "started");
         foreach (var m in reply.Members)
@@ -32,12 +32,12 @@ internal static class MemberCommands
 
     internal static async Task<int> AddAsync(Session session)
     {
-        var url = PeerUrl(session, 0);
+        var url = GetPeerUrl(session, 0);
         var learner = session.Has("learner");
         using var member = await Member.ConnectToAnyAsync(session);
         var reply = await member.Cluster.MemberAddAsync(
             new MemberAddRequest { PeerURLs = { url }, IsLearner = learner },
-            member.WithDeadline
+            member.OptionsWithDeadline
         );
         var others = reply
             .Members.Where(m => m.ID != reply.Member.ID)
@@ -66,7 +66,7 @@ internal static class MemberCommands
     {
         var id = session.MemberId(0);
         using var member = await Member.ConnectToAnyAsync(session);
-        await member.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, member.WithDeadline);
+        await member.Cluster.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, member.OptionsWithDeadline);
         await session.PrintAsync($"member {id:x} is now a voting member");
         return Ctl.Success;
     }
@@ -74,11 +74,11 @@ internal static class MemberCommands
     internal static async Task<int> UpdateAsync(Session session)
     {
         var id = session.MemberId(0);
-        var url = PeerUrl(session, 1);
+        var url = GetPeerUrl(session, 1);
         using var member = await Member.ConnectToAnyAsync(session);
         await member.Cluster.MemberUpdateAsync(
             new MemberUpdateRequest { ID = id, PeerURLs = { url } },
-            member.WithDeadline
+            member.OptionsWithDeadline
         );
         await session.PrintAsync($"member {id:x} now has the peer URL {url}");
         return Ctl.Success;
@@ -88,15 +88,15 @@ internal static class MemberCommands
     {
         var id = session.MemberId(0);
         using var member = await Member.ConnectToAnyAsync(session);
-        await member.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, member.WithDeadline);
+        await member.Cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, member.OptionsWithDeadline);
         await session.PrintAsync($"removed member {id:x}; its data directory can be deleted");
         return Ctl.Success;
     }
 
-    private static string PeerUrl(Session session, int index)
+    private static string GetPeerUrl(Session session, int index)
     {
         var text = session.Operand(index).TrimEnd('/');
-        return OptionValue.Url(text) is not null
+        return OptionValue.ParseUrl(text) is not null
             ? text
             : throw session.Usage(
                 $"PEER-URL: '{session.Operand(index)}' is invalid; expected an address such as "

@@ -29,18 +29,18 @@ internal static class RecoverCommand
 
         // Hold the directory lock, so that no node can start during this command.
         using var directoryLock = LockDirectory(directory);
-        await session.WarnAsync(Warning(directory));
+        await session.WarnAsync(FormatWarning(directory));
         if (!session.Has("i-accept-data-loss"))
         {
             await ConfirmAsync(session);
         }
 
         Durable.WriteFile(Path.Combine(directory, "recover.json"), """{"version":1}""");
-        await session.PrintAsync(NextSteps(directory));
+        await session.PrintAsync(FormatNextSteps(directory));
         return Ctl.Success;
     }
 
-    private static string Warning(string directory) =>
+    private static string FormatWarning(string directory) =>
         $"""
 
             WARNING: this creates a new SINGLE-MEMBER cluster from {directory}.
@@ -69,7 +69,7 @@ internal static class RecoverCommand
         }
     }
 
-    private static string NextSteps(string directory) =>
+    private static string FormatNextSteps(string directory) =>
         $"""
             {directory} is marked. At its next start, the node forms a single-member cluster with a new cluster ID:
 

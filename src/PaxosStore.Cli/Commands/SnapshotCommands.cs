@@ -95,7 +95,7 @@ internal static class SnapshotCommands
             session.Option("data-dir") ?? throw session.Usage("--data-dir is required: the directory of the new node")
         );
         var members = Members(session);
-        var requestedBump = session.Number("revision-bump", -1, 0, MaxRevisionBump);
+        var requestedBump = session.GetNumberOption("revision-bump", -1, 0, MaxRevisionBump);
         using var snapshot = SnapshotFile.Open(session.Operand(0));
         if (!session.Has("ignore-log"))
         {
@@ -144,7 +144,7 @@ internal static class SnapshotCommands
 
     private static async Task ReceiveAsync(Member member, string part, Session session)
     {
-        using var call = member.Maintenance.Snapshot(new SnapshotRequest(), member.WithoutDeadline);
+        using var call = member.Maintenance.Snapshot(new SnapshotRequest(), member.OptionsWithoutDeadline);
         await using var target = Durable.Create(part);
         using var progress = new Progress(session.Terminal);
         long received = 0;
@@ -175,7 +175,7 @@ internal static class SnapshotCommands
             (m, i) =>
                 $"""
                       PaxosStore.Server --name {m.Name} --data-dir {(
-                        i == 0 ? Quoted(directory) : $"<DIRECTORY OF {m.Name}>"
+                        i == 0 ? Quote(directory) : $"<DIRECTORY OF {m.Name}>"
                     )} --initial-cluster-token {token} \
                         --initial-cluster {cluster} --listen-client-urls http://{new Uri(m.Url).Host}:2379
                     """
@@ -185,7 +185,7 @@ internal static class SnapshotCommands
                 ? "For more members, restore the same file into one empty directory per node, with "
                     + "--initial-cluster n1=URL,n2=URL,n3=URL."
                 : "Each node needs its own directory, restored from the same file:\n\n  paxosctl snapshot "
-                    + $"restore {Quoted(session.Operand(0))} --data-dir <DIRECTORY>";
+                    + $"restore {Quote(session.Operand(0))} --data-dir <DIRECTORY>";
         return $"{single}\n\nThen start {(members.Count == 1 ? "the node" : "the nodes")}:\n\n"
             + $"{string.Join("\n\n", starts)}";
     }
@@ -202,7 +202,7 @@ internal static class SnapshotCommands
         {
             if (
                 entry.Split('=', 2) is not [{ Length: > 0 } name, var address]
-                || OptionValue.Url(address.TrimEnd('/')) is not { } url
+                || OptionValue.ParseUrl(address.TrimEnd('/')) is not { } url
             )
             {
                 throw session.Usage(
@@ -216,7 +216,7 @@ internal static class SnapshotCommands
         return members.Count > 0 ? members : throw session.Usage("--initial-cluster must list at least one member");
     }
 
-    private static string Quoted(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"'{path}'" : path;
+    private static string Quote(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"'{path}'" : path;
 
     private static string Bytes(long bytes) => bytes < 10_000 ? $"{bytes} bytes" : Progress.FormatBytes(bytes);
 }

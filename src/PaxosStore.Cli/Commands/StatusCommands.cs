@@ -67,7 +67,7 @@ internal static class StatusCommands
     {
         var target = session.MemberId(0);
         using var any = await Member.ConnectToAnyAsync(session);
-        var status = await any.Maintenance.StatusAsync(new StatusRequest(), any.WithDeadline);
+        var status = await any.Maintenance.StatusAsync(new StatusRequest(), any.OptionsWithDeadline);
         if (status.Leader == 0)
         {
             throw new CtlException(
@@ -84,7 +84,7 @@ internal static class StatusCommands
         using var leader = await ConnectToLeaderAsync(any, status, session);
         await (leader ?? any).Maintenance.MoveLeaderAsync(
             new MoveLeaderRequest { TargetID = target },
-            any.WithDeadline
+            any.OptionsWithDeadline
         );
         await session.PrintAsync($"leadership moved from {status.Leader:x} to {target:x}");
         return Ctl.Success;
@@ -98,7 +98,7 @@ internal static class StatusCommands
             return null;
         }
 
-        var list = await any.Cluster.MemberListAsync(new MemberListRequest(), any.WithDeadline);
+        var list = await any.Cluster.MemberListAsync(new MemberListRequest(), any.OptionsWithDeadline);
         var url = list.Members.FirstOrDefault(m => m.ID == status.Leader)?.ClientURLs.FirstOrDefault();
         return url is null
             ? throw new CtlException(
@@ -115,11 +115,11 @@ internal static class StatusCommands
         using var member = new Member(url, session);
         try
         {
-            return (url, await member.Maintenance.StatusAsync(new StatusRequest(), member.WithDeadline), "");
+            return (url, await member.Maintenance.StatusAsync(new StatusRequest(), member.OptionsWithDeadline), "");
         }
         catch (RpcException e) when (!session.Cancellation.IsCancellationRequested && Hints.IsUnreachable(e))
         {
-            return (url, null, Hints.Unreachable(e));
+            return (url, null, Hints.ExplainUnreachable(e));
         }
     }
 }

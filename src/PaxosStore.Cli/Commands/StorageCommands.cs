@@ -8,11 +8,11 @@ internal static class StorageCommands
 {
     internal static async Task<int> CompactAsync(Session session)
     {
-        var revision = session.Number(0, 0);
+        var revision = session.GetNumberOperand(index: 0, min: 0);
         using var member = await Member.ConnectToAnyAsync(session);
         await member.Kv.CompactAsync(
             new CompactionRequest { Revision = revision, Physical = true },
-            member.WithDeadline
+            member.OptionsWithDeadline
         );
         await session.PrintAsync($"compacted revision {revision}");
         return Ctl.Success;
@@ -27,7 +27,7 @@ internal static class StorageCommands
             using var member = new Member(url, session);
             try
             {
-                await member.Maintenance.DefragmentAsync(new DefragmentRequest(), member.WithoutDeadline);
+                await member.Maintenance.DefragmentAsync(new DefragmentRequest(), member.OptionsWithoutDeadline);
                 await session.PrintAsync($"{member.Name}: done");
             }
             catch (RpcException e) when (!session.Cancellation.IsCancellationRequested)
@@ -46,8 +46,8 @@ internal static class StorageCommands
         try
         {
             var revision = session.Option("rev") is null
-                ? await LowestRevisionAsync(members)
-                : session.Number("rev", 0, 1, long.MaxValue);
+                ? await GetLowestRevisionAsync(members)
+                : session.GetNumberOption("rev", 0, 1, long.MaxValue);
             var table = new Table("endpoint", "revision", "compacted", "hash", "error");
             var hashes = new HashSet<(long Compacted, uint Hash)>();
             var failed = false;
@@ -57,7 +57,7 @@ internal static class StorageCommands
                 {
                     var reply = await member.Maintenance.HashKVAsync(
                         new HashKVRequest { Revision = revision },
-                        member.WithDeadline
+                        member.OptionsWithDeadline
                     );
                     table.Add(member.Name, revision, reply.CompactRevision, (long)reply.Hash, "");
                     hashes.Add((reply.CompactRevision, reply.Hash));
@@ -87,7 +87,7 @@ internal static class StorageCommands
         bool failed
     )
     {
-        // Hashes over different parts of the history can't be compared.
+        // Compare hashes only between members with the same compaction revision.
         if (hashes.GroupBy(h => h.Compacted).Any(same => same.Count() > 1))
         {
             await session.WarnAsync(
@@ -109,7 +109,7 @@ internal static class StorageCommands
     }
 
     /// <summary>Returns the latest revision that all reachable members have applied.</summary>
-    private static async Task<long> LowestRevisionAsync(Member[] members)
+    private static async Task<long> GetLowestRevisionAsync(Member[] members)
     {
         long? lowest = null;
         var failures = new List<string>();
@@ -117,14 +117,14 @@ internal static class StorageCommands
         {
             try
             {
-                var revision = (await member.Maintenance.StatusAsync(new StatusRequest(), member.WithDeadline))
+                var revision = (await member.Maintenance.StatusAsync(new StatusRequest(), member.OptionsWithDeadline))
                     .Header
                     .Revision;
                 lowest = Math.Min(lowest ?? revision, revision);
             }
             catch (RpcException e) when (e.StatusCode != StatusCode.Cancelled && Hints.IsUnreachable(e))
             {
-                failures.Add($"{member.Name}: {Hints.Unreachable(e)}");
+                failures.Add($"{member.Name}: {Hints.ExplainUnreachable(e)}");
             }
         }
 

@@ -276,7 +276,7 @@ internal sealed class TreeCopy(Session session, Progress progress, string? diges
                 _ => ("http", text),
             };
             var address = rest.Split('/')[0];
-            var server = OptionValue.Url($"{scheme}://{address}")
+            var server = OptionValue.ParseUrl($"{scheme}://{address}")
                 ?? throw session.Usage($"{name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka");
             return new TreeAddress(server, rest[address.Length..].TrimEnd('/'));
         }

@@ -38,7 +38,7 @@ internal static class Bolt
     public const int MetaBytes = 56;
 
     /// <summary>64-bit FNV-1a.</summary>
-    public static ulong Checksum(ReadOnlySpan<byte> bytes)
+    public static ulong ComputeChecksum(ReadOnlySpan<byte> bytes)
     {
         var hash = 14695981039346656037;
         foreach (var b in bytes)

@@ -198,7 +198,7 @@ internal sealed class BoltImage
         BinaryPrimitives.WriteInt64LittleEndian(meta[32..], FreeListPage);
         BinaryPrimitives.WriteInt64LittleEndian(meta[40..], _pages);
         BinaryPrimitives.WriteInt64LittleEndian(meta[48..], transaction);
-        BinaryPrimitives.WriteUInt64LittleEndian(meta[Bolt.MetaBytes..], Bolt.Checksum(meta[..Bolt.MetaBytes]));
+        BinaryPrimitives.WriteUInt64LittleEndian(meta[Bolt.MetaBytes..], Bolt.ComputeChecksum(meta[..Bolt.MetaBytes]));
     }
 
     private static byte[] Reference(long rootPage)

@@ -80,13 +80,13 @@ public sealed class KvBackupReader
     /// <exception cref="FormatException">The file is damaged.</exception>
     public long FindRevision()
     {
-        var newest = Math.Max(1, Revision(EtcdBuckets.ScheduledCompaction));
+        var latestRevision = Math.Max(1, Revision(EtcdBuckets.ScheduledCompaction));
         foreach (var (id, _, _) in Versions())
         {
-            newest = Math.Max(newest, RevisionOf(id.Span));
+            latestRevision = Math.Max(latestRevision, GetRevision(id.Span));
         }
 
-        return newest;
+        return latestRevision;
     }
 
     /// <summary>
@@ -107,9 +107,9 @@ public sealed class KvBackupReader
         };
         foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
         {
-            var id = BigEndian(key.Span);
-            var ttl = NumberOf(value, 2);
-            var ending = (LeaseEnding)NumberOf(value, KvBackup.Ending);
+            var id = ReadBigEndian(key.Span);
+            var ttl = GetNumber(value, 2);
+            var ending = (LeaseEnding)GetNumber(value, KvBackup.Ending);
             if (!Enum.IsDefined(ending))
             {
                 throw new FormatException(
@@ -157,7 +157,7 @@ public sealed class KvBackupReader
         foreach (var (id, value, isUserKey) in Versions())
         {
             var isTombstone = id.Length > EtcdBuckets.RevisionBytes;
-            revision = RevisionOf(id.Span);
+            revision = GetRevision(id.Span);
 
             // A restore with etcd's --bump-revision leaves an empty entry at the new revision.
             if (value.IsEmpty && !isTombstone)
@@ -373,7 +373,7 @@ public sealed class KvBackupReader
         return new Permission(access, new KeyRange(key, last) { Space = space });
     }
 
-    private static long NumberOf(ReadOnlyMemory<byte> message, int field) =>
+    private static long GetNumber(ReadOnlyMemory<byte> message, int field) =>
         Protobuf.Read(message).FirstOrDefault(f => f.Field == field).Number;
 
     private ReadOnlyMemory<byte>? Find(string bucket, string name)
@@ -390,7 +390,7 @@ public sealed class KvBackupReader
         return null;
     }
 
-    private long Number(string bucket, string name) => Find(bucket, name) is { } value ? BigEndian(value.Span) : 0;
+    private long Number(string bucket, string name) => Find(bucket, name) is { } value ? ReadBigEndian(value.Span) : 0;
 
     /// <summary>The revision in an entry of the bucket 'meta'; -1 when the entry is missing.</summary>
     private long Revision(string name) =>
@@ -401,13 +401,13 @@ public sealed class KvBackupReader
             _ => throw new FormatException($"'{name}' is not a revision"),
         };
 
-    private static long RevisionOf(ReadOnlySpan<byte> id) =>
+    private static long GetRevision(ReadOnlySpan<byte> id) =>
         id.Length == EtcdBuckets.RevisionBytes
         || (id.Length == EtcdBuckets.RevisionBytes + 1 && id[^1] == EtcdBuckets.TombstoneMark)
             ? BinaryPrimitives.ReadInt64BigEndian(id)
             : throw new FormatException("the bucket 'key' holds an entry that is not a revision");
 
-    private static long BigEndian(ReadOnlySpan<byte> bytes) =>
+    private static long ReadBigEndian(ReadOnlySpan<byte> bytes) =>
         bytes.Length == sizeof(long)
             ? BinaryPrimitives.ReadInt64BigEndian(bytes)
             : throw new FormatException($"a number has {bytes.Length} bytes instead of 8");

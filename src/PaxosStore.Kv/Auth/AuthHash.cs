@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Auth;
 internal static class AuthHash
 {
     /// <summary>Hashes a token.</summary>
-    public static UInt128 Of(string id, AuthToken token)
+    public static UInt128 Compute(string id, AuthToken token)
     {
         var hash = new StateHash(4);
         hash.Add((ulong)id.Length, (ulong)token.User.Length);
@@ -18,7 +18,7 @@ internal static class AuthHash
     }
 
     /// <summary>Hashes the serialized users and roles.</summary>
-    public static UInt128 Of(ReadOnlySpan<byte> records)
+    public static UInt128 Compute(ReadOnlySpan<byte> records)
     {
         var hash = new StateHash(5);
         hash.Add((ulong)records.Length, 0);

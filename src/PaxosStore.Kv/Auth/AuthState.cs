@@ -114,17 +114,17 @@ public sealed class AuthState
             return KvErrorCode.None;
         }
 
-        if (caller is not { } known)
+        if (caller is not { } knownCaller)
         {
             return KvErrorCode.UserEmpty;
         }
 
-        if (known.AuthRevision < Revision)
+        if (knownCaller.AuthRevision < Revision)
         {
             return KvErrorCode.AuthOldRevision;
         }
 
-        return Users.ContainsKey(known.User) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
+        return Users.ContainsKey(knownCaller.User) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
     }
 
     /// <summary>Checks that the caller has the root role.</summary>
@@ -276,7 +276,7 @@ public sealed class AuthState
             AuthRecord.Write(writer, role);
         }
 
-        return AuthHash.Of(writer.Written);
+        return AuthHash.Compute(writer.Written);
     }
 
     private static ConcurrentDictionary<string, Grants> NoGrants() => new(StringComparer.Ordinal);

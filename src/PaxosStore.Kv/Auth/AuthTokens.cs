@@ -47,7 +47,7 @@ internal sealed class AuthTokens
         return new AuthTokens(
             others._byId.Add(id, token),
             others._byDeadline.Add((token.Deadline, id)),
-            others.Sum + AuthHash.Of(id, token)
+            others.Sum + AuthHash.Compute(id, token)
         );
     }
 
@@ -58,7 +58,7 @@ internal sealed class AuthTokens
             return this;
         }
 
-        return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - AuthHash.Of(id, token));
+        return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - AuthHash.Compute(id, token));
     }
 
     public AuthTokens RemoveForUsers(params HashSet<string> users)

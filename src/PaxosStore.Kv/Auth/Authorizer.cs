@@ -44,9 +44,9 @@ internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<lo
             return error;
         }
 
-        if (_checkedLeases!.TryGetValue((id, access), out var known))
+        if (_checkedLeases!.TryGetValue((id, access), out var cachedResult))
         {
-            return known;
+            return cachedResult;
         }
 
         foreach (var key in lease.Keys)

@@ -61,12 +61,12 @@ internal sealed class RangeSet
         var requested = Interval.Of(range);
         if (requested.IsEmpty)
         {
-            return Last(requested.End!, inclusive: false) is { } around
+            return FindLast(requested.End!, inclusive: false) is { } around
                 && (around.End is null || around.End.AsSpan().SequenceCompareTo(requested.Start) > 0);
         }
 
         // Only the last interval that begins at or before the start can hold the range.
-        if (Last(requested.Start, inclusive: true) is not { } found)
+        if (FindLast(requested.Start, inclusive: true) is not { } found)
         {
             return false;
         }
@@ -84,7 +84,7 @@ internal sealed class RangeSet
         }
 
         var requested = Interval.Of(range);
-        var last = requested.End is null ? _intervals[^1] : Last(requested.End, inclusive: false);
+        var last = requested.End is null ? _intervals[^1] : FindLast(requested.End, inclusive: false);
         return last is { } found && (found.End is null || found.End.AsSpan().SequenceCompareTo(requested.Start) > 0);
     }
 
@@ -92,7 +92,7 @@ internal sealed class RangeSet
     /// Returns the last interval that starts before <paramref name="key"/>, or at it if <paramref name="inclusive"/> is
     /// true.
     /// </summary>
-    private Interval? Last(byte[] key, bool inclusive)
+    private Interval? FindLast(byte[] key, bool inclusive)
     {
         var low = 0;
         var high = _intervals.Length;

@@ -16,9 +16,9 @@ internal static class RangeQueries
             throw new KvException(error, compactRevision: error == KvErrorCode.Compacted ? reader.CompactRevision : 0);
         }
 
-        var at = op.Revision <= 0 ? MvccReader.Newest : op.Revision;
+        var at = op.Revision <= 0 ? MvccReader.LatestRevision : op.Revision;
         var result = reader.Range(op, at);
-        if (at != MvccReader.Newest)
+        if (at != MvccReader.LatestRevision)
         {
             reader.Trim.ThrowIfTrimmed(at);
         }
@@ -77,7 +77,7 @@ internal static class RangeQueries
     public static bool Holds(this MvccReader reader, Comparison comparison)
     {
         var check = new ComparisonCheck(comparison);
-        KeyTree.Walk(reader.Root, comparison.Range.ToInternal(), MvccReader.Newest, ref check);
+        KeyTree.Walk(reader.Root, comparison.Range.ToInternal(), MvccReader.LatestRevision, ref check);
         if (check.Seen)
         {
             return !check.Failed;
@@ -96,7 +96,7 @@ internal static class RangeQueries
             var range = op.Range.ToInternal();
             return Math.Max(
                 KeyTree.Count(reader.Root, range, op.Revision),
-                KeyTree.Count(reader.Root, range, MvccReader.Newest)
+                KeyTree.Count(reader.Root, range, MvccReader.LatestRevision)
             );
         }
 
@@ -105,7 +105,7 @@ internal static class RangeQueries
             return 1;
         }
 
-        var count = KeyTree.Count(reader.Root, op.Range.ToInternal(), MvccReader.Newest);
+        var count = KeyTree.Count(reader.Root, op.Range.ToInternal(), MvccReader.LatestRevision);
         return op.StopsAtLimit() ? Math.Min(count, op.Limit) : count;
     }
 

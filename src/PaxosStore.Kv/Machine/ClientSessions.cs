@@ -110,7 +110,7 @@ internal sealed class ClientSession
     {
         for (var chunk = 0; chunk < _chunks.Length; chunk++)
         {
-            if (_chunks[chunk] is not { } held)
+            if (_chunks[chunk] is not { } existingChunk)
             {
                 continue;
             }
@@ -118,7 +118,7 @@ internal sealed class ClientSession
             for (var slot = 0; slot < ChunkSize; slot++)
             {
                 var number = ((_firstChunk + chunk) << ChunkBits) + slot;
-                if (number >= AcknowledgedBelow && held.Results[slot] is { } result)
+                if (number >= AcknowledgedBelow && existingChunk.Results[slot] is { } result)
                 {
                     yield return (number, result);
                 }

@@ -21,15 +21,15 @@ internal static class KvHash
         writer.Signed(revision);
         KeyTree.ForEachHead(view.Root, head =>
         {
-            var newest = head;
-            while (newest is not null && newest.ModRevision > revision)
+            var newestVersion = head;
+            while (newestVersion is not null && newestVersion.ModRevision > revision)
             {
-                newest = newest.Previous;
+                newestVersion = newestVersion.Previous;
             }
 
-            if (newest is not null)
+            if (newestVersion is not null)
             {
-                StateDigest.AppendKey(newest, view.CompactRevision, writer);
+                StateDigest.AppendKey(newestVersion, view.CompactRevision, writer);
             }
 
             if (writer.Length < FlushAt)

@@ -129,7 +129,7 @@ public sealed class KvView
     /// least the compact revision, because compaction discards deletions.
     /// </summary>
     public long LastChange(in KeyRange range) =>
-        Math.Max(KeyTree.Newest(Root, range.ToInternal()), Math.Max(0, CompactRevision));
+        Math.Max(KeyTree.GetMaxModRevision(Root, range.ToInternal()), Math.Max(0, CompactRevision));
 
     /// <summary>Returns whether an alarm of a kind is up for any member.</summary>
     public bool HasAlarm(AlarmKind kind) => _alarms.IsActive(kind);

@@ -53,15 +53,15 @@ public sealed record PublishMemberCommand(
 
     internal override KvResult Apply(KvState state)
     {
-        var known = state.Members.GetValueOrDefault(MemberId)?.Incarnation ?? 0;
-        if (known != 0 && Incarnation != 0 && Incarnation != known)
+        var knownIncarnation = state.Members.GetValueOrDefault(MemberId)?.Incarnation ?? 0;
+        if (knownIncarnation != 0 && Incarnation != 0 && Incarnation != knownIncarnation)
         {
             return new RefusedResult(KvErrorCode.WrongIncarnation);
         }
 
         state.Members = state.Members.SetItem(
             MemberId,
-            new MemberAttributes(Name, ClientUrls, known != 0 ? known : Incarnation)
+            new MemberAttributes(Name, ClientUrls, knownIncarnation != 0 ? knownIncarnation : Incarnation)
         );
         return new DoneResult();
     }

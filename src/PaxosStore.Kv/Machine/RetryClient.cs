@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="LastUsed">The log time of the last write.</param>
 internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
 {
-    /// <summary>The maximum size of one client's results. Above it, the client loses its oldest results.</summary>
+    /// <summary>The maximum size of one client's results. Above this limit, the oldest results are discarded.</summary>
     public const int MaxResultBytes = 1 << 20;
 
     private const int ClientOverhead = 256;

@@ -129,7 +129,7 @@ internal sealed class KeyLeases
     /// <summary>
     /// Returns the lease that expired first as of <paramref name="now"/>, or null. Ties are broken by ID.
     /// </summary>
-    public long? FirstExpired(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
+    public long? FindFirstExpired(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
 
     public void Attach(long id, byte[] key)
     {

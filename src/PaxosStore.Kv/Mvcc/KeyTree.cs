@@ -16,7 +16,7 @@ internal sealed class KeyNode
         Head = head;
         Height = 1;
         Live = head.IsTombstone ? 0 : 1;
-        Newest = head.ModRevision;
+        MaxModRevision = head.ModRevision;
         _edit = edit;
     }
 
@@ -28,7 +28,7 @@ internal sealed class KeyNode
         Right = other.Right;
         Height = other.Height;
         Live = other.Live;
-        Newest = other.Newest;
+        MaxModRevision = other.MaxModRevision;
         _edit = edit;
     }
 
@@ -47,7 +47,7 @@ internal sealed class KeyNode
     public long Live { get; set; }
 
     /// <summary>Highest mod revision in this subtree.</summary>
-    public long Newest { get; set; }
+    public long MaxModRevision { get; set; }
 
     public KeyNode OwnedBy(long edit) => _edit == edit ? this : new KeyNode(this, edit);
 
@@ -57,7 +57,7 @@ internal sealed class KeyNode
         var right = Right;
         Height = 1 + Math.Max(left?.Height ?? 0, right?.Height ?? 0);
         Live = (left?.Live ?? 0) + (right?.Live ?? 0) + (Head.IsTombstone ? 0 : 1);
-        Newest = Math.Max(Head.ModRevision, Math.Max(left?.Newest ?? 0, right?.Newest ?? 0));
+        MaxModRevision = Math.Max(Head.ModRevision, Math.Max(left?.MaxModRevision ?? 0, right?.MaxModRevision ?? 0));
     }
 }
 
@@ -133,7 +133,7 @@ internal static class KeyTree
 
         // The tree shape is unchanged, so update the aggregates directly, without reading sibling nodes.
         own.Live += liveDelta;
-        own.Newest = version.ModRevision;
+        own.MaxModRevision = version.ModRevision;
         return own;
     }
 
@@ -250,12 +250,12 @@ internal static class KeyTree
     /// Revision of the last change of a key in <paramref name="range"/>, deletions included until they are compacted; 0
     /// when there is none. O(log n).
     /// </summary>
-    public static long Newest(KeyNode? root, in KeyRange range) =>
+    public static long GetMaxModRevision(KeyNode? root, in KeyRange range) =>
         range.End is { } end
-            ? Newest(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty)
+            ? GetMaxModRevision(root, range.Start.Span, end.Span, fromStart: true, toEnd: !end.IsEmpty)
             : Find(root, range.Start.Span)?.ModRevision ?? 0;
 
-    private static long Newest(
+    private static long GetMaxModRevision(
         KeyNode? node,
         ReadOnlySpan<byte> start,
         ReadOnlySpan<byte> end,
@@ -267,7 +267,7 @@ internal static class KeyTree
         {
             if (!fromStart && !toEnd)
             {
-                return node.Newest;
+                return node.MaxModRevision;
             }
 
             if (fromStart && start.SequenceCompareTo(node.Key) > 0)
@@ -281,8 +281,8 @@ internal static class KeyTree
             else
             {
                 var below = Math.Max(
-                    Newest(node.Left, start, end, fromStart, toEnd: false),
-                    Newest(node.Right, start, end, fromStart: false, toEnd)
+                    GetMaxModRevision(node.Left, start, end, fromStart, toEnd: false),
+                    GetMaxModRevision(node.Right, start, end, fromStart: false, toEnd)
                 );
                 return Math.Max(node.Head.ModRevision, below);
             }
@@ -302,7 +302,7 @@ internal static class KeyTree
     {
         while (node is not null)
         {
-            if (!fromStart && !toEnd && node.Newest <= revision)
+            if (!fromStart && !toEnd && node.MaxModRevision <= revision)
             {
                 return node.Live;
             }
@@ -353,7 +353,7 @@ internal static class KeyTree
     {
         while (node is not null)
         {
-            if (node.Live == 0 && node.Newest <= revision)
+            if (node.Live == 0 && node.MaxModRevision <= revision)
             {
                 return true;
             }

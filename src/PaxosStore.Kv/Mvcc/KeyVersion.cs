@@ -114,7 +114,7 @@ internal sealed class TrimMark
     private long _through = -1;
 
     /// <summary>
-    /// The apply thread raises this revision before it trims. Readers check it after they finish, because a read at an
+    /// The apply thread raises this revision before trimming the history. Readers check the revision after reading, because a read at an
     /// earlier revision may be incomplete.
     /// </summary>
     public long Through

@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Mvcc;
 internal readonly record struct MvccReader(KeyNode? Root, long Revision, long CompactRevision, TrimMark Trim)
 {
     /// <summary>The revision value that selects the latest version of each key.</summary>
-    public const long Newest = long.MaxValue;
+    public const long LatestRevision = long.MaxValue;
 
     /// <summary>
     /// Returns an error if <paramref name="revision"/> is compacted or in the future; otherwise,
@@ -27,7 +27,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     }
 
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
-    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInternal(), Newest);
+    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInternal(), LatestRevision);
 
     /// <summary>Returns the versions in a range of internal keys that are live at a revision.</summary>
     public List<KeyVersion> LiveAt(in KeyRange inner, long revision)
@@ -38,10 +38,10 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     }
 
     /// <summary>Returns the live versions whose internal keys start with <paramref name="prefix"/>.</summary>
-    public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), Newest);
+    public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), LatestRevision);
 
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
-    public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), Newest);
+    public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
     private readonly struct LiveCollector() : IKeyVisitor
     {

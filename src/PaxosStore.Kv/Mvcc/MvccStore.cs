@@ -53,7 +53,7 @@ internal sealed class MvccStore
     /// <summary>Wall clock of the batch being applied.</summary>
     public long WallClockUnixMs { get; private set; }
 
-    /// <summary>Gets a reader for the current state. A request must get it before its first write.</summary>
+    /// <summary>Gets a reader for the current state. A request must get the reader before its first write.</summary>
     public MvccReader Reader => new(Root, Revision, CompactRevision, Trim);
 
     /// <summary>
@@ -77,9 +77,9 @@ internal sealed class MvccStore
     /// <summary>Ends a request. The revision grows by one if the request changed anything.</summary>
     public void Commit()
     {
-        if (Root is not null && Root.Newest > Revision)
+        if (Root is not null && Root.MaxModRevision > Revision)
         {
-            Revision = Root.Newest;
+            Revision = Root.MaxModRevision;
         }
     }
 

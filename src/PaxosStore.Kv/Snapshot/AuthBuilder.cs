@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>Restores users, roles and tokens from the records of a snapshot.</summary>
 internal sealed class AuthBuilder
 {
-    private readonly bool _enabled;
+    private readonly bool _isEnabled;
     private readonly long _revision;
     private readonly ulong _users;
     private readonly ulong _roles;
@@ -18,7 +18,7 @@ internal sealed class AuthBuilder
 
     public AuthBuilder(ref ByteReader reader)
     {
-        _enabled = reader.Flag();
+        _isEnabled = reader.Flag();
         _revision = reader.Signed();
         _users = reader.Unsigned();
         _roles = reader.Unsigned();
@@ -81,6 +81,6 @@ internal sealed class AuthBuilder
             throw new FormatException("the revision of users and roles is not positive");
         }
 
-        return AuthState.Restore(_enabled, _revision, _byName.Values, _rolesByName.Values, _tokens);
+        return AuthState.Restore(_isEnabled, _revision, _byName.Values, _rolesByName.Values, _tokens);
     }
 }

@@ -119,7 +119,7 @@ public static class KvSnapshot
         ).ToBytes();
 
         var writer = new ByteWriter(1024);
-        foreach (var tail in Records(view, writer))
+        foreach (var tail in EnumerateRecords(view, writer))
         {
             yield return Frame(writer, tail.Length);
             if (!tail.IsEmpty)
@@ -139,7 +139,7 @@ public static class KvSnapshot
     /// <summary>
     /// Writes the fields of each record to <paramref name="writer"/> and yields the record's trailing value, if any.
     /// </summary>
-    private static IEnumerable<ReadOnlyMemory<byte>> Records(KvView view, ByteWriter writer)
+    private static IEnumerable<ReadOnlyMemory<byte>> EnumerateRecords(KvView view, ByteWriter writer)
     {
         Begin(writer, SnapshotTag.Counters);
         SnapshotRecord.WriteCounters(writer, view);
@@ -196,7 +196,7 @@ public static class KvSnapshot
 
         if (!view.Auth.IsUntouched)
         {
-            foreach (var record in AuthRecords(view.Auth, writer))
+            foreach (var record in EnumerateAuthRecords(view.Auth, writer))
             {
                 yield return record;
             }
@@ -217,7 +217,7 @@ public static class KvSnapshot
         }
     }
 
-    private static IEnumerable<ReadOnlyMemory<byte>> AuthRecords(AuthState auth, ByteWriter writer)
+    private static IEnumerable<ReadOnlyMemory<byte>> EnumerateAuthRecords(AuthState auth, ByteWriter writer)
     {
         Begin(writer, SnapshotTag.Auth);
         AuthRecord.WriteSwitch(writer, auth);

@@ -13,7 +13,7 @@ public sealed class KvSnapshotReader : IDisposable
 {
     private readonly IncrementalHash _hash = KvSnapshot.NewHash();
     private byte[] _buffer = [];
-    private int _filled;
+    private int _filledBytes;
 
     /// <summary>Position of the buffer in the snapshot.</summary>
     private long _offset;
@@ -21,7 +21,7 @@ public sealed class KvSnapshotReader : IDisposable
     private StateBuilder? _builder;
     private VersionVerifier? _verifier;
     private KvState? _state;
-    private bool _failed;
+    private bool _hasFailed;
 
     /// <summary>The header of the snapshot; null until it has been read.</summary>
     public KvSnapshotHeader? Header { get; private set; }
@@ -48,7 +48,7 @@ public sealed class KvSnapshotReader : IDisposable
     /// <exception cref="FormatException">The snapshot is damaged. The reader cannot be used any more.</exception>
     public void Add(ReadOnlySpan<byte> bytes)
     {
-        if (_failed)
+        if (_hasFailed)
         {
             throw new FormatException("The snapshot was found damaged before.");
         }
@@ -67,7 +67,7 @@ public sealed class KvSnapshotReader : IDisposable
         }
         catch (FormatException e)
         {
-            _failed = true;
+            _hasFailed = true;
             throw new FormatException(
                 $"The snapshot is damaged at byte {_offset}: {e.Message.TrimEnd('.')}. Use another copy.",
                 e
@@ -99,7 +99,7 @@ public sealed class KvSnapshotReader : IDisposable
 
     private KvState TakeState()
     {
-        if (_failed)
+        if (_hasFailed)
         {
             throw new FormatException("The snapshot was found damaged before.");
         }
@@ -107,7 +107,7 @@ public sealed class KvSnapshotReader : IDisposable
         if (!IsComplete)
         {
             throw new FormatException(
-                $"The snapshot ends too early, at byte {_offset + _filled}: the file is truncated."
+                $"The snapshot ends too early, at byte {_offset + _filledBytes}: the file is truncated."
             );
         }
 
@@ -119,18 +119,18 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>Processes all complete records, and returns any bytes after the end of the snapshot.</summary>
     private ReadOnlySpan<byte> ConsumeRecords(ReadOnlySpan<byte> bytes)
     {
-        var needed = checked(_filled + bytes.Length);
+        var needed = checked(_filledBytes + bytes.Length);
         if (_buffer.Length < needed)
         {
             Array.Resize(ref _buffer, (int)Math.Max(needed, Math.Min(_buffer.Length * 2L, Array.MaxLength)));
         }
 
-        bytes.CopyTo(_buffer.AsSpan(_filled));
-        _filled += bytes.Length;
+        bytes.CopyTo(_buffer.AsSpan(_filledBytes));
+        _filledBytes += bytes.Length;
         var position = 0;
         if (Header is null)
         {
-            if (_filled < KvSnapshotHeader.Length)
+            if (_filledBytes < KvSnapshotHeader.Length)
             {
                 return default;
             }
@@ -149,14 +149,14 @@ public sealed class KvSnapshotReader : IDisposable
             _offset += KvSnapshot.LengthBytes + length;
         }
 
-        var rest = _filled - position;
+        var rest = _filledBytes - position;
         if (IsComplete)
         {
             return bytes[^rest..];
         }
 
         _buffer.AsSpan(position, rest).CopyTo(_buffer);
-        _filled = rest;
+        _filledBytes = rest;
         return default;
     }
 
@@ -165,7 +165,7 @@ public sealed class KvSnapshotReader : IDisposable
     /// </summary>
     private int? NextRecord(int position)
     {
-        if (_filled - position < KvSnapshot.LengthBytes)
+        if (_filledBytes - position < KvSnapshot.LengthBytes)
         {
             return null;
         }
@@ -176,7 +176,7 @@ public sealed class KvSnapshotReader : IDisposable
             throw new FormatException($"a record can't be {length} bytes long");
         }
 
-        return _filled - position - KvSnapshot.LengthBytes < length ? null : (int)length;
+        return _filledBytes - position - KvSnapshot.LengthBytes < length ? null : (int)length;
     }
 
     private void TakeRecord(ReadOnlyMemory<byte> framed)

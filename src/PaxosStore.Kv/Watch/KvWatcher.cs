@@ -35,7 +35,7 @@ internal sealed class KvWatcher : IKvWatcher
     /// <summary>
     /// Whether the reader must scan the history after <see cref="_delivered"/> even without a wake-up.
     /// </summary>
-    private bool _behind;
+    private bool _isBehind;
 
     private int _closed;
     private Action? _ready;
@@ -50,7 +50,7 @@ internal sealed class KvWatcher : IKvWatcher
         _start = spec.StartRevision == 0 ? revision + 1 : spec.StartRevision;
         CreatedRevision = revision;
         _delivered = _lastReported = _start - 1;
-        _behind = _start <= revision;
+        _isBehind = _start <= revision;
 
         // A watcher that starts at the next revision is already caught up. With a later start, it is not caught up
         // until the store reaches that revision.
@@ -71,7 +71,7 @@ internal sealed class KvWatcher : IKvWatcher
     public void OnReady(Action callback)
     {
         Volatile.Write(ref _ready, callback);
-        if (_behind || Volatile.Read(ref _pending) != 0)
+        if (_isBehind || Volatile.Read(ref _pending) != 0)
         {
             callback();
         }
@@ -93,7 +93,7 @@ internal sealed class KvWatcher : IKvWatcher
     /// </summary>
     internal bool Wake(KeyVersion version)
     {
-        if (version.ModRevision < _start || !Passes(version))
+        if (version.ModRevision < _start || !MatchesFilter(version))
         {
             return false;
         }
@@ -124,7 +124,7 @@ internal sealed class KvWatcher : IKvWatcher
         var woken = Interlocked.Exchange(ref _pending, 0);
         var view = _hub.View;
 
-        if (!_behind && woken == 0)
+        if (!_isBehind && woken == 0)
         {
             // All matching events up to the published revision have been delivered. Any wake-up requires a scan
             // instead, even a late one for a delivered event, because more events may follow it.
@@ -137,8 +137,8 @@ internal sealed class KvWatcher : IKvWatcher
             return WithProgress(new WatchBatch(seen, [], seen >= _caughtUpFrom));
         }
 
-        var from = _behind ? _delivered + 1 : Math.Max(_delivered + 1, woken);
-        _behind = true;
+        var from = _isBehind ? _delivered + 1 : Math.Max(_delivered + 1, woken);
+        _isBehind = true;
         if (from < view.CompactRevision)
         {
             throw new KvException(KvErrorCode.Compacted, compactRevision: view.CompactRevision);
@@ -148,10 +148,10 @@ internal sealed class KvWatcher : IKvWatcher
         var through = Scan(view, from, maxBytes, events);
         view.Trim.ThrowIfTrimmed(from);
 
-        _behind = through < view.Revision;
+        _isBehind = through < view.Revision;
         Volatile.Write(ref _delivered, through);
         return WithProgress(
-            new WatchBatch(view.Revision, events, !_behind && view.Revision >= _caughtUpFrom)
+            new WatchBatch(view.Revision, events, !_isBehind && view.Revision >= _caughtUpFrom)
             {
                 Auth = events.Count > 0 ? view.Auth : null,
             }
@@ -225,7 +225,7 @@ internal sealed class KvWatcher : IKvWatcher
             }
 
             revision = version.ModRevision;
-            if (!_spec.Range.Contains(version.Key) || !Passes(version))
+            if (!_spec.Range.Contains(version.Key) || !MatchesFilter(version))
             {
                 continue;
             }
@@ -242,7 +242,7 @@ internal sealed class KvWatcher : IKvWatcher
         return view.Revision;
     }
 
-    private bool Passes(KeyVersion version) => version.IsTombstone ? _spec.IncludeDeletes : _spec.IncludePuts;
+    private bool MatchesFilter(KeyVersion version) => version.IsTombstone ? _spec.IncludeDeletes : _spec.IncludePuts;
 
     private static KvEvent ToEvent(KeyVersion version, long compactRevision)
     {

@@ -46,7 +46,7 @@ internal sealed class ZnodeEdit(KvState state)
         var edit = new ZnodeEdit(state);
         foreach (var key in state.Store.Leases.Remove(id)!.Keys)
         {
-            var path = key[1] == ZnodeKeys.Sessions ? null : ZnodeKeys.PathOf(key);
+            var path = key[1] == ZnodeKeys.Sessions ? null : ZnodeKeys.GetPath(key);
             if (path is not null && edit.Find(path) is { Children.Count: 0 })
             {
                 edit.Delete(path);
@@ -81,7 +81,7 @@ internal sealed class ZnodeEdit(KvState state)
     {
         node = node with { Czxid = Zxid, Mzxid = Zxid, Ctime = _store.WallClockUnixMs, Mtime = _store.WallClockUnixMs };
         Put(path, node, ZnodeChange.Created);
-        CountChildren(ZnodePaths.Parent(path), created: 1, added: 1);
+        CountChildren(ZnodePaths.GetParent(path), created: 1, added: 1);
         ZnodeQuota.Charge(this, path, 1, node.Length);
         if (ZnodeQuota.CountedBy(path) is not { } counted)
         {
@@ -89,7 +89,7 @@ internal sealed class ZnodeEdit(KvState state)
         }
 
         state.Budget.Charge(RecountUnits);
-        SetUsage(path, ZnodeQuota.Usage(Stored, _seen, counted));
+        SetUsage(path, ZnodeQuota.GetUsage(Stored, _seen, counted));
         return node;
     }
 
@@ -144,7 +144,7 @@ internal sealed class ZnodeEdit(KvState state)
                 _store.Leases.Remove(timer.Lease);
             }
         });
-        CountChildren(ZnodePaths.Parent(path), created: 0, added: -1);
+        CountChildren(ZnodePaths.GetParent(path), created: 0, added: -1);
         ZnodeQuota.Charge(this, path, -1, -node.Length);
     }
 

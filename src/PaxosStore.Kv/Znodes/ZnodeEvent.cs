@@ -29,7 +29,7 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
                 continue;
             }
 
-            var path = ZnodeKeys.PathOf(version.Key);
+            var path = ZnodeKeys.GetPath(version.Key);
             if (change is not (ZnodeChange.Deleted or ZnodeChange.Children))
             {
                 acls[path] = Znode.Decode(version.Value).Acl;

@@ -50,10 +50,10 @@ internal static class ZnodeKeys
         return key;
     }
 
-    public static KeyRange Children(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.Stem(path) + '\0'));
+    public static KeyRange Children(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.GetStem(path) + '\0'));
 
     /// <summary>Returns the key range of a znode's descendants, excluding its direct children.</summary>
-    public static KeyRange BelowChildren(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.Stem(path) + '/'));
+    public static KeyRange BelowChildren(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.GetStem(path) + '/'));
 
     public static byte[] Session(long id)
     {
@@ -62,5 +62,5 @@ internal static class ZnodeKeys
         return key;
     }
 
-    public static string PathOf(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(2)).Replace('\0', '/');
+    public static string GetPath(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(2)).Replace('\0', '/');
 }

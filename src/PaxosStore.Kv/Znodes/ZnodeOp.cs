@@ -107,7 +107,7 @@ public sealed record ZnodeCreate(
             return new(ZnodeError.InvalidAcl);
         }
 
-        if (edit.Find(ZnodePaths.Parent(Path)) is not { } parent)
+        if (edit.Find(ZnodePaths.GetParent(Path)) is not { } parent)
         {
             return new(ZnodeError.NoNode);
         }
@@ -173,7 +173,7 @@ public sealed record ZnodeDelete(string Path, int Version = ZnodeOp.AnyVersion) 
             return new(ZnodeError.BadArguments);
         }
 
-        if (edit.Find(ZnodePaths.Parent(Path)) is not { } parent)
+        if (edit.Find(ZnodePaths.GetParent(Path)) is not { } parent)
         {
             return new(ZnodeError.NoNode);
         }

@@ -19,10 +19,10 @@ internal static class ZnodePaths
     public static bool HasParent(string path) =>
         path.Contains('/', StringComparison.Ordinal) && !path.Contains('\0', StringComparison.Ordinal);
 
-    public static string Parent(string path) => path.LastIndexOf('/') is > 0 and var slash ? path[..slash] : Root;
+    public static string GetParent(string path) => path.LastIndexOf('/') is > 0 and var slash ? path[..slash] : Root;
 
     /// <summary>Returns the base for child paths: the path itself, or an empty string for the root.</summary>
-    public static string Stem(string path) => path == Root ? "" : path;
+    public static string GetStem(string path) => path == Root ? "" : path;
 
     public static bool IsValid(string path)
     {

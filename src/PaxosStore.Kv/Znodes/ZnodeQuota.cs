@@ -28,7 +28,7 @@ internal static class ZnodeQuota
     {
         if (
             (count <= 0 && bytes <= 0)
-            || Nearest(edit, path) is not { } quota
+            || FindNearest(edit, path) is not { } quota
             || edit.Find(quota + Stats) is not { } stats
         )
         {
@@ -47,7 +47,7 @@ internal static class ZnodeQuota
     {
         if (
             (count == 0 && bytes == 0)
-            || Nearest(edit, path) is not { } quota
+            || FindNearest(edit, path) is not { } quota
             || edit.Find(quota + Stats) is not { } stats
         )
         {
@@ -70,7 +70,7 @@ internal static class ZnodeQuota
     /// Computes the usage of a subtree in <paramref name="tree"/>, including the staged changes in
     /// <paramref name="staged"/>.
     /// </summary>
-    public static byte[] Usage(ZnodeTree tree, Dictionary<string, Znode?> staged, string path)
+    public static byte[] GetUsage(ZnodeTree tree, Dictionary<string, Znode?> staged, string path)
     {
         var (count, bytes) = tree.Find(path) is { } top
             ? (1 + tree.CountDescendants(path), top.Length + tree.BytesOfDescendants(path))
@@ -99,7 +99,7 @@ internal static class ZnodeQuota
     }
 
     /// <summary>Returns the path of the innermost quota that applies to a path, or null.</summary>
-    private static string? Nearest(ZnodeEdit edit, string path)
+    private static string? FindNearest(ZnodeEdit edit, string path)
     {
         if (edit.Find(ZnodePaths.Quotas)!.Children.Count == 0)
         {

@@ -19,7 +19,7 @@ public readonly record struct ZnodeSession(long Id, long Epoch)
     /// <summary>The paths of a session's ephemeral znodes.</summary>
     public static IEnumerable<string> Ephemerals(KvView view, long id) =>
         view.Leases.GetValueOrDefault(id) is { Ending: LeaseEnding.Znodes } lease
-            ? lease.Keys.Where(key => key[1] == ZnodeKeys.Nodes).Select(ZnodeKeys.PathOf)
+            ? lease.Keys.Where(key => key[1] == ZnodeKeys.Nodes).Select(ZnodeKeys.GetPath)
             : [];
 
     internal static ZnodeSession Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());

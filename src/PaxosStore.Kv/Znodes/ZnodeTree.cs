@@ -63,7 +63,7 @@ public readonly struct ZnodeTree
     {
         var range = ZnodeKeys.Children(path);
         var names = Live(range).ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
-        foreach (var name in BuiltInChildren(path))
+        foreach (var name in GetBuiltInChildren(path))
         {
             names.Add(Encoding.UTF8.GetBytes(name));
         }
@@ -79,7 +79,7 @@ public readonly struct ZnodeTree
             + KeyTree.Count(_reader.Root, ZnodeKeys.BelowChildren(path), Revision);
         return Checked(stored)
             + ZnodePaths.BuiltIn.Count(builtIn =>
-                builtIn.StartsWith(ZnodePaths.Stem(path) + '/', StringComparison.Ordinal)
+                builtIn.StartsWith(ZnodePaths.GetStem(path) + '/', StringComparison.Ordinal)
             );
     }
 
@@ -95,11 +95,11 @@ public readonly struct ZnodeTree
     internal ChildCounters CountersOf(string path) =>
         Live(ZnodeKeys.Of(ZnodeKeys.Counters, path)) is { } counters
             ? ChildCounters.Decode(counters)
-            : new ChildCounters(0, BuiltInChildren(path).Length, 0);
+            : new ChildCounters(0, GetBuiltInChildren(path).Length, 0);
 
     internal KeyVersion? Live(byte[] key) => Checked(KeyTree.Find(_reader.Root, key)?.LiveAt(Revision));
 
-    private static string[] BuiltInChildren(string path) =>
+    private static string[] GetBuiltInChildren(string path) =>
         path switch
         {
             "" or ZnodePaths.Root => ["zookeeper"],

@@ -29,9 +29,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
 
     private Replica? _replica;
     private JournalBatch? _unwritten;
-    private bool _writing;
-    private bool _started;
-    private bool _warnedOfOtherCluster;
+    private bool _isWriting;
+    private bool _hasStarted;
+    private bool _hasWarnedOfOtherCluster;
 
     public AcceptorActor(NodeContext node, IActorRef parent, Func<long, bool> hasRoom, ILogger log)
     {
@@ -65,14 +65,14 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             case StartAcceptor m:
                 _replica = m.Replica;
                 Timers.StartPeriodicTimer("tick", Tick.Instance, _node.Settings.HeartbeatInterval);
-                _node.MayVote = _replica.Acceptor.Admitted;
+                _node.MayVote = _replica.Acceptor.IsAdmitted;
                 if (!_node.MayVote)
                 {
                     _log.AwaitingAdmission();
                 }
 
                 Dispatch(_replica.Begin());
-                if (!_writing && _unwritten is null)
+                if (!_isWriting && _unwritten is null)
                 {
                     NotifyStarted();
                 }
@@ -81,8 +81,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
             case PeerMessage m when _replica is not null && ShouldHandle(m):
                 Dispatch(_replica.Step(Role.Acceptor, m.From, m.Message, _node.Now));
                 break;
-            case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_warnedOfOtherCluster:
-                _warnedOfOtherCluster = true;
+            case PeerMessage m when _replica is not null && m.ClusterId != _node.ClusterId && !_hasWarnedOfOtherCluster:
+                _hasWarnedOfOtherCluster = true;
                 _log.OtherCluster(m.From.Value, m.ClusterId, _node.ClusterId);
                 break;
             case Tick:
@@ -130,31 +130,31 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         _node.Accepts(m)
         || (m.ClusterId == _node.ClusterId && _replica!.Acceptor.ShowsMissedHistory(m.From, m.Message));
 
-    private void Dispatch(Ready ready)
+    private void Dispatch(ReplicaOutput output)
     {
-        if (ready.Stop == StopReason.JournalLost)
+        if (output.Stop == StopReason.JournalLost)
         {
             _parent.Tell(NodeFailures.JournalLost(_node));
         }
 
-        _node.Send(ready.Send);
-        if (!ready.Write.IsEmpty)
+        _node.Send(output.MessagesToSend);
+        if (!output.RecordsToWrite.IsEmpty)
         {
             // The identity must survive the deletion of all writes before the base.
             _unwritten = new JournalBatch(
-                ready.Write.Any(r => r is BaseRecord)
-                    ? [_node.Identity.ToRecord(_node.Settings.Name), .. ready.Write]
-                    : ready.Write
+                output.RecordsToWrite.Any(r => r is BaseRecord)
+                    ? [_node.Identity.ToRecord(_node.Settings.Name), .. output.RecordsToWrite]
+                    : output.RecordsToWrite
             );
             Write();
         }
 
-        if (ready.Delete > 0)
+        if (output.DeleteThroughWrite > 0)
         {
-            DeleteMessages(ready.Delete);
+            DeleteMessages(output.DeleteThroughWrite);
         }
 
-        if (_node.MayVote || !_replica!.Acceptor.Admitted)
+        if (_node.MayVote || !_replica!.Acceptor.IsAdmitted)
         {
             return;
         }
@@ -178,26 +178,26 @@ internal sealed class AcceptorActor : UntypedPersistentActor, IWithTimers
         }
 
         _unwritten = null;
-        _writing = true;
+        _isWriting = true;
         var startedAt = _node.Elapsed;
         PersistAsync(batch, _ =>
         {
-            _node.Metrics.JournalWritten(_node.Elapsed - startedAt);
-            _writing = false;
+            _node.Metrics.RecordJournalWrite(_node.Elapsed - startedAt);
+            _isWriting = false;
             _node.LastWrite = LastSequenceNr;
             NotifyStarted();
-            Dispatch(_replica!.Written());
+            Dispatch(_replica!.OnWritten());
         });
     }
 
     /// <summary>Notifies the supervisor, once, that the initial journal records are durable.</summary>
     private void NotifyStarted()
     {
-        if (!_started)
+        if (!_hasStarted)
         {
             _parent.Tell(new AcceptorStarted());
         }
 
-        _started = true;
+        _hasStarted = true;
     }
 }

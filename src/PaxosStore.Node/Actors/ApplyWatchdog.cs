@@ -46,7 +46,7 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
     )
 {
     /// <summary>Applies a batch and wraps any exception. The state must not be used after a failure.</summary>
-    public static IReadOnlyList<AppliedCommand> Guard(KvStateMachine state, in LogBatch batch)
+    public static IReadOnlyList<AppliedCommand> ApplyOrThrow(KvStateMachine state, in LogBatch batch)
     {
         try
         {

@@ -16,9 +16,9 @@ internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> C
 internal sealed record StateInstalled(KvView View);
 
 /// <summary>
-/// The learner has applied a membership change. The change is void if an earlier slot already took its version.
+/// The learner has applied a membership change. The change has no effect if an earlier change has the same configuration version.
 /// </summary>
-internal sealed record ConfigurationDecided(Configuration Configuration, bool Void);
+internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded);
 
 /// <summary>
 /// Drives the learner of a <see cref="Replica"/>, applies the chosen values to the key-value state, and requests
@@ -38,15 +38,15 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     private readonly ILogger _log;
     private readonly Replica _replica;
     private readonly ChecksumLedger _checksums = new();
-    private readonly SnapshotTrigger _trigger;
+    private readonly SnapshotTrigger _snapshotTrigger;
     private readonly ICancelable _watchdogTimer;
 
     /// <summary>
     /// The first slot applied in this run. Its checksum is always compared, because the nodes of a new cluster may have
     /// been restored from different backups.
     /// </summary>
-    private readonly Slot _first;
-    private ImmutableArray<Governing> _governing;
+    private readonly Slot _firstAppliedSlot;
+    private ImmutableArray<Governing> _activeConfigurations;
 
     /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
@@ -69,9 +69,9 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         _snapshots = snapshots;
         _parent = parent;
         _log = log;
-        var headStart = SnapshotTrigger.HeadStart(Learner.Governing[^1].Configuration, node.Self);
-        _trigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
-        _first = Learner.Delivered.Next;
+        var headStart = SnapshotTrigger.GetHeadStart(Learner.ActiveConfigurations[^1].Configuration, node.Self);
+        _snapshotTrigger = new SnapshotTrigger(node.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
+        _firstAppliedSlot = Learner.LastDeliveredSlot.Next;
 
         // The scheduler's thread runs this check, because a stuck learner handles no message.
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
@@ -80,9 +80,9 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
             () => progress.Watchdog.LogIfSlow(node.Elapsed, log)
         );
         UpdateRoutes();
-        foreach (var ready in replica.BeginLearner(node.Now))
+        foreach (var output in replica.BeginLearner(node.Now))
         {
-            Dispatch(ready);
+            Dispatch(output);
         }
     }
 
@@ -106,21 +106,21 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
                 Dispatch(_replica.Tick(Role.Learner, _node.Now));
                 TrimHistory();
                 break;
-            case PieceStored m:
-                Dispatch(_replica.Stored(m.Piece, _node.Elapsed));
+            case SnapshotPieceStored m:
+                Dispatch(_replica.OnPieceStored(m.Piece, _node.Elapsed));
                 break;
             case SnapshotReceived m:
                 Install(m);
                 break;
             case SnapshotRejected m:
                 _log.SnapshotRejected(m.Reason);
-                _replica.Abandon();
+                _replica.AbandonSnapshotTransfer();
                 break;
-            case SnapshotLost when !_trigger.IsRunning:
+            case SnapshotLost when !_snapshotTrigger.IsRunning:
                 StartSnapshot();
                 break;
             case SnapshotTaken m:
-                _trigger.Taken(m.Bytes);
+                _snapshotTrigger.OnSnapshotFinished(m.Bytes);
                 break;
         }
     }
@@ -138,34 +138,34 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         }
     }
 
-    private void Dispatch(Ready ready)
+    private void Dispatch(ReplicaOutput output)
     {
-        if (ready.Stop == StopReason.Removed)
+        if (output.Stop == StopReason.Removed)
         {
             _parent.Tell(NodeFailures.Removed(_node));
         }
 
-        if (ready.Serve is { } serve)
+        if (output.PieceToServe is { } serve)
         {
-            _trigger.Serving(serve.Request);
-            _snapshots.Tell(new ServePiece(serve.To, serve.Request));
+            _snapshotTrigger.OnPieceRequested(serve.Request);
+            _snapshots.Tell(new ServeSnapshotPiece(serve.To, serve.Request));
         }
 
-        if (ready.Store is { } piece)
+        if (output.PieceToStore is { } piece)
         {
-            _snapshots.Tell(new ReceivePiece(piece));
+            _snapshots.Tell(new ReceiveSnapshotPiece(piece));
         }
 
-        // Update the routes before announcing the change.
+        // Update the routes before Apply announces a membership change.
         UpdateRoutes();
-        foreach (var chosen in ready.Apply)
+        foreach (var chosen in output.ValuesToApply)
         {
             Apply(chosen);
         }
 
-        _progress.Chosen(Learner.Known.Number);
-        _node.Send(ready.Send);
-        if (ready.Apply.Count > 0 && _trigger.Due(_state.View.HistoryBytes))
+        _progress.RecordChosen(Learner.HighestChosenSlot.Number);
+        _node.Send(output.MessagesToSend);
+        if (output.ValuesToApply.Count > 0 && _snapshotTrigger.IsDue(_state.View.HistoryBytes))
         {
             StartSnapshot();
         }
@@ -173,35 +173,35 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void StartSnapshot()
     {
-        _trigger.Begun();
+        _snapshotTrigger.OnSnapshotStarted();
         _snapshots.Tell(new TakeSnapshot(_state.PinView(), Learner.Base));
     }
 
     private void Apply(ChosenValue chosen)
     {
-        var (slot, value, next) = chosen;
+        var (slot, value, adoptedConfiguration) = chosen;
         var batch = new LogBatch(slot.Number, (ulong)value.Round, value.LogTime, value.WallClock, value.Commands);
         var writtenBefore = _state.View.WrittenBytes;
         _progress.Watchdog.Begin(batch, _node.Elapsed);
-        var commands = ApplyFailedException.Guard(_state, batch);
+        var commands = ApplyFailedException.ApplyOrThrow(_state, batch);
         _progress.Watchdog.End(_node.Elapsed, _log);
         var view = _state.View;
         RequireSupportedLevel(view);
-        _progress.Applied(view, _node.Elapsed);
-        _trigger.Applied(value.Size, view.WrittenBytes - writtenBefore);
+        _progress.RecordApplied(view, _node.Elapsed);
+        _snapshotTrigger.OnApplied(value.Size, view.WrittenBytes - writtenBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
         if (value.Next is { } configuration)
         {
-            _facade.Tell(new ConfigurationDecided(configuration, next is null), ActorRefs.NoSender);
+            _facade.Tell(new ConfigurationDecided(configuration, adoptedConfiguration is null), ActorRefs.NoSender);
         }
 
-        if (slot != _first && !ChecksumLedger.IsDue(slot))
+        if (slot != _firstAppliedSlot && !ChecksumLedger.IsDue(slot))
         {
             return;
         }
 
         _checksums.AddLocal(slot, view.Checksum);
-        foreach (var node in _governing.SelectMany(g => g.Configuration.Nodes).Distinct())
+        foreach (var node in _activeConfigurations.SelectMany(g => g.Configuration.Nodes).Distinct())
         {
             if (node != _node.Self)
             {
@@ -217,23 +217,23 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     /// </summary>
     private void UpdateRoutes()
     {
-        if (_governing == Learner.Governing)
+        if (_activeConfigurations == Learner.ActiveConfigurations)
         {
             return;
         }
 
-        var newest = Learner.Governing[^1].Configuration;
-        if (!_governing.IsDefault && _governing[^1].Configuration.Version != newest.Version)
+        var latestConfiguration = Learner.ActiveConfigurations[^1].Configuration;
+        if (!_activeConfigurations.IsDefault && _activeConfigurations[^1].Configuration.Version != latestConfiguration.Version)
         {
-            _log.Configured(newest.ToString());
+            _log.Configured(latestConfiguration.ToString());
         }
 
-        _governing = Learner.Governing;
-        _node.SetConfigurations(_governing);
+        _activeConfigurations = Learner.ActiveConfigurations;
+        _node.SetConfigurations(_activeConfigurations);
     }
 
     /// <summary>
-    /// Releases a bounded amount of compacted memory on each tick, so that an idle store also shrinks.
+    /// Frees a limited amount of the history that compaction discarded. Runs on each tick, so that an idle store also shrinks.
     /// </summary>
     private void TrimHistory()
     {
@@ -251,12 +251,12 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
 
     private void Install(SnapshotReceived received)
     {
-        if (received.Base.Through > Learner.Delivered)
+        if (received.Base.Through > Learner.LastDeliveredSlot)
         {
             RequireSupportedLevel(received.State.View);
             _state.Install(received.State);
-            _progress.Applied(_state.View, _node.Elapsed);
-            _trigger.Taken(received.Bytes);
+            _progress.RecordApplied(_state.View, _node.Elapsed);
+            _snapshotTrigger.OnSnapshotFinished(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
         }
@@ -265,8 +265,7 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Stops a member that joined with a version too old for the cluster's feature level. The level never rises above
-    /// what existing members support.
+    /// Stops a member that joined with a version too old for the cluster's feature level. Only a new member can fail here, because the level is raised only when all members support it.
     /// </summary>
     private void RequireSupportedLevel(KvView view)
     {

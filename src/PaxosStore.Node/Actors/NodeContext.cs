@@ -59,7 +59,7 @@ internal sealed class NodeContext
         Settings = settings;
         _time = time;
         _start = time.GetTimestamp();
-        _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.RandomId());
+        _identity = new NodeIdentity(settings.ClusterId, new NodeId(settings.MemberId), NodeIdentity.CreateRandomId());
         ImmutableArray<Governing> first = [new Governing(Slot.Zero.Next, NodeIdentity.FirstConfiguration(settings))];
         _members = new Members(first, first, ImmutableDictionary<NodeId, IActorRef[]>.Empty);
     }
@@ -154,7 +154,7 @@ internal sealed class NodeContext
 
     public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
 
-    public static string ActorName(Role role) =>
+    public static string GetActorName(Role role) =>
         role switch
         {
             Role.Proposer => "proposer",
@@ -238,7 +238,7 @@ internal sealed class NodeContext
     }
 
     private IEnumerable<IActorRef> RolesAt(Uri url) =>
-        Enum.GetValues<Role>().Select(role => _provider!.ResolveActorRef((Root(url) / ActorName(role)).ToString()));
+        Enum.GetValues<Role>().Select(role => _provider!.ResolveActorRef((Root(url) / GetActorName(role)).ToString()));
 
     private ActorPath Root(Uri url) =>
         new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))

@@ -23,7 +23,7 @@ internal sealed class NodeSupervisor : UntypedActor
     private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
     private IActorRef? _acceptor;
-    private bool _started;
+    private bool _hasStarted;
     private bool _isCorrupt;
 
     public NodeSupervisor(NodeContext node, NodeServices services)
@@ -33,7 +33,7 @@ internal sealed class NodeSupervisor : UntypedActor
         _files = services.Start.Files;
         _facade = Context.ActorOf(
             Props.Create(() => new KvFacadeActor(node, services.Store)),
-            NodeContext.ActorName(Role.Facade)
+            NodeContext.GetActorName(Role.Facade)
         );
         services.Store.Attach(_facade);
         node.Register(Role.Facade, _facade);
@@ -71,7 +71,7 @@ internal sealed class NodeSupervisor : UntypedActor
                 Start(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
-                Task.Run(() => _services.Directory.RequireWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
+                Task.Run(() => _services.Directory.RecordLastJournalWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
                 break;
             case NodeFailure m:
                 _services.Fail(m.Reason);
@@ -79,7 +79,7 @@ internal sealed class NodeSupervisor : UntypedActor
             case StateDiffers m when !_isCorrupt:
                 RaiseCorrupt(m.Slot);
                 break;
-            case JoinRequest m when _started:
+            case JoinRequest m when _hasStarted:
                 Sender.Tell(Answer(m));
                 break;
             case Terminated m when m.ActorRef.Equals(_acceptor):
@@ -117,7 +117,7 @@ internal sealed class NodeSupervisor : UntypedActor
             acceptor.Configurations[^1].Configuration.Members.Length,
             _node.Settings.DataDirectory
         );
-        _services.Progress.Chosen(acceptor.Chosen.Number);
+        _services.Progress.RecordChosen(acceptor.Chosen.Number);
         if (m.State is not null)
         {
             _services.Install(m.State);
@@ -129,7 +129,7 @@ internal sealed class NodeSupervisor : UntypedActor
         _node.SetStartupConfigurations(acceptor.Configurations);
         _acceptor = Context.ActorOf(
             Props.Create(() => new AcceptorActor(_node, self, _services.Directory.HasRoom, _services.Log)),
-            NodeContext.ActorName(Role.Acceptor)
+            NodeContext.GetActorName(Role.Acceptor)
         );
         _node.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
@@ -161,11 +161,11 @@ internal sealed class NodeSupervisor : UntypedActor
             Props.Create(() => new ProposerActor(_node, replica, _services.Progress, _facade, log))
         );
         _acceptor.Tell(new StartAcceptor(replica));
-        _started = true;
+        _hasStarted = true;
     }
 
     private void Register(Role role, Props props) =>
-        _node.Register(role, Context.ActorOf(props, NodeContext.ActorName(role)));
+        _node.Register(role, Context.ActorOf(props, NodeContext.GetActorName(role)));
 
     /// <summary>Looks up a joining node by its peer URL and returns its identity or a rejection.</summary>
     private JoinAnswer Answer(JoinRequest request)
@@ -183,9 +183,9 @@ internal sealed class NodeSupervisor : UntypedActor
                 + $"add NAME --peer-urls={request.PeerUrl})";
         }
         else if (
-            _services.Progress.View.Members.TryGetValue(member.Id.Value, out var known)
-            && known.Incarnation != 0
-            && known.Incarnation != request.Incarnation
+            _services.Progress.View.Members.TryGetValue(member.Id.Value, out var knownMember)
+            && knownMember.Incarnation != 0
+            && knownMember.Incarnation != request.Incarnation
         )
         {
             refusal =
@@ -246,6 +246,6 @@ internal sealed record NodeServices(
             State.Install(loaded);
         }
 
-        Progress.Applied(State.View, TimeSpan.Zero);
+        Progress.RecordApplied(State.View, TimeSpan.Zero);
     }
 }

@@ -55,7 +55,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
                 }
 
                 node.Health.SetUnreachable(peer.Id, true);
-                node.Metrics.PingFailed(peer.Id);
+                node.Metrics.RecordPingFailure(peer.Id);
             }
 
             if (!Uri.TryCreate(peer.Address, UriKind.Absolute, out var url))
@@ -79,7 +79,7 @@ internal sealed class PeerPings(NodeContext node) : UntypedActor, IWithTimers
             }
 
             node.Health.SetUnreachable(peer, false);
-            node.Metrics.PingAnswered(peer, node.Elapsed - ping.Sent);
+            node.Metrics.RecordPingReply(peer, node.Elapsed - ping.Sent);
             _unanswered.Remove(peer);
             return;
         }

@@ -73,10 +73,10 @@ internal sealed class ProposerActor : UntypedActor, IWithTimers
         }
     }
 
-    private void Dispatch(Ready ready)
+    private void Dispatch(ReplicaOutput output)
     {
-        _node.Send(ready.Send);
-        if (Proposer.BatchDeadline(_node.Now) is { } until && until != _batchDeadline)
+        _node.Send(output.MessagesToSend);
+        if (Proposer.GetBatchDeadline(_node.Now) is { } until && until != _batchDeadline)
         {
             TickAt(until);
         }

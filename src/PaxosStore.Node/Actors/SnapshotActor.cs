@@ -18,13 +18,13 @@ internal sealed record SnapshotTaken(long Slot, long Bytes);
 internal sealed record SnapshotLost;
 
 /// <summary>Sends a piece of a snapshot to another node.</summary>
-internal sealed record ServePiece(NodeId To, SnapshotRequest Request);
+internal sealed record ServeSnapshotPiece(NodeId To, SnapshotRequest Request);
 
 /// <summary>Stores a piece that the learner has requested.</summary>
-internal sealed record ReceivePiece(SnapshotPiece Piece);
+internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece);
 
 /// <summary>The piece is stored; the learner may request the next one.</summary>
-internal sealed record PieceStored(SnapshotPiece Piece);
+internal sealed record SnapshotPieceStored(SnapshotPiece Piece);
 
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes);
@@ -82,13 +82,13 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             case Written m:
                 OnWritten(m);
                 break;
-            case ServePiece m:
+            case ServeSnapshotPiece m:
                 Serve(m);
                 break;
             case Damaged m:
                 OnDamaged(m);
                 break;
-            case ReceivePiece m:
+            case ReceiveSnapshotPiece m:
                 Receive(m.Piece);
                 break;
             case PieceProcessed m:
@@ -198,7 +198,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     // Snapshot transfers.
 
-    private void Serve(ServePiece m)
+    private void Serve(ServeSnapshotPiece m)
     {
         var request = m.Request;
         var manifest =
@@ -293,7 +293,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 _log.SnapshotPiece(slot, m.Piece.Index + 1, count);
             }
 
-            m.Learner.Tell(new PieceStored(m.Piece));
+            m.Learner.Tell(new SnapshotPieceStored(m.Piece));
             if (m.Piece.Index + 1 < count)
             {
                 return;

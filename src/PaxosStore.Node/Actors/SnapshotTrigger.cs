@@ -15,9 +15,9 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     // Replay writes at most this many bytes of state for each byte counted as log.
     private const int MaxAmplification = 16;
 
-    private long _slots = (long)(headStart * maxSlots);
+    private long _slotsSinceSnapshot = (long)(headStart * maxSlots);
     private long _logBytes = (long)(headStart * minLogBytes);
-    private bool _isFetched;
+    private bool _isBeingFetched;
 
     /// <summary>Gets whether a snapshot is being written.</summary>
     public bool IsRunning { get; private set; }
@@ -26,13 +26,13 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// Returns a different head start for each voter. All voters apply the same log and would otherwise write snapshots
     /// simultaneously. Staggering them leaves a quorum unaffected.
     /// </summary>
-    public static double HeadStart(Configuration members, NodeId node) =>
+    public static double GetHeadStart(Configuration members, NodeId node) =>
         Math.Max(0.0, members.Voters.IndexOf(node)) / members.Voters.Length;
 
     /// <summary>Records an applied entry. A small entry that writes much data counts for more than its size.</summary>
-    public void Applied(long valueBytes, long writtenBytes = 0)
+    public void OnApplied(long valueBytes, long writtenBytes = 0)
     {
-        _slots++;
+        _slotsSinceSnapshot++;
         _logBytes += Math.Max(valueBytes, writtenBytes / MaxAmplification);
     }
 
@@ -41,26 +41,26 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// so the next snapshot waits until the log is as large as the last snapshot. A transfer then completes if it is
     /// faster than the log grows, and the log remains bounded.
     /// </summary>
-    public void Serving(SnapshotRequest request) => _isFetched |= request.Index > 0;
+    public void OnPieceRequested(SnapshotRequest request) => _isBeingFetched |= request.Index > 0;
 
-    public bool Due(long stateBytes)
+    public bool IsDue(long stateBytes)
     {
-        if (_isFetched && _logBytes < bytes)
+        if (_isBeingFetched && _logBytes < bytes)
         {
             return false;
         }
 
         var weight = Math.Max(stateBytes, bytes);
         return !IsRunning
-            && (_logBytes >= Math.Max(minLogBytes, weight / 2) || (_slots >= maxSlots && _logBytes >= weight / 8));
+            && (_logBytes >= Math.Max(minLogBytes, weight / 2) || (_slotsSinceSnapshot >= maxSlots && _logBytes >= weight / 8));
     }
 
     /// <summary>Records that a snapshot has started.</summary>
-    public void Begun()
+    public void OnSnapshotStarted()
     {
         IsRunning = true;
-        _isFetched = false;
-        _slots = 0;
+        _isBeingFetched = false;
+        _slotsSinceSnapshot = 0;
         _logBytes = 0;
     }
 
@@ -68,7 +68,7 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// Records that a snapshot has finished. A <paramref name="size"/> of 0 means that it failed; the next attempt
     /// follows once the log has grown again.
     /// </summary>
-    public void Taken(long size)
+    public void OnSnapshotFinished(long size)
     {
         IsRunning = false;
         if (size > 0)

@@ -18,7 +18,7 @@ internal sealed partial class AkkaLogger : ReceiveActor, IRequiresMessageQueue<I
         Receive<InitializeLogger>(_ => Sender.Tell(new LoggerInitialized()));
         Receive<LogEvent>(entry =>
         {
-            var level = LevelOf(entry);
+            var level = GetLevel(entry);
             if (logger.IsEnabled(level) && settings.LogFilter.ShouldTryKeepMessage(entry, out _))
             {
                 Write(logger, level, entry.Cause, entry.Message, entry.LogSource);
@@ -26,7 +26,7 @@ internal sealed partial class AkkaLogger : ReceiveActor, IRequiresMessageQueue<I
         });
     }
 
-    private static LogLevel LevelOf(LogEvent entry) =>
+    private static LogLevel GetLevel(LogEvent entry) =>
         entry.LogLevel() switch
         {
             AkkaLevel.DebugLevel => LogLevel.Debug,

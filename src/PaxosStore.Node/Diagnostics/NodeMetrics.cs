@@ -59,19 +59,19 @@ internal sealed class NodeMetrics
 
     public Counter<long> PeerBytesReceived { get; }
 
-    public void JournalWritten(TimeSpan duration)
+    public void RecordJournalWrite(TimeSpan duration)
     {
         _walFsync.Record(duration.TotalSeconds);
         _backendCommit.Record(duration.TotalSeconds);
     }
 
-    public void PingAnswered(NodeId member, TimeSpan roundTrip)
+    public void RecordPingReply(NodeId member, TimeSpan roundTrip)
     {
         _roundTrips.Record(roundTrip.TotalSeconds, To(member));
         _failedPings.Add(0, To(member));
     }
 
-    public void PingFailed(NodeId member) => _failedPings.Add(1, To(member));
+    public void RecordPingFailure(NodeId member) => _failedPings.Add(1, To(member));
 
     private static KeyValuePair<string, object?> To(NodeId member) => new("To", $"{member.Value:x}");
 

@@ -60,7 +60,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
         Flush(now);
     }
 
-    public void LeaderChanged(NodeId? leader, TimeSpan now)
+    public void OnLeaderChanged(NodeId? leader, TimeSpan now)
     {
         _leader = leader;
         foreach (var change in _pending)
@@ -100,15 +100,15 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
     }
 
     /// <summary>Completes the changes that an applied configuration fulfills or supersedes.</summary>
-    public void Decided(ConfigurationDecided decided)
+    public void OnDecided(ConfigurationDecided decided)
     {
         foreach (var change in _pending.ToArray())
         {
             if (decided.Configuration.Change == change.Next.Change)
             {
-                Complete(change, decided.Void ? ChangeOutcome.Superseded : ChangeOutcome.Done);
+                Complete(change, decided.IsSuperseded ? ChangeOutcome.Superseded : ChangeOutcome.Done);
             }
-            else if (!decided.Void && decided.Configuration.Version >= change.Next.Version)
+            else if (!decided.IsSuperseded && decided.Configuration.Version >= change.Next.Version)
             {
                 Complete(change, ChangeOutcome.Superseded);
             }
@@ -123,7 +123,7 @@ internal sealed class ChangeTracker(TimeSpan requestTimeout, TimeSpan repeatAfte
     /// </param>
     public void Tick(TimeSpan now, Configuration newest)
     {
-        Decided(new ConfigurationDecided(newest, Void: false));
+        OnDecided(new ConfigurationDecided(newest, IsSuperseded: false));
         foreach (var change in _pending.ToArray())
         {
             if (now < change.Deadline)

@@ -30,12 +30,12 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
             store.AppliedView,
             node.Settings.RequestTimeout,
             node.Settings.ElectionTimeout,
-            NodeIdentity.RandomId
+            NodeIdentity.CreateRandomId
         );
         _changes = new ChangeTracker(
             node.Settings.RequestTimeout,
             node.Settings.ElectionTimeout / 4,
-            (long)(NodeIdentity.RandomId() >> 2)
+            (long)(NodeIdentity.CreateRandomId() >> 2)
         );
     }
 
@@ -59,13 +59,13 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
                 _store.ResetSignal();
                 break;
             case AppliedBatch m:
-                _requests.Applied(m.View, m.Commands, now);
+                _requests.OnApplied(m.View, m.Commands, now);
                 break;
             case StateInstalled m:
-                _requests.Installed(m.View, now);
+                _requests.OnInstalled(m.View, now);
                 break;
             case ConfigurationDecided m:
-                _changes.Decided(m);
+                _changes.OnDecided(m);
                 break;
             case PeerMessage { Message: ReconfigureRejected rejected } m when _node.Accepts(m):
                 _changes.Step(rejected);
@@ -77,8 +77,8 @@ internal sealed class KvFacadeActor : UntypedActor, IWithTimers
                 _requests.Step(m.Message, now);
                 break;
             case LeaderChange m:
-                _requests.LeaderChanged(m.Leader, now);
-                _changes.LeaderChanged(m.Leader, now);
+                _requests.OnLeaderChanged(m.Leader, now);
+                _changes.OnLeaderChanged(m.Leader, now);
                 break;
             case Tick:
                 _requests.Tick(now);

@@ -66,7 +66,7 @@ internal sealed class PaxosKvStore : IKvStore
     /// <summary>Pins the current state.</summary>
     public KvPin Pin() => State.PinView();
 
-    public TimeSpan LogTimeEstimate => _progress.EstimatedLogTime(_node.Elapsed);
+    public TimeSpan LogTimeEstimate => _progress.EstimateLogTime(_node.Elapsed);
 
     public StoreStatus Status
     {
@@ -149,7 +149,7 @@ internal sealed class PaxosKvStore : IKvStore
         var read = new PendingRead();
         Submit(_reads.Writer, read);
         var view = await read.AnswerAsync(cancellationToken).ConfigureAwait(false);
-        _progress.CaughtUp();
+        _progress.RecordCaughtUp();
         return view;
     }
 

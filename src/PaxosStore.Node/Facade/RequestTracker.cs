@@ -77,8 +77,8 @@ internal sealed class RequestTracker
     private readonly Func<ulong> _newClientId;
     private readonly TimeSpan _requestTimeout;
     private readonly TimeSpan _retryAfter;
-    private readonly Queue<PendingWrite> _unsent = new();
-    private readonly Dictionary<long, PendingWrite> _pending = [];
+    private readonly Queue<PendingWrite> _unsentWrites = new();
+    private readonly Dictionary<long, PendingWrite> _pendingWrites = [];
     private readonly List<ProposedBatch> _batches = [];
     private readonly Queue<(TimeSpan Deadline, PendingWrite Write)> _deadlines = new();
 
@@ -87,7 +87,7 @@ internal sealed class RequestTracker
     private readonly List<(Slot Slot, List<PendingRead> Reads)> _fenced = [];
 
     private ulong _clientId;
-    private bool _sessionOpen;
+    private bool _isSessionOpen;
     private PendingWrite? _opening;
     private TimeSpan _sessionUsedAt;
     private long _lastNumber;
@@ -115,7 +115,7 @@ internal sealed class RequestTracker
     /// <summary>Messages to the leader's proposer. The caller sends them and clears the list.</summary>
     public List<Outgoing> Outbox { get; } = [];
 
-    public int PendingWrites => _pending.Count + _unsent.Count;
+    public int PendingWrites => _pendingWrites.Count + _unsentWrites.Count;
 
     public int PendingReads { get; private set; }
 
@@ -123,7 +123,7 @@ internal sealed class RequestTracker
     {
         write.Deadline = now + _requestTimeout;
         _deadlines.Enqueue((write.Deadline, write));
-        _unsent.Enqueue(write);
+        _unsentWrites.Enqueue(write);
     }
 
     public void Read(PendingRead read, TimeSpan now)
@@ -152,7 +152,7 @@ internal sealed class RequestTracker
         Outbox.Add(new Outgoing(leader, Role.Proposer, new ReadBarrierRequest(_lastBarrier)));
     }
 
-    public void LeaderChanged(NodeId? leader, TimeSpan now)
+    public void OnLeaderChanged(NodeId? leader, TimeSpan now)
     {
         _leader = leader;
         _pausedUntil = TimeSpan.Zero;
@@ -161,7 +161,7 @@ internal sealed class RequestTracker
             Requeue(batch);
         }
 
-        foreach (var write in _pending.Values)
+        foreach (var write in _pendingWrites.Values)
         {
             write.Retries = 0;
         }
@@ -217,7 +217,7 @@ internal sealed class RequestTracker
     }
 
     /// <summary>Completes the requests that an applied batch satisfies.</summary>
-    public void Applied(KvView view, IReadOnlyList<AppliedCommand> commands, TimeSpan now)
+    public void OnApplied(KvView view, IReadOnlyList<AppliedCommand> commands, TimeSpan now)
     {
         _view = view;
         _appliedAt = now;
@@ -229,7 +229,7 @@ internal sealed class RequestTracker
                 continue;
             }
 
-            if (_pending.TryGetValue(command.RequestNumber, out var write))
+            if (_pendingWrites.TryGetValue(command.RequestNumber, out var write))
             {
                 Complete(write, command.Result, now);
             }
@@ -242,10 +242,10 @@ internal sealed class RequestTracker
     /// <summary>
     /// Completes the writes whose results are stored in an installed snapshot's session. The others remain pending.
     /// </summary>
-    public void Installed(KvView view, TimeSpan now)
+    public void OnInstalled(KvView view, TimeSpan now)
     {
         _view = view;
-        foreach (var write in _pending.Values.ToArray())
+        foreach (var write in _pendingWrites.Values.ToArray())
         {
             if (view.FindCachedResult(_clientId, write.Number) is { } result)
             {
@@ -270,7 +270,7 @@ internal sealed class RequestTracker
             }
 
             next.Write.Completion.TrySetException(
-                new KvException(KvErrorCode.Timeout, Outcome(next.Write.Attempts > 0))
+                new KvException(KvErrorCode.Timeout, GetOutcome(next.Write.Attempts > 0))
             );
             RemovePending(next.Write);
         }
@@ -294,9 +294,9 @@ internal sealed class RequestTracker
     /// <summary>Fails all pending requests when the node stops.</summary>
     public void Stop()
     {
-        foreach (var write in _pending.Values.Concat(_unsent).ToArray())
+        foreach (var write in _pendingWrites.Values.Concat(_unsentWrites).ToArray())
         {
-            write.Completion.TrySetException(new KvException(KvErrorCode.Stopped, Outcome(write.Attempts > 0)));
+            write.Completion.TrySetException(new KvException(KvErrorCode.Stopped, GetOutcome(write.Attempts > 0)));
         }
 
         foreach (
@@ -314,9 +314,9 @@ internal sealed class RequestTracker
 
     private void FlushWrites(NodeId leader, TimeSpan now)
     {
-        if (!_sessionOpen)
+        if (!_isSessionOpen)
         {
-            if (_opening is null && _unsent.Count > 0)
+            if (_opening is null && _unsentWrites.Count > 0)
             {
                 OpenSession(now);
             }
@@ -329,10 +329,10 @@ internal sealed class RequestTracker
             return;
         }
 
-        while (_unsent.Count > 0 && _batches.Count < BatchesInFlight)
+        while (_unsentWrites.Count > 0 && _batches.Count < BatchesInFlight)
         {
             var writes = new List<PendingWrite>();
-            for (var bytes = 0; bytes < BatchBytes && _unsent.TryDequeue(out var write); )
+            for (var bytes = 0; bytes < BatchBytes && _unsentWrites.TryDequeue(out var write); )
             {
                 if (write.Completion.Task.IsCompleted)
                 {
@@ -391,8 +391,8 @@ internal sealed class RequestTracker
     {
         _lastNumber = number;
         write.Number = number;
-        _pending.Add(number, write);
-        while (!_pending.ContainsKey(_firstPending))
+        _pendingWrites.Add(number, write);
+        while (!_pendingWrites.ContainsKey(_firstPending))
         {
             _firstPending++;
         }
@@ -410,7 +410,7 @@ internal sealed class RequestTracker
     /// <summary>Keeps the session alive. The state machine expires a session after one idle hour of log time.</summary>
     private void KeepSessionAlive(TimeSpan now)
     {
-        if (!_sessionOpen || now - _sessionUsedAt < TimeSpan.FromMinutes(10))
+        if (!_isSessionOpen || now - _sessionUsedAt < TimeSpan.FromMinutes(10))
         {
             return;
         }
@@ -431,7 +431,7 @@ internal sealed class RequestTracker
         if (write == _opening)
         {
             _opening = null;
-            _sessionOpen = true;
+            _isSessionOpen = true;
         }
 
         write.Completion.TrySetResult(result);
@@ -443,17 +443,17 @@ internal sealed class RequestTracker
     /// </summary>
     private void RenewSession(TimeSpan now)
     {
-        var toRetry = _pending
+        var toRetry = _pendingWrites
             .Values.Where(w => w != _opening)
             .OrderBy(w => w.Number)
-            .Concat(_unsent)
+            .Concat(_unsentWrites)
             .DistinctBy(w => w.Completion)
             .ToArray();
-        _pending.Clear();
-        _unsent.Clear();
+        _pendingWrites.Clear();
+        _unsentWrites.Clear();
         _batches.Clear();
         _clientId = _newClientId();
-        _sessionOpen = false;
+        _isSessionOpen = false;
         _opening = null;
         _lastNumber = 0;
         _firstPending = 1;
@@ -461,17 +461,17 @@ internal sealed class RequestTracker
         {
             write.Number = 0;
             write.Batch = null;
-            _unsent.Enqueue(write);
+            _unsentWrites.Enqueue(write);
         }
 
         OpenSession(now);
     }
 
-    private bool IsPending(PendingWrite write) => _pending.TryGetValue(write.Number, out var held) && held == write;
+    private bool IsPending(PendingWrite write) => _pendingWrites.TryGetValue(write.Number, out var pendingWrite) && pendingWrite == write;
 
     private void RemovePending(PendingWrite write)
     {
-        _pending.Remove(write.Number);
+        _pendingWrites.Remove(write.Number);
         if (write.Batch is not { } batch)
         {
             return;
@@ -509,7 +509,7 @@ internal sealed class RequestTracker
             write.Batch = null;
             if (write != _opening)
             {
-                _unsent.Enqueue(write);
+                _unsentWrites.Enqueue(write);
             }
         }
     }
@@ -525,13 +525,13 @@ internal sealed class RequestTracker
                 continue;
             }
 
-            _pending.Remove(write.Number);
+            _pendingWrites.Remove(write.Number);
             // The leader rejected this message, but an earlier copy of the write may still be in flight.
-            write.Completion.TrySetException(new KvException(KvErrorCode.Overloaded, Outcome(write.Attempts > 1)));
+            write.Completion.TrySetException(new KvException(KvErrorCode.Overloaded, GetOutcome(write.Attempts > 1)));
         }
     }
 
-    private static KvOutcome Outcome(bool mayHaveHappened) =>
+    private static KvOutcome GetOutcome(bool mayHaveHappened) =>
         mayHaveHappened ? KvOutcome.Unknown : KvOutcome.DidNotHappen;
 
     private void CompleteReads()

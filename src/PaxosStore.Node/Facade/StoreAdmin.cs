@@ -44,7 +44,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
                     // Use a new ID for each attempt. A member added by an earlier attempt may have been removed since,
                     // and IDs must never be reused.
                     added = new Member(
-                        new NodeId(NodeIdentity.RandomId() & long.MaxValue),
+                        new NodeId(NodeIdentity.CreateRandomId() & long.MaxValue),
                         nonVoting ? MemberKind.NonVoting : MemberKind.Candidate,
                         address
                     );
@@ -174,8 +174,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     {
         var deadline = node.Elapsed + node.Settings.RequestTimeout;
 
-        // The leader learns from its next heartbeats that a member has caught up, so its first refusal may be out of
-        // date.
+        // The leader's first refusal may be out of date: only later heartbeat replies show that a member has caught up.
         var catchUpDeadline = node.Elapsed + node.Settings.ElectionTimeout;
         for (var isRetry = false; ; isRetry = true)
         {
@@ -188,7 +187,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
 
             switch (
                 await store
-                    .ChangeAsync(current.With(members, NodeIdentity.RandomId()), cancellationToken)
+                    .ChangeAsync(current.With(members, NodeIdentity.CreateRandomId()), cancellationToken)
                     .ConfigureAwait(false)
             )
             {
@@ -221,7 +220,7 @@ internal sealed class StoreAdmin(NodeContext node, PaxosKvStore store, NodeProgr
     }
 
     private static string Address(string peerUrl) =>
-        OptionValue.Url(peerUrl) is { } url
+        OptionValue.ParseUrl(peerUrl) is { } url
             ? NodeSettings.FormatUrl(url)
             : throw new KvException(KvErrorCode.InvalidPeerUrl);
 }

@@ -4,14 +4,14 @@ using Akka.Dispatch;
 namespace PaxosStore.Node.Hosting;
 
 /// <summary>
-/// Runs actors that block on disk I/O on a dedicated thread, so that they do not block the thread pool. Unlike Akka's
-/// dedicated threads, it does not spin while idle.
+/// Provides a dedicated thread for actors that do blocking disk I/O, so that they do not block the thread pool. Unlike Akka's
+/// dedicated threads, this thread does not spin while idle.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>
 /// <param name="idleTimeout">The thread ends after this idle time.</param>
 internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorService(id)
 {
-    // Holds each actor at most once, however many messages it has.
+    // An actor is queued at most once, even if it has many messages.
     private readonly Queue<IRunnable> _runs = new();
     private bool _alive;
 

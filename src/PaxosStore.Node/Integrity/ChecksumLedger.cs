@@ -13,32 +13,32 @@ internal sealed class ChecksumLedger
     private const int MaxSlots = 64;
 
     // Invariant: at most MaxSlots slots, the highest ones.
-    private readonly SortedDictionary<Slot, Dictionary<NodeId, UInt128>> _others = [];
-    private readonly SortedDictionary<Slot, UInt128> _own = [];
+    private readonly SortedDictionary<Slot, Dictionary<NodeId, UInt128>> _peerChecksums = [];
+    private readonly SortedDictionary<Slot, UInt128> _localChecksums = [];
 
     /// <summary>Whether the members compare the state after this slot.</summary>
     public static bool IsDue(Slot slot) => slot.Number % SlotInterval == 0;
 
     public void AddLocal(Slot slot, UInt128 checksum)
     {
-        _own[slot] = checksum;
-        if (_own.Count > MaxSlots)
+        _localChecksums[slot] = checksum;
+        if (_localChecksums.Count > MaxSlots)
         {
-            _own.Remove(_own.Keys.First());
+            _localChecksums.Remove(_localChecksums.Keys.First());
         }
     }
 
     public void AddPeer(NodeId node, Slot slot, UInt128 checksum)
     {
-        if (!_others.TryGetValue(slot, out var reported))
+        if (!_peerChecksums.TryGetValue(slot, out var reported))
         {
-            _others[slot] = reported = [];
+            _peerChecksums[slot] = reported = [];
         }
 
         reported[node] = checksum;
-        if (_others.Count > MaxSlots)
+        if (_peerChecksums.Count > MaxSlots)
         {
-            _others.Remove(_others.Keys.First());
+            _peerChecksums.Remove(_peerChecksums.Keys.First());
         }
     }
 
@@ -47,9 +47,9 @@ internal sealed class ChecksumLedger
     /// </summary>
     public Slot? FindCorruptSlot(NodeId self, Configuration configuration)
     {
-        foreach (var (slot, reported) in _others.ToArray())
+        foreach (var (slot, reported) in _peerChecksums.ToArray())
         {
-            if (!_own.TryGetValue(slot, out var own))
+            if (!_localChecksums.TryGetValue(slot, out var own))
             {
                 continue;
             }
@@ -67,7 +67,7 @@ internal sealed class ChecksumLedger
             {
                 if (votes.Count == configuration.Voters.Length)
                 {
-                    _others.Remove(slot);
+                    _peerChecksums.Remove(slot);
                 }
 
                 continue;

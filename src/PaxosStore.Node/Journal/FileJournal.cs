@@ -33,7 +33,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     )
     {
         _log ??= SegmentLog.Open(
-            new SegmentDirectory(DataDirectory.JournalIn(_directory.Path)),
+            new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path)),
             (_, _) => { },
             _fileBytes
         );

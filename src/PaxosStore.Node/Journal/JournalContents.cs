@@ -35,7 +35,7 @@ internal sealed record JournalContents
             [
                 .. writes.Select(write => write with { Records = write.Records.RemoveAll(r => r is IdentityRecord) }),
             ],
-            Owners = OwnersOf(writes.SelectMany(write => write.Records)),
+            Owners = GetOwners(writes.SelectMany(write => write.Records)),
         };
 
     /// <summary>Reads the journal in a directory of segment files. Modifies no file.</summary>
@@ -63,12 +63,12 @@ internal sealed record JournalContents
                 Segments = segments,
                 Damage = e.Message,
                 Salvaged = salvaged,
-                Owners = OwnersOf(salvaged),
+                Owners = GetOwners(salvaged),
             };
         }
     }
 
-    private static NodeIdentity[] OwnersOf(IEnumerable<JournalRecord> records) =>
+    private static NodeIdentity[] GetOwners(IEnumerable<JournalRecord> records) =>
         [.. records.OfType<IdentityRecord>().Select(NodeIdentity.From).Distinct()];
 
     private static ImmutableArray<JournalRecord> Decode(ReadOnlyMemory<byte> bytes)

@@ -17,7 +17,7 @@ internal readonly struct SegmentFormat(long first)
     private const int Alignment = 8;
 
     /// <summary>Size of a record with that many bytes of content.</summary>
-    public static int SizeOf(int content) => HeaderBytes + ((content + Alignment - 1) / Alignment * Alignment);
+    public static int GetSize(int content) => HeaderBytes + ((content + Alignment - 1) / Alignment * Alignment);
 
     /// <summary>Reads the length and the number from a header without validating them.</summary>
     public static (int Length, long Number) Header(ReadOnlySpan<byte> header) =>
@@ -29,14 +29,14 @@ internal readonly struct SegmentFormat(long first)
         BinaryPrimitives.WriteInt64LittleEndian(into[8..], number);
         content.CopyTo(into[HeaderBytes..]);
         into[(HeaderBytes + content.Length)..].Clear();
-        BinaryPrimitives.WriteUInt32LittleEndian(into[4..], Checksum(into));
+        BinaryPrimitives.WriteUInt32LittleEndian(into[4..], ComputeChecksum(into));
     }
 
     /// <summary>Whether a record matches its checksum.</summary>
     public bool HasValidChecksum(ReadOnlySpan<byte> record) =>
-        BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == Checksum(record);
+        BinaryPrimitives.ReadUInt32LittleEndian(record[4..]) == ComputeChecksum(record);
 
-    private uint Checksum(ReadOnlySpan<byte> record)
+    private uint ComputeChecksum(ReadOnlySpan<byte> record)
     {
         Span<byte> header = stackalloc byte[HeaderBytes + sizeof(long)];
         record[..HeaderBytes].CopyTo(header);

@@ -43,7 +43,7 @@ internal sealed class SegmentLog : IDisposable
     public long TailFirst => _segments.Count > 0 ? _segments[^1] : 0;
 
     /// <summary>Opens the log and replays its records, oldest first.</summary>
-    /// <param name="disk">Its files.</param>
+    /// <param name="disk">The disk that holds the log files.</param>
     /// <param name="onRecord">Gets each record's number and content. The content is valid only during the call.</param>
     /// <param name="fileBytes">Length of new files, unless one record needs more.</param>
     /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
@@ -87,7 +87,7 @@ internal sealed class SegmentLog : IDisposable
             first => first,
             first =>
             {
-                using var file = disk.Open(Name(first));
+                using var file = disk.Open(GetFileName(first));
                 return file.Length;
             }
         );
@@ -99,7 +99,7 @@ internal sealed class SegmentLog : IDisposable
         using var log = new SegmentLog(disk);
         foreach (var first in log._segments)
         {
-            using var file = disk.Open(Name(first));
+            using var file = disk.Open(GetFileName(first));
             var reader = new SegmentReader(file, new SegmentFormat(first));
             while (reader.FindNext(first))
             {
@@ -119,7 +119,7 @@ internal sealed class SegmentLog : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(number, Last + 1);
         ArgumentOutOfRangeException.ThrowIfZero(bytes.Length);
-        var size = SegmentFormat.SizeOf(bytes.Length);
+        var size = SegmentFormat.GetSize(bytes.Length);
         if (NeedsNewFile(bytes.Length))
         {
             Begin(number, size + SegmentFormat.HeaderBytes);
@@ -149,7 +149,7 @@ internal sealed class SegmentLog : IDisposable
     {
         while (_segments.Count > 1 && _segments[1] <= through + 1)
         {
-            var name = Name(_segments[0]);
+            var name = GetFileName(_segments[0]);
             if (_hasSpare)
             {
                 _disk.Delete(name);
@@ -166,7 +166,7 @@ internal sealed class SegmentLog : IDisposable
 
     public void Dispose() => _tail?.Dispose();
 
-    private static string Name(long first) => first.ToString("x16", CultureInfo.InvariantCulture) + Suffix;
+    private static string GetFileName(long first) => first.ToString("x16", CultureInfo.InvariantCulture) + Suffix;
 
     /// <summary>The number in the name of a segment; null for any other file.</summary>
     private static long? First(string name)
@@ -178,10 +178,10 @@ internal sealed class SegmentLog : IDisposable
             CultureInfo.InvariantCulture,
             out var first
         );
-        return isNumber && name == Name(first) ? first : null;
+        return isNumber && name == GetFileName(first) ? first : null;
     }
 
-    private bool NeedsNewFile(int bytes) => _end + SegmentFormat.SizeOf(bytes) + SegmentFormat.HeaderBytes > TailBytes;
+    private bool NeedsNewFile(int bytes) => _end + SegmentFormat.GetSize(bytes) + SegmentFormat.HeaderBytes > TailBytes;
 
     /// <summary>Reads all records and returns the offset of the last one in the last file.</summary>
     private long Replay(Action<long, ReadOnlyMemory<byte>> onRecord)
@@ -201,7 +201,7 @@ internal sealed class SegmentLog : IDisposable
             }
 
             _tail?.Dispose();
-            _tail = _disk.Open(Name(first));
+            _tail = _disk.Open(GetFileName(first));
             _format = new SegmentFormat(first);
             _end = 0;
             var reader = new SegmentReader(_tail, _format);
@@ -238,12 +238,12 @@ internal sealed class SegmentLog : IDisposable
         _tail = null;
         if (_hasSpare && minBytes <= _fileBytes)
         {
-            _disk.Rename(Spare, Name(number));
+            _disk.Rename(Spare, GetFileName(number));
             _hasSpare = false;
-            _tail = _disk.Open(Name(number));
+            _tail = _disk.Open(GetFileName(number));
         }
 
-        _tail ??= _disk.Create(Name(number), Math.Max(minBytes, _fileBytes));
+        _tail ??= _disk.Create(GetFileName(number), Math.Max(minBytes, _fileBytes));
         _format = new SegmentFormat(number);
         _end = 0;
         if (_segments.Count == 0 || _segments[^1] != number)

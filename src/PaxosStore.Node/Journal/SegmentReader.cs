@@ -47,7 +47,7 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
             return false;
         }
 
-        var size = SegmentFormat.SizeOf(length);
+        var size = SegmentFormat.GetSize(length);
         if (Position + size > file.Length)
         {
             return false;
@@ -65,7 +65,7 @@ internal sealed class SegmentReader(ISegment file, SegmentFormat format)
 
     private bool Take()
     {
-        Position += SegmentFormat.SizeOf(Record.Length);
+        Position += SegmentFormat.GetSize(Record.Length);
         return true;
     }
 

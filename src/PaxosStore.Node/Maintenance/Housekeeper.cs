@@ -29,7 +29,7 @@ internal sealed partial class Housekeeper(
     private readonly CompactionSchedule _compaction = new();
     private readonly long _quotaBytes = FitQuotaToDisk(node.Settings, log);
     private ClusterSettings _loggedSettings;
-    private bool _loggedFull;
+    private bool _hasLoggedFull;
 
     private ImmutableArray<ulong> MemberIds => [.. node.Newest.Members.Select(member => member.Id.Value)];
 
@@ -42,8 +42,8 @@ internal sealed partial class Housekeeper(
         while (true)
         {
             var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
-            directory.RequireFeatureLevel(OwnSettings(view).StoredLevel);
-            if (NextCommand(view) is not { } command)
+            directory.RequireFeatureLevel(GetOwnSettings(view).StoredLevel);
+            if (GetNextCommand(view) is not { } command)
             {
                 return;
             }
@@ -62,7 +62,7 @@ internal sealed partial class Housekeeper(
             LogChanges(view);
             try
             {
-                if (NextCommand(view) is not null)
+                if (GetNextCommand(view) is not null)
                 {
                     await SynchronizeAsync(stopping);
                 }
@@ -91,7 +91,7 @@ internal sealed partial class Housekeeper(
         return quotaBytes;
     }
 
-    private MemberSettings OwnSettings(KvView view)
+    private MemberSettings GetOwnSettings(KvView view)
     {
         var settings = node.Settings;
         var common = Math.Min(view.Cluster.SupportedLevel(MemberIds), settings.MaxFeatureLevel);
@@ -99,7 +99,7 @@ internal sealed partial class Housekeeper(
         return new MemberSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention);
     }
 
-    private KvCommand? NextCommand(KvView view)
+    private KvCommand? GetNextCommand(KvView view)
     {
         var self = node.Self.Value;
         var members = MemberIds;
@@ -110,16 +110,16 @@ internal sealed partial class Housekeeper(
 
         ImmutableArray<string> urls = [.. node.Settings.AdvertiseClientUrls.Select(NodeSettings.FormatUrl)];
         var isPublished =
-            view.Members.TryGetValue(self, out var known)
-            && known.Name == node.Settings.Name
-            && known.Incarnation == node.Identity.Incarnation
-            && known.ClientUrls.SequenceEqual(urls);
+            view.Members.TryGetValue(self, out var knownMember)
+            && knownMember.Name == node.Settings.Name
+            && knownMember.Incarnation == node.Identity.Incarnation
+            && knownMember.ClientUrls.SequenceEqual(urls);
         if (!isPublished)
         {
             return new PublishMemberCommand(self, node.Settings.Name, urls, node.Identity.Incarnation);
         }
 
-        var settings = OwnSettings(view);
+        var settings = GetOwnSettings(view);
         if (view.Cluster.Published.GetValueOrDefault(self) != settings)
         {
             return new PublishSettingsCommand(self, settings);
@@ -163,16 +163,16 @@ internal sealed partial class Housekeeper(
         }
 
         var isFull = view.HasAlarm(AlarmKind.NoSpace);
-        if (isFull && !_loggedFull)
+        if (isFull && !_hasLoggedFull)
         {
             LogFull(log, view.UsedBytes, settings.QuotaBytes);
         }
-        else if (_loggedFull && !isFull)
+        else if (_hasLoggedFull && !isFull)
         {
             LogNoLongerFull(log);
         }
 
-        _loggedFull = isFull;
+        _hasLoggedFull = isFull;
     }
 
     [LoggerMessage(

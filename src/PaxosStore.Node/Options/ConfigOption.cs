@@ -61,7 +61,7 @@ public record ConfigOption(
     /// <exception cref="NodeStartupException">The text is invalid.</exception>
     public ConfiguredValue? Parse(string text, string source)
     {
-        var value = OptionValue.Unquoted(text);
+        var value = OptionValue.Unquote(text);
         if (value.Length == 0 && (IsVerbatim || Default.Length == 0))
         {
             return null;

@@ -33,7 +33,7 @@ public static class NodeOptions
         "data-dir",
         "DIR",
         "Directory for this node's journal and snapshots. Use a fast local disk, because every write waits "
-            + "for a flush. Never share it with or copy it to another node."
+            + "for a flush. Never share this directory or copy it to another node."
     ) with
     {
         DerivedDefault = "<name>.paxosstore",
@@ -111,8 +111,8 @@ public static class NodeOptions
         Cluster,
         "initial-advertise-peer-urls",
         "URL",
-        "URL at which peers reach this node. It defaults to, and must match, this node's entry in "
-            + "--initial-cluster. It is part of the node's identity, so do not change it later.",
+        "URL at which peers reach this node. It must match this node's entry in "
+            + "--initial-cluster. If that entry exists, it is the default. The URL is part of the node's identity, so do not change it later.",
         listens: false
     );
 
@@ -249,7 +249,7 @@ public static class NodeOptions
         Storage,
         "snapshot-count",
         "N",
-        "Number of log entries between snapshots, unless the data is much larger than the log. A lower value "
+        "Number of log entries between snapshots. Snapshots are less frequent if the data is much larger than the log. A lower value "
             + "shortens restarts. A higher value lets members catch up from the log after a longer outage."
     );
 

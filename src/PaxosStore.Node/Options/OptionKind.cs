@@ -28,7 +28,7 @@ public static class OptionKind
 
     /// <summary>Creates a Boolean option.</summary>
     public static ConfigOption<bool> Switch(string group, string name, string help) =>
-        new(group, name, "BOOL", help, "true or false", text => OptionValue.Switch(text))
+        new(group, name, "BOOL", help, "true or false", text => OptionValue.ParseSwitch(text))
         {
             Default = "false",
             IsSwitch = true,
@@ -74,7 +74,7 @@ public static class OptionKind
 
     /// <summary>Creates a duration option. A bare number means milliseconds, as in etcd's flags.</summary>
     public static ConfigOption<TimeSpan> Duration(string group, string name, string help, bool allowsZero = false) =>
-        new(group, name, "TIME", help, ExpectedDuration, text => OptionValue.Duration(text) switch
+        new(group, name, "TIME", help, ExpectedDuration, text => OptionValue.ParseDuration(text) switch
             {
                 { } time
                     when (time == TimeSpan.Zero && allowsZero)
@@ -116,7 +116,7 @@ public static class OptionKind
 
     /// <summary>The error for an invalid value.</summary>
     internal static FormatException Unusable(string text, string expected) =>
-        new($"'{text}' is not usable; expected {expected}");
+        new($"'{text}' is invalid; expected {expected}");
 
     private static T[]? List<T>(string text, Func<string, T> read)
     {
@@ -131,5 +131,5 @@ public static class OptionKind
     private static Uri Url(string text, string expected) =>
         !text.Contains("://", StringComparison.Ordinal)
             ? throw new FormatException($"'{text}' lacks its scheme; expected http://{text} or https://{text}")
-            : OptionValue.Url(text.TrimEnd('/')) ?? throw Unusable(text, expected);
+            : OptionValue.ParseUrl(text.TrimEnd('/')) ?? throw Unusable(text, expected);
 }

@@ -12,7 +12,7 @@ public static partial class OptionValue
     /// <summary>
     /// Removes surrounding blanks and quotation marks, which compose files and environment files leave around a value.
     /// </summary>
-    public static string Unquoted(string text)
+    public static string Unquote(string text)
     {
         var trimmed = text.Trim();
         return trimmed.Length > 1 && trimmed[0] is '"' or '\'' && trimmed[^1] == trimmed[0]
@@ -25,7 +25,7 @@ public static partial class OptionValue
         text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
     /// <summary>Parses a Boolean like Go's <c>strconv.ParseBool</c>. Returns null if it is invalid.</summary>
-    public static bool? Switch(string text) =>
+    public static bool? ParseSwitch(string text) =>
         text switch
         {
             "1" or "t" or "T" or "true" or "TRUE" or "True" => true,
@@ -36,7 +36,7 @@ public static partial class OptionValue
     /// <summary>
     /// Parses a duration in the form of Go or HOCON; a bare number means milliseconds. Null if it is invalid.
     /// </summary>
-    public static TimeSpan? Duration(string text)
+    public static TimeSpan? ParseDuration(string text)
     {
         var match = DurationPattern().Match(text);
         if (!match.Success)
@@ -54,7 +54,7 @@ public static partial class OptionValue
     }
 
     /// <summary>Parses <c>http://host:port</c> or <c>https://host:port</c>; null for anything else.</summary>
-    public static Uri? Url(string text) =>
+    public static Uri? ParseUrl(string text) =>
         UrlPattern().IsMatch(text) && Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Port > 0 ? url : null;
 
     /// <summary>Returns whether the host is 0.0.0.0 or [::].</summary>

@@ -30,7 +30,7 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
     public void Set<T>(ConfigOption<T> option, T value)
         where T : notnull => this[option.Name] = new ConfiguredValue(value, option.Flag);
 
-    /// <summary>Parses a value and sets it, in place of an earlier one.</summary>
+    /// <summary>Parses and sets an option's value, replacing any earlier value.</summary>
     /// <exception cref="NodeStartupException">The text is invalid.</exception>
     public void Read(ConfigOption option, string text, string source)
     {

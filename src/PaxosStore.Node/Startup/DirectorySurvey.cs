@@ -48,7 +48,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 snapshots = SnapshotSurvey.Read(files, owner.Incarnation, log);
             }
 
-            facts = facts with { Snapshot = snapshots.Newest?.Base };
+            facts = facts with { Snapshot = snapshots.LatestSnapshot?.Base };
         }
         catch (FormatException e)
         {
@@ -88,7 +88,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static JournalContents ReadJournal(NodeSettings settings, DirectoryIdentity identity)
     {
-        var inFiles = JournalContents.ReadFiles(DataDirectory.JournalIn(settings.DataDirectory));
+        var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory));
         if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
             return inFiles;

@@ -34,7 +34,7 @@ internal sealed class NodeStart
     {
         _directory = directory;
         _log = log;
-        var flags = FlagsOf(settings);
+        var flags = GetFlags(settings);
         var survey = Survey(settings, flags);
         var outcome = StartDecision.Decide(survey.Facts, flags);
         if (outcome is StartRefusal refusal)
@@ -100,27 +100,27 @@ internal sealed class NodeStart
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
         SetAsideUnused(plan, survey.Facts, snapshots);
-        _directory.DeleteRequests(DataDirectory.RestoreName, DataDirectory.BackupName, DataDirectory.RecoverName);
+        _directory.DeleteMarkerFiles(DataDirectory.RestoreName, DataDirectory.BackupName, DataDirectory.RecoverName);
 
         node.SetIdentity(plan.Identity.Node);
-        var start = plan.ToReplicaStart(snapshots.Newest?.Base) with
+        var start = plan.ToReplicaStart(snapshots.LatestSnapshot?.Base) with
         {
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Nonce = NodeIdentity.RandomId(),
-            Seed = NodeIdentity.RandomId(),
+            Nonce = NodeIdentity.CreateRandomId(),
+            Seed = NodeIdentity.CreateRandomId(),
         };
         var replica = new Replica(start, Settings.Paxos);
         return new StartupState(replica, replica.LacksState ? null : snapshots.State, snapshots.Usable);
     }
 
-    private static StartFlags FlagsOf(NodeSettings settings)
+    private static StartFlags GetFlags(NodeSettings settings)
     {
         // A founder's journal ID derives from the flags, so that a node that lost its directory still detects its old
         // journal in a database.
         var node = new NodeIdentity(
             settings.ClusterId,
             new NodeId(settings.MemberId),
-            NodeIdentity.RandomId(),
+            NodeIdentity.CreateRandomId(),
             JournalId: settings.MemberId
         );
         var founder = new DirectoryIdentity(
@@ -136,7 +136,7 @@ internal sealed class NodeStart
         return new StartFlags(
             Path.TrimEndingDirectorySeparator(settings.DataDirectory),
             founder,
-            NodeIdentity.RandomId()
+            NodeIdentity.CreateRandomId()
         )
         {
             Joins = settings.ClusterState == ClusterState.Existing,
@@ -184,7 +184,7 @@ internal sealed class NodeStart
         );
         foreach (var batch in log.Batches())
         {
-            ApplyFailedException.Guard(state, batch);
+            ApplyFailedException.ApplyOrThrow(state, batch);
         }
 
         using var reader = new KvSnapshotReader();
@@ -218,7 +218,7 @@ internal sealed class NodeStart
         var isDamaged = !(beginsJournal && plan.Identity.Recovered);
         if (beginsJournal && facts.Journal.Segments.Count > 0)
         {
-            var aside = _directory.SetAside(DataDirectory.JournalIn(_directory.Path), isDamaged);
+            var aside = _directory.SetAside(DataDirectory.GetJournalPath(_directory.Path), isDamaged);
             if (plan.Damage is { } damage)
             {
                 _log.JournalSetAside(damage, aside);

@@ -50,7 +50,7 @@ public sealed class OfflineLog
             throw new NodeStartupException("this command can't read a journal in a database: restore a backup instead");
         }
 
-        var journal = JournalContents.ReadFiles(DataDirectory.JournalIn(path));
+        var journal = JournalContents.ReadFiles(DataDirectory.GetJournalPath(path));
         if (journal.Owners.Any(owner => owner.Incarnation != identity.Node.Incarnation))
         {
             throw new NodeStartupException($"{path} lacks its own journal: use another member's directory or a backup");
@@ -61,7 +61,7 @@ public sealed class OfflineLog
         var log = new LogOutline(
             identity.Start,
             journal.Writes.SelectMany(write => write.Records),
-            snapshots.Newest?.Base
+            snapshots.LatestSnapshot?.Base
         );
         if (log.LacksState)
         {
@@ -93,7 +93,7 @@ public sealed class OfflineLog
             foreach (var batch in Entries)
             {
                 cancellation.ThrowIfCancellationRequested();
-                ApplyFailedException.Guard(_state, batch);
+                ApplyFailedException.ApplyOrThrow(_state, batch);
             }
         }
         catch (ApplyFailedException e)

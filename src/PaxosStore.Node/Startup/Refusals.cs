@@ -57,7 +57,7 @@ internal static class Refusals
         var place = identity.Storage == JournalKind.Sql ? "the database of --storage-connection" : flags.Directory;
         return new StartRefusal(
             $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not hold its "
-                + $"journal: it must not vote again. Restore the journal if you can. {ReplaceOrRestore}"
+                + $"journal, so the member must not vote again. Restore the journal if you can. {ReplaceOrRestore}"
         );
     }
 

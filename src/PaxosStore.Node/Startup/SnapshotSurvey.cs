@@ -15,7 +15,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     public static SnapshotSurvey None { get; } = new(null, []);
 
     /// <summary>The snapshot that holds <see cref="State"/>.</summary>
-    public SnapshotManifest? Newest => Usable.Count > 0 ? Usable[0] : null;
+    public SnapshotManifest? LatestSnapshot => Usable.Count > 0 ? Usable[0] : null;
 
     /// <summary>Loads the newest valid snapshot that an incarnation wrote. Modifies no file.</summary>
     /// <exception cref="FormatException">A snapshot has a valid checksum but an unsupported format.</exception>

@@ -10,18 +10,18 @@ internal sealed class DutyCycle
     // Timers have millisecond resolution, so shorter periods of work accumulate before a pause.
     private static readonly TimeSpan MinWorkTime = TimeSpan.FromMilliseconds(2);
 
-    private long _began = Stopwatch.GetTimestamp();
+    private long _startedAt = Stopwatch.GetTimestamp();
 
     /// <summary>Pauses for as long as the work since the last pause took. Call it after each unit of work.</summary>
     public async ValueTask PauseAsync(CancellationToken cancellation)
     {
-        var worked = Stopwatch.GetElapsedTime(_began);
+        var worked = Stopwatch.GetElapsedTime(_startedAt);
         if (worked < MinWorkTime)
         {
             return;
         }
 
         await Task.Delay(worked, cancellation).ConfigureAwait(false);
-        _began = Stopwatch.GetTimestamp();
+        _startedAt = Stopwatch.GetTimestamp();
     }
 }

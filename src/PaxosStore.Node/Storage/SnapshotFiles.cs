@@ -12,7 +12,7 @@ using PaxosStore.Node.Journal;
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Snapshots, each in a file named by its slot: the content, the <see cref="SnapshotManifest"/>, and the manifest's
+/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="SnapshotManifest"/>, and the manifest's
 /// length and checksum. A file gets its final name after all of it is durable and has been read back, so a snapshot
 /// exists as a whole or not at all. The methods block while they use the disk.
 /// </summary>
@@ -33,34 +33,34 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     /// A manifest has a valid checksum but an unsupported format.
     /// </exception>
     public IReadOnlyList<SnapshotManifest> List() =>
-        [.. Paths(Suffix).Select(TryReadManifest).OfType<SnapshotManifest>().OrderByDescending(m => m.Slot)];
+        [.. GetPaths(Suffix).Select(TryReadManifest).OfType<SnapshotManifest>().OrderByDescending(m => m.Slot)];
 
     /// <summary>Returns the paths of all snapshot files, including damaged ones, except the given snapshots.</summary>
     public IReadOnlyList<string> PathsExcept(IEnumerable<SnapshotManifest> snapshots) =>
-        [.. Paths(Suffix).Except(snapshots.Select(snapshot => Name(snapshot.Slot)))];
+        [.. GetPaths(Suffix).Except(snapshots.Select(snapshot => GetFileName(snapshot.Slot)))];
 
     /// <summary>Deletes partially written snapshots. The log still contains their entries.</summary>
     public void DeleteUnfinished()
     {
-        foreach (var file in Paths(Suffix + Part))
+        foreach (var file in GetPaths(Suffix + Part))
         {
             File.Delete(file);
         }
     }
 
     /// <summary>Begins a snapshot.</summary>
-    public SnapshotWriter Create(long slot) => new(Name(slot) + Part, Name(slot)) { Owner = Owner };
+    public SnapshotWriter Create(long slot) => new(GetFileName(slot) + Part, GetFileName(slot)) { Owner = Owner };
 
     /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
     public byte[] ReadPiece(SnapshotManifest manifest, int index)
     {
         var piece = new byte[Math.Min(PieceBytes, manifest.Bytes - ((long)index * PieceBytes))];
-        ReadPiece(Name(manifest.Slot), manifest, index, piece);
+        ReadPiece(GetFileName(manifest.Slot), manifest, index, piece);
         return piece;
     }
 
     /// <summary>Deletes a snapshot.</summary>
-    public void Delete(long slot) => File.Delete(Name(slot));
+    public void Delete(long slot) => File.Delete(GetFileName(slot));
 
     internal static ReadOnlyMemory<byte> ReadPiece(string file, SnapshotManifest manifest, int index, byte[] into)
     {
@@ -99,17 +99,17 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return footer;
     }
 
-    private string[] Paths(string suffix) =>
+    private string[] GetPaths(string suffix) =>
         Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
 
-    private string Name(long slot) => Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
+    private string GetFileName(long slot) => Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
 
     private SnapshotManifest? TryReadManifest(string file)
     {
         try
         {
             var manifest = ReadManifest(file);
-            return file == Name(manifest.Slot)
+            return file == GetFileName(manifest.Slot)
                 ? manifest
                 : throw new SnapshotCorruptException($"it holds slot {manifest.Slot}");
         }
@@ -162,7 +162,7 @@ internal sealed class SnapshotWriter : IDisposable
     private readonly List<uint> _checksums = [];
     private uint _checksum;
     private int _inPiece;
-    private bool _complete;
+    private bool _isComplete;
 
     internal SnapshotWriter(string part, string name)
     {
@@ -233,7 +233,7 @@ internal sealed class SnapshotWriter : IDisposable
         }
 
         Durable.Rename(_part, _name);
-        _complete = true;
+        _isComplete = true;
         return manifest;
 
         ReadOnlyMemory<byte> ReadBack(int index) => SnapshotFiles.ReadPiece(_part, manifest, index, buffer);
@@ -242,7 +242,7 @@ internal sealed class SnapshotWriter : IDisposable
     public void Dispose()
     {
         _file.Dispose();
-        if (!_complete)
+        if (!_isComplete)
         {
             File.Delete(_part);
         }

@@ -20,7 +20,7 @@ public static class CertificateCheck
     private const string ServerUse = "1.3.6.1.5.5.7.3.1";
 
     /// <summary>Returns the reason to reject the certificate, or null if it is valid.</summary>
-    public static string? Refusal(
+    public static string? GetRefusal(
         TlsSettings settings,
         TlsMaterial material,
         X509Certificate2 certificate,
@@ -31,13 +31,13 @@ public static class CertificateCheck
         ArgumentNullException.ThrowIfNull(settings);
         ArgumentNullException.ThrowIfNull(material);
         ArgumentNullException.ThrowIfNull(certificate);
-        using var chain = new X509Chain { ChainPolicy = Policy(material, presented, use) };
+        using var chain = new X509Chain { ChainPolicy = CreatePolicy(material, presented, use) };
         var built = chain.Build(certificate);
         try
         {
             if (!built && !EndsAtAuthority(chain, material))
             {
-                return Reason(chain);
+                return GetReason(chain);
             }
 
             if (chain.ChainElements.FirstOrDefault(e => material.Revoked.Contains(e.Certificate)) is { } revoked)
@@ -57,7 +57,7 @@ public static class CertificateCheck
     }
 
     /// <summary>Creates the chain validation policy, which never uses the network.</summary>
-    public static X509ChainPolicy Policy(
+    public static X509ChainPolicy CreatePolicy(
         TlsMaterial material,
         X509Certificate2Collection? presented,
         CertificateUse use
@@ -110,7 +110,7 @@ public static class CertificateCheck
         && chain.ChainElements is { Count: > 0 } elements
         && authorities.Any(a => a.RawDataMemory.Span.SequenceEqual(elements[^1].Certificate.RawDataMemory.Span));
 
-    private static string Reason(X509Chain chain) =>
+    private static string GetReason(X509Chain chain) =>
         string.Join(' ', chain.ChainStatus.Select(s => s.Status).Distinct().Select(Describe));
 
     private static string Describe(X509ChainStatusFlags status) =>

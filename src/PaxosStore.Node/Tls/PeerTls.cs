@@ -90,7 +90,7 @@ internal sealed class PeerTls
 
         var refusal = certificate is null
             ? "the peer sent no certificate"
-            : CertificateCheck.Refusal(
+            : CertificateCheck.GetRefusal(
                 _files.Settings,
                 _files.Current,
                 certificate,

@@ -40,13 +40,13 @@ public sealed class TlsMaterial
     /// <exception cref="NodeStartupException">A file is invalid.</exception>
     internal static TlsMaterial Parse(TlsSettings settings, TlsContents contents)
     {
-        var chain = Certificates(settings.Flag("cert-file"), settings.CertFile, contents.Certificate);
+        var chain = LoadCertificates(settings.Flag("cert-file"), settings.CertFile, contents.Certificate);
         var certificate = WithKey(settings, contents);
         chain[0].Dispose();
         chain.RemoveAt(0);
         var authorities =
             settings.TrustedCaFile.Length > 0
-                ? Certificates(settings.Flag("trusted-ca-file"), settings.TrustedCaFile, contents.Authorities)
+                ? LoadCertificates(settings.Flag("trusted-ca-file"), settings.TrustedCaFile, contents.Authorities)
                 : null;
         var revoked =
             settings.CrlFile.Length > 0
@@ -55,7 +55,7 @@ public sealed class TlsMaterial
         return new TlsMaterial(certificate, chain, authorities, revoked);
     }
 
-    private static X509Certificate2Collection Certificates(string flag, string path, byte[] content)
+    private static X509Certificate2Collection LoadCertificates(string flag, string path, byte[] content)
     {
         var certificates = new X509Certificate2Collection();
         try

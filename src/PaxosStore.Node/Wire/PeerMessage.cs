@@ -24,7 +24,7 @@ internal sealed record DiskStatus(bool IsFull) : Message;
 
 /// <summary>Asks a member for the identity of a node that joins a running cluster.</summary>
 /// <param name="Token">The cluster token of the joining node.</param>
-/// <param name="PeerUrl">Its peer URL, by which the members know it.</param>
+/// <param name="PeerUrl">The peer URL that identifies the joining node.</param>
 /// <param name="Incarnation">The random number of its new journal.</param>
 internal sealed record JoinRequest(string Token, string PeerUrl, ulong Incarnation);
 

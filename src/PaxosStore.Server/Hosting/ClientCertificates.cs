@@ -25,7 +25,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     /// <exception cref="NodeStartupException">A file is missing or invalid.</exception>
     internal void Open()
     {
-        var urls = CrossChecks.TlsUrls(options).ToArray();
+        var urls = CrossChecks.GetTlsUrls(options).ToArray();
         if (urls.Length == 0)
         {
             return;
@@ -63,7 +63,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         }
 
         tls.ClientCertificateRequired = true;
-        tls.CertificateChainPolicy = CertificateCheck.Policy(material, null, CertificateUse.Client);
+        tls.CertificateChainPolicy = CertificateCheck.CreatePolicy(material, null, CertificateUse.Client);
         tls.RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(material, certificate, chain);
     }
 
@@ -84,7 +84,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         }
 
         if (
-            CertificateCheck.Refusal(
+            CertificateCheck.GetRefusal(
                 _files!.Settings,
                 material,
                 presented,

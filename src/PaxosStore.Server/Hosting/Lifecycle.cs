@@ -54,7 +54,7 @@ internal static class Lifecycle
             if (commandLine.ShowHelp || commandLine.ShowVersion)
             {
                 await output.WriteAsync(
-                    commandLine.ShowHelp ? HelpText.Render() : VersionText(EtcdLauncher.IsOn(environment))
+                    commandLine.ShowHelp ? HelpText.Render() : GetVersionText(EtcdLauncher.IsOn(environment))
                 );
                 return Success;
             }
@@ -72,7 +72,7 @@ internal static class Lifecycle
     }
 
     /// <summary>Returns the output of <c>--version</c>. When launched as etcd, the etcd version comes first.</summary>
-    internal static string VersionText(bool asEtcd)
+    internal static string GetVersionText(bool asEtcd)
     {
         string[] lines = [$"PaxosStore Version: {Version}", $"etcd Version: {new EtcdApiOptions().ReportedVersion}"];
         if (asEtcd)
@@ -121,7 +121,7 @@ internal static class Lifecycle
         {
             return await StopAsync(app, manager, logger, Success);
         }
-        catch (Exception e) when (ExpectedFailureMessage(e) is { } reason)
+        catch (Exception e) when (GetExpectedFailureMessage(e) is { } reason)
         {
             logger.CannotStart(reason);
             return Failure;
@@ -139,11 +139,11 @@ internal static class Lifecycle
     }
 
     /// <summary>Returns the message of an expected startup failure, or null for any other exception.</summary>
-    private static string? ExpectedFailureMessage(Exception failure) =>
+    private static string? GetExpectedFailureMessage(Exception failure) =>
         failure switch
         {
             NodeStartupException or IOException => failure.Message,
-            AggregateException { InnerExceptions: [var one] } => ExpectedFailureMessage(one),
+            AggregateException { InnerExceptions: [var one] } => GetExpectedFailureMessage(one),
             _ => null,
         };
 
@@ -229,7 +229,7 @@ internal static class Lifecycle
             client: Join(node.ListenClientUrls),
             http: Join([.. node.ListenClientUrls, .. options.Get(OptionTable.ListenHttpUrls)]),
             peer: Join([node.ListenPeerUrl]),
-            dataDir: LineFormatter.Quoted(node.DataDirectory),
+            dataDir: LineFormatter.Quote(node.DataDirectory),
             member: status.MemberId.ToString("x"),
             cluster: status.ClusterId.ToString("x"),
             startMs: (long)sinceStart.TotalMilliseconds

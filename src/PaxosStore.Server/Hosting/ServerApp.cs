@@ -133,12 +133,12 @@ internal static class ServerApp
             kestrel.ListenShared(Ports.Address(url), url.Port);
         }
 
-        foreach (var url in Cleartext(CrossChecks.Http1Urls(options)))
+        foreach (var url in Cleartext(CrossChecks.GetHttp1Urls(options)))
         {
             kestrel.Listen(Ports.Address(url), url.Port, port => port.Protocols = HttpProtocols.Http1);
         }
 
-        foreach (var url in CrossChecks.TlsUrls(options).Except(options.ZooKeeperUrls))
+        foreach (var url in CrossChecks.GetTlsUrls(options).Except(options.ZooKeeperUrls))
         {
             kestrel.Listen(Ports.Address(url), url.Port, tls.Use);
         }

@@ -15,7 +15,7 @@ internal sealed class ServiceManager : IDisposable
     private readonly SystemdNotifier _systemd = new();
     private readonly ILogger _logger;
     private readonly Timer? _watchdog;
-    private bool _ready;
+    private bool _isReady;
     private int _failures;
 
     internal ServiceManager(ILogger logger)
@@ -53,8 +53,8 @@ internal sealed class ServiceManager : IDisposable
     /// </summary>
     internal void Ready(string status)
     {
-        Notify(_ready ? $"STATUS={status}" : $"READY=1\nSTATUS={status}");
-        _ready = true;
+        Notify(_isReady ? $"STATUS={status}" : $"READY=1\nSTATUS={status}");
+        _isReady = true;
     }
 
     /// <summary>Reports that the process is stopping.</summary>

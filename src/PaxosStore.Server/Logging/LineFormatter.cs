@@ -27,9 +27,9 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
         textWriter.Write(' ');
         textWriter.Write(Level(level));
         textWriter.Write(' ');
-        textWriter.Write(Short(logEntry.Category));
+        textWriter.Write(Shorten(logEntry.Category));
         textWriter.Write(' ');
-        textWriter.Write(OneLine(logEntry.Formatter(logEntry.State, logEntry.Exception)));
+        textWriter.Write(ToOneLine(logEntry.Formatter(logEntry.State, logEntry.Exception)));
         if (logEntry.Exception is { } exception)
         {
             WriteException(exception, level, textWriter);
@@ -39,16 +39,16 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
     }
 
     /// <summary>The value of a <c>key=value</c> pair, in quotation marks unless it is a single word.</summary>
-    internal static string Quoted(string value) =>
+    internal static string Quote(string value) =>
         value.Length == 0 || value.AsSpan().IndexOfAny(" \"=\r\n") >= 0
-            ? '"' + OneLine(value).Replace("\"", "\\\"", StringComparison.Ordinal) + '"'
+            ? '"' + ToOneLine(value).Replace("\"", "\\\"", StringComparison.Ordinal) + '"'
             : value;
 
     // Only critical events, which indicate bugs, include a stack trace.
     private static void WriteException(Exception exception, LogLevel level, TextWriter writer)
     {
         writer.Write(" error=");
-        writer.Write(Quoted($"{exception.GetType().Name}: {exception.Message}"));
+        writer.Write(Quote($"{exception.GetType().Name}: {exception.Message}"));
         if (level < LogLevel.Critical)
         {
             return;
@@ -74,10 +74,10 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
             _ => "CRT",
         };
 
-    private static string Short(string category) =>
+    private static string Shorten(string category) =>
         category.StartsWith(OwnNamespace, StringComparison.Ordinal)
             ? category[OwnNamespace.Length..]
             : category[(category.LastIndexOf('.') + 1)..];
 
-    private static string OneLine(string text) => text.ReplaceLineEndings(" ");
+    private static string ToOneLine(string text) => text.ReplaceLineEndings(" ");
 }

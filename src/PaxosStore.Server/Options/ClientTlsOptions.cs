@@ -37,11 +37,11 @@ internal sealed record ClientTlsOptions(
             AllowedHosts = values.Get(TlsOptions.AllowedHosts),
             SelfSignedYears = values.Get(NodeOptions.SelfSignedYears),
         };
-        var protocols = Versions(values.Get(TlsOptions.MinVersion), values.Get(TlsOptions.MaxVersion));
-        return new ClientTlsOptions(settings, protocols, Suites(values.Get(TlsOptions.CipherSuites), protocols));
+        var protocols = GetProtocolsBetween(values.Get(TlsOptions.MinVersion), values.Get(TlsOptions.MaxVersion));
+        return new ClientTlsOptions(settings, protocols, ParseSuites(values.Get(TlsOptions.CipherSuites), protocols));
     }
 
-    private static SslProtocols Versions(SslProtocols min, SslProtocols max) =>
+    private static SslProtocols GetProtocolsBetween(SslProtocols min, SslProtocols max) =>
         (min, max) switch
         {
             (SslProtocols.Tls13, SslProtocols.Tls12) => throw new NodeStartupException(
@@ -52,18 +52,18 @@ internal sealed record ClientTlsOptions(
             _ => SslProtocols.Tls12 | SslProtocols.Tls13,
         };
 
-    private static TlsCipherSuite[] Suites(string[] names, SslProtocols protocols)
+    private static TlsCipherSuite[] ParseSuites(string[] names, SslProtocols protocols)
     {
         if (names.Length == 0)
         {
             return [];
         }
 
-        var suites = names.Select(Suite).ToArray();
+        var suites = names.Select(ParseSuite).ToArray();
         return protocols.HasFlag(SslProtocols.Tls13) ? [.. suites.Union(Tls13Suites)] : suites;
     }
 
-    private static TlsCipherSuite Suite(string name)
+    private static TlsCipherSuite ParseSuite(string name)
     {
         // Go omits the hash from these names.
         var full = name.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? name + "_SHA256" : name;

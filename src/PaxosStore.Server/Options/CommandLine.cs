@@ -34,7 +34,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
                 if (
                     value is null
                     && option.IsSwitch
-                    && !(HasValueAfter(arguments, i) && OptionValue.Switch(arguments[i + 1]) is not null)
+                    && !(HasValueAfter(arguments, i) && OptionValue.ParseSwitch(arguments[i + 1]) is not null)
                 )
                 {
                     value = "true";

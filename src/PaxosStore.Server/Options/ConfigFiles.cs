@@ -10,7 +10,7 @@ internal static partial class ConfigFiles
     private const string Root = NodeDefaults.Root;
 
     /// <exception cref="NodeStartupException">The file can't be read.</exception>
-    internal static string Text(string path, string source)
+    internal static string ReadText(string path, string source)
     {
         try
         {
@@ -46,7 +46,7 @@ internal static partial class ConfigFiles
 
     /// <summary>Returns the validated options in the file.</summary>
     /// <exception cref="NodeStartupException">A key is unknown or a value is invalid.</exception>
-    internal static OptionValues Values(Config config, string path)
+    internal static OptionValues ReadValues(Config config, string path)
     {
         var values = new OptionValues();
         CheckTopLevel(config, path);
@@ -117,7 +117,7 @@ internal static partial class ConfigFiles
                 return $", line {number}: a quotation mark is not closed";
             }
 
-            if (UrlWithoutQuotes(line))
+            if (HasUrlWithoutQuotes(line))
             {
                 return $", line {number}: put the address in quotation marks";
             }
@@ -153,7 +153,7 @@ internal static partial class ConfigFiles
         line.Count(c => c == opening) - line.Count(c => c == closing);
 
     // HOCON treats the "//" of an unquoted URL as a comment, so only the scheme remains.
-    private static bool UrlWithoutQuotes(string line) => SchemePattern().IsMatch(line);
+    private static bool HasUrlWithoutQuotes(string line) => SchemePattern().IsMatch(line);
 
     [GeneratedRegex("\"(\\\\.|[^\"\\\\])*\"")]
     private static partial Regex QuotedPattern();

@@ -27,14 +27,14 @@ internal static class CrossChecks
         ];
 
     /// <summary>The addresses of the client and metrics ports that use TLS.</summary>
-    internal static IEnumerable<Uri> TlsUrls(ServerOptions options) =>
+    internal static IEnumerable<Uri> GetTlsUrls(ServerOptions options) =>
         options
-            .Node.ListenClientUrls.Concat(Http1Urls(options))
+            .Node.ListenClientUrls.Concat(GetHttp1Urls(options))
             .Concat(options.ZooKeeperUrls)
             .Where(NodeSettings.IsTls);
 
     /// <summary>Returns the URLs that serve HTTP/1.1 only.</summary>
-    internal static IEnumerable<Uri> Http1Urls(ServerOptions options) =>
+    internal static IEnumerable<Uri> GetHttp1Urls(ServerOptions options) =>
         options
             .Get(OptionTable.ListenHttpUrls)
             .Concat(options.Get(OptionTable.ListenMetricsUrls))
@@ -44,12 +44,12 @@ internal static class CrossChecks
     {
         var client = options.ClientTls.Settings;
         var peer = options.Node.PeerTls;
-        foreach (var url in TlsUrls(options))
+        foreach (var url in GetTlsUrls(options))
         {
             client.Check(url);
         }
 
-        if (client.HasFiles && !TlsUrls(options).Any())
+        if (client.HasFiles && !GetTlsUrls(options).Any())
         {
             notices.Add(
                 $"{TlsOptions.CertFile.Flag} and {TlsOptions.KeyFile.Flag} have no effect: no address in "

@@ -27,7 +27,7 @@ internal static class EnvironmentLayer
         foreach (var (variable, text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             var prefix = variable.StartsWith(EtcdPrefix, StringComparison.Ordinal) ? EtcdPrefix : OwnPrefix;
-            if (!variable.StartsWith(prefix, StringComparison.Ordinal) || OptionValue.Unquoted(text).Length == 0)
+            if (!variable.StartsWith(prefix, StringComparison.Ordinal) || OptionValue.Unquote(text).Length == 0)
             {
                 continue;
             }
@@ -46,7 +46,7 @@ internal static class EnvironmentLayer
                 unknown.Add(variable);
             }
             // Other PAXOSSTORE_ variables belong to scripts and tests. Report only probable typing errors.
-            else if (OptionTable.All.FirstOrDefault(o => NameSuggestions.Distance(name, o.Name) <= 2) is { } near)
+            else if (OptionTable.All.FirstOrDefault(o => NameSuggestions.GetEditDistance(name, o.Name) <= 2) is { } near)
             {
                 nearMisses.Add(
                     $"environment variable {variable} has no effect; did you mean "

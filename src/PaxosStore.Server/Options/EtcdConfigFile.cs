@@ -40,7 +40,7 @@ internal static partial class EtcdConfigFile
 
     /// <summary>Returns the validated options in the file.</summary>
     /// <exception cref="NodeStartupException">The text is not YAML, a key is unknown or a value is invalid.</exception>
-    internal static OptionValues Values(string text, string path)
+    internal static OptionValues ReadValues(string text, string path)
     {
         var values = new OptionValues();
         foreach (var (key, node) in TopLevelEntries(text, path))
@@ -53,7 +53,7 @@ internal static partial class EtcdConfigFile
             {
                 foreach (var (inner, value) in Entries(node, path))
                 {
-                    Add(values, SectionKey(key, inner), value, path, $"{key}.{inner}");
+                    Add(values, GetSectionKey(key, inner), value, path, $"{key}.{inner}");
                 }
             }
         }
@@ -102,7 +102,7 @@ internal static partial class EtcdConfigFile
         }
     }
 
-    private static string SectionKey(string section, string key) =>
+    private static string GetSectionKey(string section, string key) =>
         (section, key) switch
         {
             (ClientSection, "crl-file") => "client-crl-file",

@@ -173,7 +173,7 @@ internal static class EtcdFlags
             IsSwitch = true,
             Expected = "true or false",
             Read = text =>
-                OptionValue.Switch(text) switch
+                OptionValue.ParseSwitch(text) switch
                 {
                     true => "true",
                     false => "false",

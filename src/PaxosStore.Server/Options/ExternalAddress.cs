@@ -24,14 +24,14 @@ internal static class ExternalAddress
         AddressFamily[] families = ipv6
             ? [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6]
             : [AddressFamily.InterNetwork];
-        var candidates = RouteProbeTargets.Select(SourceTowards).Concat(InterfaceAddresses()).OfType<IPAddress>();
+        var candidates = RouteProbeTargets.Select(GetSourceAddress).Concat(GetInterfaceAddresses()).OfType<IPAddress>();
         return candidates.FirstOrDefault(address =>
             families.Contains(address.AddressFamily) && !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address)
         ) ?? IPAddress.Loopback;
     }
 
     /// <summary>Connects a datagram socket, which looks up the route and sends nothing.</summary>
-    private static IPAddress? SourceTowards(IPAddress target)
+    private static IPAddress? GetSourceAddress(IPAddress target)
     {
         try
         {
@@ -45,7 +45,7 @@ internal static class ExternalAddress
         }
     }
 
-    private static IEnumerable<IPAddress> InterfaceAddresses() =>
+    private static IEnumerable<IPAddress> GetInterfaceAddresses() =>
         NetworkInterface
             .GetAllNetworkInterfaces()
             .Where(adapter => adapter.OperationalStatus == OperationalStatus.Up)

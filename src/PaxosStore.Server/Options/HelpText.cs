@@ -69,7 +69,7 @@ internal static class HelpText
     }
 
     /// <summary>The table of <c>docs/configuration.md</c>.</summary>
-    internal static string Markdown()
+    internal static string RenderMarkdown()
     {
         var text = new StringBuilder();
         foreach (var group in OptionTable.All.GroupBy(option => option.Group))
@@ -80,7 +80,7 @@ internal static class HelpText
                 text.Append("| `")
                     .Append(option.Flag)
                     .Append("` | ")
-                    .Append(Cell(option))
+                    .Append(FormatCell(option))
                     .Append(" | ")
                     .Append(option.Help)
                     .Append(" |\n");
@@ -92,7 +92,7 @@ internal static class HelpText
         return text.ToString().TrimEnd('\n') + "\n";
     }
 
-    private static string Cell(ConfigOption option) =>
+    private static string FormatCell(ConfigOption option) =>
         option.Default is { Length: > 0 } value
             ? $"`{value}`"
             : option.DerivedDefault.Replace("<", "\\<", StringComparison.Ordinal);

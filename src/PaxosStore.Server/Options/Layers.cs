@@ -16,7 +16,7 @@ internal sealed record Layers(OptionValues Values, Config File)
         if (given.Remove(OptionTable.ConfigFile.Name, out var named))
         {
             var path = (string)named.Value;
-            var text = ConfigFiles.Text(path, named.Source);
+            var text = ConfigFiles.ReadText(path, named.Source);
             if (EtcdConfigFile.IsEtcdFormat(path, text))
             {
                 // As in etcd, such a file overrides all flags and variables.
@@ -35,14 +35,14 @@ internal sealed record Layers(OptionValues Values, Config File)
                     );
                 }
 
-                return new Layers(EtcdConfigFile.Values(text, path), file);
+                return new Layers(EtcdConfigFile.ReadValues(text, path), file);
             }
 
             file = ConfigFiles.Parse(text, path);
-            given = new OptionValues(ConfigFiles.Values(file, path), given);
+            given = new OptionValues(ConfigFiles.ReadValues(file, path), given);
         }
 
-        notices.AddRange(OverrideWarnings(environment, commandLine));
+        notices.AddRange(GetOverrideWarnings(environment, commandLine));
         return new Layers(given, file);
     }
 
@@ -50,7 +50,7 @@ internal sealed record Layers(OptionValues Values, Config File)
     /// Returns a warning about ETCD_ variables that a flag overrides with a different value. etcd itself rejects any
     /// option that is set both ways.
     /// </summary>
-    private static IEnumerable<string> OverrideWarnings(OptionValues environment, OptionValues commandLine)
+    private static IEnumerable<string> GetOverrideWarnings(OptionValues environment, OptionValues commandLine)
     {
         var overridden = environment
             .Where(pair =>

@@ -7,7 +7,7 @@ internal static class NameSuggestions
     internal static string? Find(string typed, IEnumerable<string> candidates)
     {
         var best = candidates
-            .Select(candidate => (candidate, distance: Distance(typed, candidate)))
+            .Select(candidate => (candidate, distance: GetEditDistance(typed, candidate)))
             .DefaultIfEmpty()
             .MinBy(pair => pair.distance);
         if (best.candidate is null)
@@ -20,7 +20,7 @@ internal static class NameSuggestions
     }
 
     /// <summary>The number of inserted, removed, replaced or swapped characters between two words.</summary>
-    internal static int Distance(string a, string b)
+    internal static int GetEditDistance(string a, string b)
     {
         var rows = new int[a.Length + 1, b.Length + 1];
         for (var i = 0; i <= a.Length; i++)

@@ -19,7 +19,7 @@ internal static class PeerAddresses
         var members = values.Get(NodeOptions.InitialCluster);
         var entries = members.Where(member => member.Name == name).Select(member => member.Url).ToArray();
         var advertised = values.Has(NodeOptions.AdvertisePeerUrls) ? values.Get(NodeOptions.AdvertisePeerUrls) : [];
-        var explicitUrl = ExplicitUrl(entries, advertised);
+        var explicitUrl = GetExplicitUrl(entries, advertised);
         var listen = values.Has(NodeOptions.ListenPeerUrls)
             ? Listen(values.Get(NodeOptions.ListenPeerUrls), explicitUrl, notices)
             : null;
@@ -52,7 +52,7 @@ internal static class PeerAddresses
     /// <summary>
     /// Returns this node's configured non-wildcard address, if any. Conflicting addresses are rejected later.
     /// </summary>
-    private static Uri? ExplicitUrl(Uri[] entries, Uri[] advertised)
+    private static Uri? GetExplicitUrl(Uri[] entries, Uri[] advertised)
     {
         var entry = entries.FirstOrDefault(url => !OptionValue.IsWildcard(url));
         var concrete = advertised.Where(url => !OptionValue.IsWildcard(url)).ToArray();

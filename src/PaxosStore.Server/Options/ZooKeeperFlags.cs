@@ -31,8 +31,8 @@ internal static class ZooKeeperFlags
     internal static readonly ConfigOption<TimeSpan> TickTime = Duration(
         Group,
         "zookeeper-tick-time",
-        "ZooKeeper's tickTime. Session timeouts range from 2 to 20 ticks, and a session expires within one "
-            + "tick of its timeout."
+        "ZooKeeper's tickTime. Session timeouts range from 2 to 20 ticks, and a session expires at most one "
+            + "tick after its timeout."
     ) with
     {
         Default = "2s",
@@ -76,7 +76,7 @@ internal static class ZooKeeperFlags
         var urls = OptionValue
             .Split(text)
             .Select(url =>
-                OptionValue.Url(
+                OptionValue.ParseUrl(
                     url.TrimEnd('/').Split("://") switch
                     {
                         [var address] => "http://" + address,

@@ -11,5 +11,5 @@ public sealed class JavaSubjectTests
     [InlineData("301f310b30090603550405130231323110300e06035504030c076120623d23c3bc", @"CN=a b\=\#ü,2.5.4.5=#13023132")]
     [InlineData("30123110300e060355040313072020615f2a6220", @"CN=\ \ a_*b\ ")]
     public void A_subject_is_formatted_as_in_Java(string encoded, string expected) =>
-        Assert.Equal(expected, JavaSubject.Of(new X500DistinguishedName(Convert.FromHexString(encoded))));
+        Assert.Equal(expected, JavaSubject.Format(new X500DistinguishedName(Convert.FromHexString(encoded))));
 }

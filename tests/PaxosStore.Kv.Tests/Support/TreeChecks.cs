@@ -7,7 +7,7 @@ internal static class TreeChecks
     /// <summary>Checks the key order, balance and aggregates of every tree node.</summary>
     public static void AssertValid(KeyNode? root) => Check(root, null, null);
 
-    private static (int Height, long Live, long Newest) Check(KeyNode? node, byte[]? above, byte[]? below)
+    private static (int Height, long Live, long MaxModRevision) Check(KeyNode? node, byte[]? above, byte[]? below)
     {
         if (node is null)
         {
@@ -22,7 +22,7 @@ internal static class TreeChecks
         Assert.InRange(left.Height - right.Height, -1, 1);
         Assert.Equal(1 + Math.Max(left.Height, right.Height), node.Height);
         Assert.Equal(left.Live + right.Live + (node.Head.IsTombstone ? 0 : 1), node.Live);
-        Assert.Equal(Math.Max(node.Head.ModRevision, Math.Max(left.Newest, right.Newest)), node.Newest);
-        return (node.Height, node.Live, node.Newest);
+        Assert.Equal(Math.Max(node.Head.ModRevision, Math.Max(left.MaxModRevision, right.MaxModRevision)), node.MaxModRevision);
+        return (node.Height, node.Live, node.MaxModRevision);
     }
 }

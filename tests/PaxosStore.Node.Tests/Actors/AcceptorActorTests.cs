@@ -127,7 +127,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var recovered = Replica(replayed.Writes).Acceptor;
         Assert.Equal(new Ballot(9, Ballot.Node), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
-        Assert.True(recovered.Admitted);
+        Assert.True(recovered.IsAdmitted);
     }
 
     [Theory]
@@ -238,7 +238,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         }
 
         Assert.InRange(taken, 1, bound / large.Length);
-        Assert.True(_replica!.DiskIsBehind);
+        Assert.True(_replica!.IsDiskBehind);
         Assert.Empty(VotesSoFar());
 
         Volatile.Write(ref _hasDiskSpace, true);
@@ -247,7 +247,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
             Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
         }
 
-        Assert.False(_replica!.DiskIsBehind);
+        Assert.False(_replica!.IsDiskBehind);
         for (var slot = taken + 1; slot <= sent; slot++)
         {
             acceptor.Tell(Accept(slot, large));

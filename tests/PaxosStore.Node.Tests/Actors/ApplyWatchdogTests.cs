@@ -31,7 +31,7 @@ public class ApplyWatchdogTests
     public void The_error_for_an_unknown_command_includes_the_slot_and_the_next_step()
     {
         var failure = Assert.Throws<ApplyFailedException>(() =>
-            ApplyFailedException.Guard(new KvStateMachine(), Batch)
+            ApplyFailedException.ApplyOrThrow(new KvStateMachine(), Batch)
         );
 
         Assert.Matches(@"^slot 1 \(1 CompactCommand, 1 undecodable\).*log export .* --slot 0", failure.Message);

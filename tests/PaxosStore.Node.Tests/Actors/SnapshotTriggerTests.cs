@@ -12,36 +12,36 @@ public sealed class SnapshotTriggerTests
     public void A_small_state_triggers_after_16_MiB_of_log()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
-        trigger.Applied(16 * MiB - 1);
-        Assert.False(trigger.Due(0));
-        trigger.Applied(1);
-        Assert.True(trigger.Due(0));
+        trigger.OnApplied(16 * MiB - 1);
+        Assert.False(trigger.IsDue(0));
+        trigger.OnApplied(1);
+        Assert.True(trigger.IsDue(0));
     }
 
     [Fact]
     public void A_snapshot_transfer_delays_the_next_snapshot_up_to_a_limit()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1, bytes: 100 * MiB);
-        trigger.Serving(new SnapshotRequest(Slot.Zero, new Slot(7), 1));
-        trigger.Applied(99 * MiB);
-        Assert.False(trigger.Due(0));
-        trigger.Applied(MiB);
-        Assert.True(trigger.Due(0));
+        trigger.OnPieceRequested(new SnapshotRequest(Slot.Zero, new Slot(7), 1));
+        trigger.OnApplied(99 * MiB);
+        Assert.False(trigger.IsDue(0));
+        trigger.OnApplied(MiB);
+        Assert.True(trigger.IsDue(0));
 
-        trigger.Begun();
-        trigger.Taken(100 * MiB);
-        trigger.Applied(50 * MiB);
-        Assert.True(trigger.Due(0));
+        trigger.OnSnapshotStarted();
+        trigger.OnSnapshotFinished(100 * MiB);
+        trigger.OnApplied(50 * MiB);
+        Assert.True(trigger.IsDue(0));
     }
 
     [Fact]
     public void A_large_state_triggers_when_the_log_reaches_half_its_size()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
-        trigger.Applied(49 * MiB);
-        Assert.False(trigger.Due(100 * MiB));
-        trigger.Applied(1 * MiB);
-        Assert.True(trigger.Due(100 * MiB));
+        trigger.OnApplied(49 * MiB);
+        Assert.False(trigger.IsDue(100 * MiB));
+        trigger.OnApplied(1 * MiB);
+        Assert.True(trigger.IsDue(100 * MiB));
     }
 
     [Fact]
@@ -50,33 +50,33 @@ public sealed class SnapshotTriggerTests
         var trigger = new SnapshotTrigger(maxSlots: 10, bytes: 0);
         for (var i = 0; i < 9; i++)
         {
-            trigger.Applied(2 * MiB);
+            trigger.OnApplied(2 * MiB);
         }
 
-        Assert.False(trigger.Due(80 * MiB));
-        trigger.Applied(2 * MiB);
-        Assert.True(trigger.Due(80 * MiB));
-        Assert.False(trigger.Due(800 * MiB));
+        Assert.False(trigger.IsDue(80 * MiB));
+        trigger.OnApplied(2 * MiB);
+        Assert.True(trigger.IsDue(80 * MiB));
+        Assert.False(trigger.IsDue(800 * MiB));
     }
 
     [Fact]
     public void The_last_snapshot_size_applies_if_the_state_has_shrunk()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 100 * MiB);
-        trigger.Applied(20 * MiB);
-        Assert.False(trigger.Due(1 * MiB));
+        trigger.OnApplied(20 * MiB);
+        Assert.False(trigger.IsDue(1 * MiB));
     }
 
     [Fact]
     public void Writes_during_a_snapshot_count_toward_the_next_snapshot()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
-        trigger.Applied(17 * MiB);
-        trigger.Begun();
-        trigger.Applied(17 * MiB);
-        Assert.False(trigger.Due(0));
-        trigger.Taken(size: 0);
-        Assert.True(trigger.Due(0));
+        trigger.OnApplied(17 * MiB);
+        trigger.OnSnapshotStarted();
+        trigger.OnApplied(17 * MiB);
+        Assert.False(trigger.IsDue(0));
+        trigger.OnSnapshotFinished(size: 0);
+        Assert.True(trigger.IsDue(0));
     }
 
     /// <summary>
@@ -89,16 +89,16 @@ public sealed class SnapshotTriggerTests
         var members = new Configuration([new(7), new(3), new(5)], [new(1)]);
         Assert.Equal(
             [16, 11, 6, 16],
-            new ulong[] { 3, 5, 7, 1 }.Select(id => FirstDue(SnapshotTrigger.HeadStart(members, new NodeId(id))))
+            new ulong[] { 3, 5, 7, 1 }.Select(id => FirstDue(SnapshotTrigger.GetHeadStart(members, new NodeId(id))))
         );
 
         static int FirstDue(double headStart)
         {
             var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0, headStart: headStart);
             var mebibytes = 0;
-            for (; !trigger.Due(0); mebibytes++)
+            for (; !trigger.IsDue(0); mebibytes++)
             {
-                trigger.Applied(1 * MiB);
+                trigger.OnApplied(1 * MiB);
             }
 
             return mebibytes;
@@ -111,10 +111,10 @@ public sealed class SnapshotTriggerTests
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);
         for (var i = 0; i < 256; i++)
         {
-            Assert.False(trigger.Due(0));
-            trigger.Applied(valueBytes: 100, writtenBytes: MiB);
+            Assert.False(trigger.IsDue(0));
+            trigger.OnApplied(valueBytes: 100, writtenBytes: MiB);
         }
 
-        Assert.True(trigger.Due(0));
+        Assert.True(trigger.IsDue(0));
     }
 }

@@ -22,10 +22,10 @@ public sealed class ChangeTrackerTests
     {
         var change = Add(77);
         Assert.Empty(_changes.Outbox);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         var sent = Assert.IsType<Reconfigure>(Assert.Single(_changes.Outbox).Message);
         Assert.Equal(77UL, sent.Next.Change);
-        _changes.Decided(new ConfigurationDecided(change.Next, Void: false));
+        _changes.OnDecided(new ConfigurationDecided(change.Next, IsSuperseded: false));
         Assert.Equal(ChangeOutcome.Done, await change.Completion.Task);
     }
 
@@ -33,12 +33,12 @@ public sealed class ChangeTrackerTests
     public void A_change_is_resent_after_the_retry_interval_or_a_leader_change()
     {
         Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Tick(Seconds(1.5), First);
         Assert.Single(_changes.Outbox);
         _changes.Tick(Seconds(2), First);
         Assert.Equal(2, _changes.Outbox.Count);
-        _changes.LeaderChanged(new NodeId(2), Seconds(2.1));
+        _changes.OnLeaderChanged(new NodeId(2), Seconds(2.1));
         Assert.Equal(new NodeId(2), _changes.Outbox[^1].To);
     }
 
@@ -49,7 +49,7 @@ public sealed class ChangeTrackerTests
     internal async Task A_rejection_completes_the_change(Rejection rejection, ChangeOutcome outcome)
     {
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Step(new ReconfigureRejected(change.Number, rejection));
         Assert.Equal(outcome, await change.Completion.Task);
     }
@@ -58,7 +58,7 @@ public sealed class ChangeTrackerTests
     public void A_rejection_of_an_earlier_attempt_is_ignored()
     {
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         var first = change.Number;
         _changes.Tick(Seconds(2), First);
         _changes.Step(new ReconfigureRejected(first, Rejection.NotNext));
@@ -72,8 +72,8 @@ public sealed class ChangeTrackerTests
     internal void A_rejection_of_a_retry_does_not_complete_the_change(Rejection rejection)
     {
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
-        _changes.LeaderChanged(new NodeId(2), Seconds(1.1));
+        _changes.OnLeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(new NodeId(2), Seconds(1.1));
         _changes.Step(new ReconfigureRejected(change.Number, rejection));
         Assert.False(change.Completion.Task.IsCompleted);
     }
@@ -82,9 +82,9 @@ public sealed class ChangeTrackerTests
     public async Task A_rejection_from_the_leader_is_final_after_a_NotLeader_reply()
     {
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Step(new ReconfigureRejected(change.Number, Rejection.NotLeader));
-        _changes.LeaderChanged(new NodeId(2), Seconds(1.1));
+        _changes.OnLeaderChanged(new NodeId(2), Seconds(1.1));
         _changes.Step(new ReconfigureRejected(change.Number, Rejection.NotCaughtUp));
         Assert.Equal(ChangeOutcome.NotCaughtUp, await change.Completion.Task);
     }
@@ -98,9 +98,9 @@ public sealed class ChangeTrackerTests
         var before = new ChangeTracker(Seconds(7), Seconds(1), firstNumber: 5);
         var lost = new PendingChange(First.With(First.Members, 76));
         before.Add(lost, TimeSpan.Zero);
-        before.LeaderChanged(One, Seconds(1));
+        before.OnLeaderChanged(One, Seconds(1));
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Step(new ReconfigureRejected(lost.Number, Rejection.NotNext));
         Assert.False(change.Completion.Task.IsCompleted);
     }
@@ -112,11 +112,11 @@ public sealed class ChangeTrackerTests
     public async Task A_retried_change_is_not_superseded_by_itself()
     {
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Tick(Seconds(2), First);
         _changes.Step(new ReconfigureRejected(change.Number, Rejection.NotNext));
         Assert.False(change.Completion.Task.IsCompleted);
-        _changes.Decided(new ConfigurationDecided(change.Next, Void: false));
+        _changes.OnDecided(new ConfigurationDecided(change.Next, IsSuperseded: false));
         Assert.Equal(ChangeOutcome.Done, await change.Completion.Task);
     }
 
@@ -124,13 +124,13 @@ public sealed class ChangeTrackerTests
     public async Task A_competing_change_supersedes_a_pending_change_unless_it_is_void()
     {
         var change = Add(77);
-        _changes.Decided(new ConfigurationDecided(First.With(First.Members, change: 5), Void: true));
+        _changes.OnDecided(new ConfigurationDecided(First.With(First.Members, change: 5), IsSuperseded: true));
         Assert.False(change.Completion.Task.IsCompleted);
-        _changes.Decided(new ConfigurationDecided(First.With(First.Members, change: 5), Void: false));
+        _changes.OnDecided(new ConfigurationDecided(First.With(First.Members, change: 5), IsSuperseded: false));
         Assert.Equal(ChangeOutcome.Superseded, await change.Completion.Task);
 
         var itself = Add(78);
-        _changes.Decided(new ConfigurationDecided(itself.Next, Void: true));
+        _changes.OnDecided(new ConfigurationDecided(itself.Next, IsSuperseded: true));
         Assert.Equal(ChangeOutcome.Superseded, await itself.Completion.Task);
     }
 
@@ -142,9 +142,9 @@ public sealed class ChangeTrackerTests
     public async Task A_change_based_on_a_stale_configuration_is_superseded()
     {
         var other = First.With(First.Members, change: 5);
-        _changes.Decided(new ConfigurationDecided(other, Void: false));
+        _changes.OnDecided(new ConfigurationDecided(other, IsSuperseded: false));
         var change = Add(77);
-        _changes.LeaderChanged(One, Seconds(1));
+        _changes.OnLeaderChanged(One, Seconds(1));
         _changes.Tick(Seconds(2), other);
         Assert.Equal(ChangeOutcome.Superseded, await change.Completion.Task.WaitAsync(Seconds(5)));
     }

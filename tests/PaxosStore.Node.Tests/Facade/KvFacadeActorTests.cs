@@ -30,7 +30,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         _progress = new NodeProgress(_state.View);
         _proposer = CreateTestProbe();
         _node.Register(Role.Proposer, _proposer);
-        _progress.CaughtUp();
+        _progress.RecordCaughtUp();
         var node = _node;
         var store = new PaxosKvStore(_node, _state, _progress, () => 0);
         _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
@@ -119,7 +119,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
     private void Apply(ReadOnlyMemory<byte>[] commands)
     {
         var applied = _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, TimeSpan.Zero, 0, commands));
-        _progress.Applied(_state.View, _node.Elapsed);
+        _progress.RecordApplied(_state.View, _node.Elapsed);
         _facade.Tell(new AppliedBatch(_state.View, applied));
     }
 }

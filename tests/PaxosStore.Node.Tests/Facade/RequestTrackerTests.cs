@@ -18,7 +18,7 @@ public sealed class RequestTrackerTests
     {
         var write = _harness.Write("key");
         Assert.Empty(_harness.TakeSent());
-        _harness.Tracker.LeaderChanged(TrackerHarness.Leader, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
         var opening = _harness.ExpectProposal();
         Assert.IsType<OpenClientSessionCommand>(CommandCodec.Decode(Assert.Single(opening.Commands)).Command);
         _harness.Choose(opening);
@@ -53,7 +53,7 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         var write = _harness.Write("key");
         var toOld = _harness.ExpectProposal();
-        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
         var toNew = _harness.ExpectProposal();
         Assert.True(toOld.Commands[0].Span.SequenceEqual(toNew.Commands[0].Span));
         _harness.Choose(toOld);
@@ -103,7 +103,7 @@ public sealed class RequestTrackerTests
         AssertResent(after: 1);
         AssertResent(after: 2);
         AssertResent(after: 4);
-        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
         _harness.ExpectProposal();
         AssertResent(after: 1);
 
@@ -136,10 +136,10 @@ public sealed class RequestTrackerTests
         _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.Overloaded), _harness.Now);
         AssertFailed(once.Completion.Task, KvErrorCode.Overloaded, KvOutcome.DidNotHappen);
 
-        _harness.Tracker.LeaderChanged(TrackerHarness.Leader, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
         var twice = _harness.Write("twice");
         _harness.ExpectProposal();
-        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
         _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.Overloaded), _harness.Now);
         AssertFailed(twice.Completion.Task, KvErrorCode.Overloaded, KvOutcome.Unknown);
         Assert.Equal(0, _harness.Tracker.PendingWrites);
@@ -181,7 +181,7 @@ public sealed class RequestTrackerTests
         var cancelled = _harness.Write("cancelled");
         _harness.ExpectProposal();
         cancelled.Completion.TrySetCanceled();
-        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
         Assert.Empty(_harness.TakeSent());
         _harness.Tick(TrackerHarness.RequestTimeout);
         Assert.Equal(0, _harness.Tracker.PendingWrites);
@@ -229,11 +229,11 @@ public sealed class RequestTrackerTests
     public void An_idle_session_queues_only_one_keep_alive_while_there_is_no_leader()
     {
         _harness.OpenSession();
-        _harness.Tracker.LeaderChanged(null, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(null, _harness.Now);
         _harness.Tick(TimeSpan.FromMinutes(10));
         _harness.Tick(OneMillisecond);
         Assert.Equal(1, _harness.Tracker.PendingWrites);
-        _harness.Tracker.LeaderChanged(TrackerHarness.Leader, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
         Assert.IsType<OpenClientSessionCommand>(CommandCodec.Decode(_harness.ExpectProposal().Commands[0]).Command);
     }
 
@@ -255,7 +255,7 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         _harness.Write("key");
         _harness.Tracker.Step(new ProposeRejected(_harness.ExpectProposal().Batch, Rejection.NotLeader), _harness.Now);
-        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
         Assert.Single(_harness.TakeSent());
     }
 
@@ -307,7 +307,7 @@ public sealed class RequestTrackerTests
         _harness.OpenSession();
         var read = _harness.Read();
         var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
-        _harness.Tracker.LeaderChanged(TrackerHarness.Other, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Other, _harness.Now);
         _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
         Assert.False(read.Completion.Task.IsCompleted);
     }

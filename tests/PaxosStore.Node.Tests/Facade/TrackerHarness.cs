@@ -57,13 +57,13 @@ internal sealed class TrackerHarness
     {
         var commands = proposals.SelectMany(p => p.Commands).ToArray();
         var applied = _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, _logTime, 0, commands));
-        Tracker.Applied(_state.View, applied, Now);
+        Tracker.OnApplied(_state.View, applied, Now);
     }
 
     /// <summary>Gives the tracker a leader and opens its session.</summary>
     public TrackerHarness OpenSession()
     {
-        Tracker.LeaderChanged(Leader, Now);
+        Tracker.OnLeaderChanged(Leader, Now);
         var first = Write("first");
         Choose(ExpectProposal());
         Choose(ExpectProposal());

@@ -256,7 +256,7 @@ internal sealed class Fleet : IAsyncDisposable
     /// <summary>Whether the node has truncated the beginning of its journal.</summary>
     public bool IsTruncated(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.log"));
 
-    public string JournalOf(string name) => DataDirectory.JournalIn(DirectoryOf(name));
+    public string JournalOf(string name) => DataDirectory.GetJournalPath(DirectoryOf(name));
 
     public async ValueTask DisposeAsync()
     {

@@ -85,7 +85,7 @@ internal static class DiskDamage
                 // Zero is not a valid tag in the current encoding.
                 var (length, number) = SegmentFormat.Header(bytes);
                 new SegmentFormat(number).Write(
-                    bytes.AsSpan(0, SegmentFormat.SizeOf(length)),
+                    bytes.AsSpan(0, SegmentFormat.GetSize(length)),
                     number,
                     new byte[length]
                 );

@@ -42,7 +42,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
             );
         }
 
-        Assert.False(Directory.Exists(DataDirectory.JournalIn(_path)));
+        Assert.False(Directory.Exists(DataDirectory.GetJournalPath(_path)));
     }
 
     [SkippableFact]

@@ -8,7 +8,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
-    private void Perform(SimNode node, Role role, Ready ready)
+    private void Perform(SimNode node, Role role, ReplicaOutput ready)
     {
         if (role == Role.Proposer)
         {
@@ -21,9 +21,9 @@ internal sealed partial class Simulation
             NoteAdmission(node);
         }
 
-        if (!ready.Write.IsEmpty)
+        if (!ready.RecordsToWrite.IsEmpty)
         {
-            BeginWrite(node, ready.Write);
+            BeginWrite(node, ready.RecordsToWrite);
         }
 
         if (DiesHere(node))
@@ -31,7 +31,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        foreach (var message in ready.Send)
+        foreach (var message in ready.MessagesToSend)
         {
             if (node.DiesAfterChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
             {
@@ -45,7 +45,7 @@ internal sealed partial class Simulation
             }
         }
 
-        foreach (var chosen in ready.Apply)
+        foreach (var chosen in ready.ValuesToApply)
         {
             Apply(node, chosen);
             if (DiesHere(node))
@@ -54,18 +54,18 @@ internal sealed partial class Simulation
             }
         }
 
-        if (ready.Delete > 0)
+        if (ready.DeleteThroughWrite > 0)
         {
-            DeleteWrites(node, ready.Delete);
+            DeleteWrites(node, ready.DeleteThroughWrite);
         }
 
-        if (ready.Serve is var (to, request))
+        if (ready.PieceToServe is var (to, request))
         {
             node.State.Serving(request);
             Send(node, Role.Learner, new Outgoing(to, Role.Learner, Piece(node, request)));
         }
 
-        if (ready.Store is { } piece)
+        if (ready.PieceToStore is { } piece)
         {
             After(
                 Storing(node, 1),
@@ -77,7 +77,7 @@ internal sealed partial class Simulation
         {
             StopPermanently(node, ready.Stop);
         }
-        else if (ready.Apply.Count > 0)
+        else if (ready.ValuesToApply.Count > 0)
         {
             TakeSnapshotIfDue(node);
         }
@@ -148,7 +148,7 @@ internal sealed partial class Simulation
         }
         else
         {
-            Perform(node, Role.Acceptor, node.Replica.Written());
+            Perform(node, Role.Acceptor, node.Replica.OnWritten());
         }
     }
 

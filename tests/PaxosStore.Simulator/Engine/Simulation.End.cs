@@ -161,7 +161,7 @@ internal sealed partial class Simulation
         || _nodes.All(n =>
             (core & Bit(n.Id)) == 0
             || n.Identity is null
-            || n.Learner.Governing.Nodes()
+            || n.Learner.ActiveConfigurations.Nodes()
                 .Any(other => other != n.Id && (core & Bit(other)) != 0 && _judge.Newest.Find(other) is not null)
         );
 
@@ -372,7 +372,7 @@ internal sealed partial class Simulation
         {
             throw new ViolationException(
                 "removed node goes on",
-                $"n{stray.Index + 1} in {stray.Learner.Governing[^1].Configuration}"
+                $"n{stray.Index + 1} in {stray.Learner.ActiveConfigurations[^1].Configuration}"
             );
         }
     }
@@ -396,7 +396,7 @@ internal sealed partial class Simulation
 
     private bool IsStray(SimNode node)
     {
-        var governing = node.Learner.Governing;
+        var governing = node.Learner.ActiveConfigurations;
         return _judge.Newest.Find(node.Id) is null
             && _judge.Newest.Version >= (node.Identity!.JoinedAt ?? 0)
             && (

@@ -166,11 +166,11 @@ internal sealed partial class Simulation
     {
         var peers = _nodes
             .Where(n =>
-                n.Up && !n.Paused && n != node && n.Learner.Governing[^1].Configuration.Find(node.Id) is not null
+                n.Up && !n.Paused && n != node && n.Learner.ActiveConfigurations[^1].Configuration.Find(node.Id) is not null
             )
             .ToArray();
         return peers.Length == 0
             ? null
-            : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storage.Below(peers.Length)].Learner.Governing);
+            : new LogBase(Slot.Zero, TimeSpan.Zero, peers[_storage.Below(peers.Length)].Learner.ActiveConfigurations);
     }
 }

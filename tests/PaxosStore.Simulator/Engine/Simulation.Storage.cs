@@ -130,13 +130,13 @@ internal sealed partial class Simulation
 
         if (node.IncomingSnapshot is not { } intake)
         {
-            node.Replica.Abandon();
+            node.Replica.AbandonSnapshotTransfer();
             return;
         }
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        Perform(node, Role.Learner, node.Replica.Stored(piece, node.Elapsed(_now)));
+        Perform(node, Role.Learner, node.Replica.OnPieceStored(piece, node.Elapsed(_now)));
         if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !_defects.InstallsPart))
         {
             return;
@@ -164,7 +164,7 @@ internal sealed partial class Simulation
 
         if (!whole.Intact)
         {
-            node.Replica.Abandon();
+            node.Replica.AbandonSnapshotTransfer();
             return;
         }
 
@@ -174,7 +174,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (whole.Slot > node.Learner.Delivered)
+        if (whole.Slot > node.Learner.LastDeliveredSlot)
         {
             Counters.Installed++;
             node.SinceSnapshot = 0;

@@ -223,7 +223,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (node.Replica.DiskIsBehind)
+        if (node.Replica.IsDiskBehind)
         {
             Counters.DroppedByBacklog++;
         }

@@ -167,14 +167,14 @@ internal sealed class Roles
     }
 
     /// <summary>Returns the messages in which an acceptor passes the recovered log to its learner at startup.</summary>
-    public Letter[] RecoveredLog(int node, DiskState disk)
+    public Letter[] GetRecoveredLog(int node, DiskState disk)
     {
         if (_recoveredLogs.TryGetValue((node, disk.Id), out var log))
         {
             return log;
         }
 
-        var messages = Recovered(node, disk.Records).RecoveredLog(Slot.Zero);
+        var messages = Recovered(node, disk.Records).GetRecoveredLog(Slot.Zero);
         return _recoveredLogs[(node, disk.Id)] = [
             .. messages.Select(m =>
                 _letters.Of(node, Role.Acceptor, new Outgoing(new NodeId((ulong)node + 1), Role.Learner, m))
@@ -365,7 +365,7 @@ internal sealed class Roles
             Ballot = (machine as Proposer)?.Ballot ?? default,
             Phase = (machine as Proposer)?.Phase ?? default,
             Promised = (machine as Acceptor)?.Promised ?? default,
-            Delivered = (machine as Learner)?.Delivered ?? default,
+            Delivered = (machine as Learner)?.LastDeliveredSlot ?? default,
             Votes = machine is Acceptor acceptor ? Votes(acceptor) : [],
         };
         _known[key] = state;

@@ -142,7 +142,7 @@ internal sealed partial class World
         own[Disk] = disk.Id;
         own[Pending] = 0;
         own[Lanes] = 0;
-        foreach (var letter in _roles.RecoveredLog(node, disk))
+        foreach (var letter in _roles.GetRecoveredLog(node, disk))
         {
             Enqueue(state, letter);
         }

@@ -131,7 +131,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
 
     private Configuration? PickChange(SimNode node)
     {
-        var known = node.Learner.Governing[^1].Configuration;
+        var known = node.Learner.ActiveConfigurations[^1].Configuration;
         var members = plan.Extras.Churn switch
         {
             Churn.Grow => Grow(known),
@@ -222,7 +222,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimNode[] nodes
             return;
         }
 
-        var newest = asked.Learner.Governing[^1].Configuration;
+        var newest = asked.Learner.ActiveConfigurations[^1].Configuration;
         simulation.SendFromClient(asked, leader, new HandOver(_random.Below(2) == 0 ? null : Pick(newest.Voters)));
     }
 

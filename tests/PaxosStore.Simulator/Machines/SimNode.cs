@@ -176,8 +176,8 @@ internal sealed class SimNode
             State.Load(snapshot.Data);
         }
 
-        ExternalConfigurationVersion = Learner.Governing[^1].Configuration.Version;
-        AdmissionNoted = Acceptor.Admitted;
+        ExternalConfigurationVersion = Learner.ActiveConfigurations[^1].Configuration.Version;
+        AdmissionNoted = Acceptor.IsAdmitted;
     }
 
     /// <summary>Runs the production startup decision. The simulated journal always belongs to this node.</summary>

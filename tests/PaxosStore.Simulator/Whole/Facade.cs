@@ -113,13 +113,13 @@ internal sealed class Facade
         switch (message)
         {
             case AppliedHere m:
-                _tracker.Applied(m.View, m.Commands, now);
+                _tracker.OnApplied(m.View, m.Commands, now);
                 break;
             case InstalledHere m:
-                _tracker.Installed(m.View, now);
+                _tracker.OnInstalled(m.View, now);
                 break;
             case LeaderHere m:
-                _tracker.LeaderChanged(m.Leader, now);
+                _tracker.OnLeaderChanged(m.Leader, now);
                 break;
             default:
                 _tracker.Step(message, now);

@@ -69,17 +69,17 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
         }
 
         _digest = null;
-        _trigger.Applied(value.Size);
+        _trigger.OnApplied(value.Size);
         WriteNextChunk();
     }
 
-    public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.Due(Machine.View.HistoryBytes);
+    public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.IsDue(Machine.View.HistoryBytes);
 
-    public void Serving(SnapshotRequest request) => _trigger.Serving(request);
+    public void Serving(SnapshotRequest request) => _trigger.OnPieceRequested(request);
 
     public Func<byte[]> Save()
     {
-        _trigger.Begun();
+        _trigger.OnSnapshotStarted();
         var pin = Machine.PinView();
         var writing = KvSnapshot.Write(pin.View, ChunkBytes).GetEnumerator();
         var written = new List<byte>();
@@ -94,7 +94,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
 
             pin.Dispose();
             _writing = null;
-            _trigger.Taken(written.Count);
+            _trigger.OnSnapshotFinished(written.Count);
             return Tampering.WithSnapshot(defects.Whole, [.. written]);
         };
     }
@@ -127,7 +127,7 @@ internal sealed class KvReplica(SimNode node, Plan plan, Defects defects) : INod
         }
 
         _digest = null;
-        _trigger.Taken(saved.Length);
+        _trigger.OnSnapshotFinished(saved.Length);
     }
 
     public INodeState Read(byte[] saved)

@@ -373,7 +373,7 @@ internal sealed class Users : IWorkload
     {
         var due = new Slot(slot / CompareEvery * LedgerEvery);
         facade.Checksums.AddLocal(due, checksum);
-        foreach (var other in facade.Node.Learner.Governing.Nodes().Where(n => n != facade.Node.Id))
+        foreach (var other in facade.Node.Learner.ActiveConfigurations.Nodes().Where(n => n != facade.Node.Id))
         {
             _simulation.SendToClients(facade.Node, other, new StateChecksum(due, checksum));
         }
@@ -383,7 +383,7 @@ internal sealed class Users : IWorkload
 
     private static void CompareChecksums(Facade facade)
     {
-        var damaged = facade.Checksums.FindCorruptSlot(facade.Node.Id, facade.Node.Learner.Governing[^1].Configuration);
+        var damaged = facade.Checksums.FindCorruptSlot(facade.Node.Id, facade.Node.Learner.ActiveConfigurations[^1].Configuration);
         HistoryJudge.Check(damaged is null, "sound state taken for damaged", $"n{facade.Node.Index + 1} at {damaged}");
     }
 

@@ -24,7 +24,7 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     /// Returns the common name of the certificate's subject, or null unless there is exactly one. Subject alternative
     /// names are ignored.
     /// </summary>
-    internal static string? UserOf(X509Certificate2 certificate)
+    internal static string? GetUser(X509Certificate2 certificate)
     {
         string? name = null;
         foreach (var part in certificate.SubjectName.EnumerateRelativeDistinguishedNames())

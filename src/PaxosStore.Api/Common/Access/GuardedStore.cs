@@ -92,7 +92,7 @@ internal sealed class GuardedStore(
                 throw new KvException(KvErrorCode.AuthNotEnabled);
             }
 
-            var (user, revision) = await ByPasswordAsync(view, login, cancellation);
+            var (user, revision) = await IdentifyByPasswordAsync(view, login, cancellation);
             if (_jwt is not null)
             {
                 return new IssuedToken(_jwt.Create(user, revision), view.Revision, view.Term);
@@ -129,14 +129,14 @@ internal sealed class GuardedStore(
     {
         if (credentials.Secret is { } secret)
         {
-            return await BySecretAsync(view, secret, isFresh, cancellation);
+            return await IdentifyBySecretAsync(view, secret, isFresh, cancellation);
         }
 
         if (credentials.Token is not { } token)
         {
             if (credentials.Login is { } login)
             {
-                return new CallerView(view, await ByPasswordAsync(view, login, cancellation));
+                return new CallerView(view, await IdentifyByPasswordAsync(view, login, cancellation));
             }
 
             return new CallerView(
@@ -195,7 +195,7 @@ internal sealed class GuardedStore(
         }
     }
 
-    private async ValueTask<CallerView> BySecretAsync(
+    private async ValueTask<CallerView> IdentifyBySecretAsync(
         KvView view,
         string secret,
         bool isFresh,
@@ -220,7 +220,7 @@ internal sealed class GuardedStore(
             throw new KvException(KvErrorCode.AuthFailed);
         }
 
-        return await BySecretAsync(
+        return await IdentifyBySecretAsync(
             await store.ReadAsync(ReadConsistency.Linearizable, cancellation),
             secret,
             isFresh: true,
@@ -228,7 +228,7 @@ internal sealed class GuardedStore(
         );
     }
 
-    private async ValueTask<Caller> ByPasswordAsync(KvView view, Login login, CancellationToken cancellation)
+    private async ValueTask<Caller> IdentifyByPasswordAsync(KvView view, Login login, CancellationToken cancellation)
     {
         var isValid =
             view.Auth.Users.TryGetValue(login.User, out var user)

@@ -32,8 +32,8 @@ internal sealed class JwtTokens
     ];
 
     private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
-    private readonly SigningCredentials? _signing;
-    private readonly TokenValidationParameters _validation;
+    private readonly SigningCredentials? _signingCredentials;
+    private readonly TokenValidationParameters _validationParameters;
     private readonly TimeSpan _ttl;
     private readonly TimeProvider _time;
 
@@ -41,8 +41,8 @@ internal sealed class JwtTokens
     {
         _ttl = ttl;
         _time = time;
-        _signing = privateKey is null ? null : new SigningCredentials(privateKey, method);
-        _validation = new TokenValidationParameters
+        _signingCredentials = privateKey is null ? null : new SigningCredentials(privateKey, method);
+        _validationParameters = new TokenValidationParameters
         {
             // Accept only one algorithm, so that an attacker cannot use the public key as an HMAC secret.
             ValidAlgorithms = [method],
@@ -130,7 +130,7 @@ internal sealed class JwtTokens
             {
                 Claims = new Dictionary<string, object> { [UserClaim] = user, [RevisionClaim] = revision },
                 Expires = (_time.GetUtcNow() + _ttl).UtcDateTime,
-                SigningCredentials = _signing ?? throw new KvException(KvErrorCode.AuthFailed),
+                SigningCredentials = _signingCredentials ?? throw new KvException(KvErrorCode.AuthFailed),
             }
         );
 
@@ -139,7 +139,7 @@ internal sealed class JwtTokens
     /// </summary>
     internal async ValueTask<Caller?> ReadAsync(string token)
     {
-        var result = await _handler.ValidateTokenAsync(token, _validation);
+        var result = await _handler.ValidateTokenAsync(token, _validationParameters);
         if (!result.IsValid || result.SecurityToken is not JsonWebToken read)
         {
             return null;

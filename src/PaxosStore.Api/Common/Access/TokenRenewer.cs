@@ -19,8 +19,8 @@ internal sealed class TokenRenewer : IDisposable
     private readonly ILogger<TokenRenewer> _logger;
     private readonly ITimer _timer;
     private readonly Lock _gate = new();
-    private readonly HashSet<string> _pending = new(StringComparer.Ordinal);
-    private bool _sending;
+    private readonly HashSet<string> _pendingTokens = new(StringComparer.Ordinal);
+    private bool _isSending;
 
     public TokenRenewer(IKvStore store, ILogger<TokenRenewer> logger, TimeProvider time)
     {
@@ -40,7 +40,7 @@ internal sealed class TokenRenewer : IDisposable
         lock (_gate)
         {
             // If the batch is full, the token is renewed on its next use. Up to two thirds of its TTL remain.
-            if (_pending.Count >= MaxBatchSize || !_pending.Add(id) || _pending.Count > 1 || _sending)
+            if (_pendingTokens.Count >= MaxBatchSize || !_pendingTokens.Add(id) || _pendingTokens.Count > 1 || _isSending)
             {
                 return;
             }
@@ -54,13 +54,13 @@ internal sealed class TokenRenewer : IDisposable
         string[] ids;
         lock (_gate)
         {
-            if (_sending || _pending.Count == 0)
+            if (_isSending || _pendingTokens.Count == 0)
             {
                 return;
             }
 
-            _sending = true;
-            ids = [.. _pending];
+            _isSending = true;
+            ids = [.. _pendingTokens];
         }
 
         try
@@ -79,9 +79,9 @@ internal sealed class TokenRenewer : IDisposable
             bool more;
             lock (_gate)
             {
-                _sending = false;
-                _pending.ExceptWith(ids);
-                more = _pending.Count > 0;
+                _isSending = false;
+                _pendingTokens.ExceptWith(ids);
+                more = _pendingTokens.Count > 0;
             }
 
             if (more)

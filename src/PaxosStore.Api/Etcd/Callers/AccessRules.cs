@@ -5,13 +5,13 @@ namespace PaxosStore.Api.Etcd.Callers;
 /// <summary>The access rules of all methods.</summary>
 internal static class AccessRules
 {
-    private static readonly FrozenDictionary<string, AccessRule> Rules = Table()
+    private static readonly FrozenDictionary<string, AccessRule> Rules = BuildTable()
         .ToFrozenDictionary(StringComparer.Ordinal);
 
     /// <summary>Returns the rule of a method with the full name <c>/package.Service/Method</c>.</summary>
-    internal static AccessRule Of(string method) => Rules.GetValueOrDefault(method, AccessRule.Root);
+    internal static AccessRule GetRule(string method) => Rules.GetValueOrDefault(method, AccessRule.Root);
 
-    private static IEnumerable<KeyValuePair<string, AccessRule>> Table() =>
+    private static IEnumerable<KeyValuePair<string, AccessRule>> BuildTable() =>
         [
             .. Service(
                 "etcdserverpb.KV",

@@ -25,7 +25,7 @@ internal static class CallClient
             context.CancellationToken
         );
         context.UserState[typeof(CallerStore)] = caller;
-        return caller.AdmitAsync(AccessRules.Of(context.Method));
+        return caller.AdmitAsync(AccessRules.GetRule(context.Method));
     }
 
     /// <summary>Returns the HTTP request of the call.</summary>
@@ -37,10 +37,10 @@ internal static class CallClient
         (CallerStore)context.UserState[typeof(CallerStore)];
 
     /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
-    internal static bool RequiresLeader(this ServerCallContext context) => Header(context, "hasleader") == "true";
+    internal static bool RequiresLeader(this ServerCallContext context) => GetHeader(context, "hasleader") == "true";
 
     /// <summary>Returns the metadata that identifies a write across retries, or null.</summary>
-    internal static string? RequestNumber(this ServerCallContext context) => Header(context, "paxosstore-request");
+    internal static string? RequestNumber(this ServerCallContext context) => GetHeader(context, "paxosstore-request");
 
     /// <summary>
     /// Creates the cancellation scope for the call. If the call throws an <see cref="OperationCanceledException"/>, the
@@ -79,20 +79,20 @@ internal static class CallClient
     }
 
     private static Credentials GetCredentials(ServerCallContext context) =>
-        new(Token(context), CertifiedUser: CertifiedUser(context));
+        new(GetToken(context), CertifiedUser: GetCertifiedUser(context));
 
     /// <summary>
     /// Returns the token from <c>token</c> (clients in Go and Python, jetcd) or <c>authorization</c> (dotnet-etcd,
     /// clients of the JSON gateway).
     /// </summary>
-    private static string? Token(ServerCallContext context)
+    private static string? GetToken(ServerCallContext context)
     {
-        if (First(Header(context, "token")) is { } token)
+        if (First(GetHeader(context, "token")) is { } token)
         {
             return token;
         }
 
-        var value = First(Header(context, "authorization"));
+        var value = First(GetHeader(context, "authorization"));
         return value is not null && value.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase)
             ? value[Bearer.Length..]
             : value;
@@ -102,10 +102,10 @@ internal static class CallClient
     /// Returns the user name from the client certificate. Returns null for JSON gateway calls, because the certificate
     /// may belong to a proxy.
     /// </summary>
-    private static string? CertifiedUser(ServerCallContext context) =>
+    private static string? GetCertifiedUser(ServerCallContext context) =>
         context.AuthContext.IsPeerAuthenticated
         && context.GetHttpContext().Connection.ClientCertificate is { } certificate
-            ? Credentials.UserOf(certificate)
+            ? Credentials.GetUser(certificate)
             : null;
 
     /// <summary>
@@ -118,6 +118,6 @@ internal static class CallClient
     /// Returns a header of the call, or null. <see cref="ServerCallContext.RequestHeaders"/> would copy all headers
     /// first.
     /// </summary>
-    private static string? Header(ServerCallContext context, string name) =>
+    private static string? GetHeader(ServerCallContext context, string name) =>
         context is GatewayCall ? context.RequestHeaders.GetValue(name) : context.GetHttpContext().Request.Headers[name];
 }

@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Etcd.Json;
 internal static class GatewayErrors
 {
     /// <summary>Returns the HTTP status for a gRPC status.</summary>
-    internal static int HttpCode(StatusCode code) =>
+    internal static int ToHttpCode(StatusCode code) =>
         code switch
         {
             StatusCode.OK => 200,
@@ -42,7 +42,7 @@ internal static class GatewayErrors
     /// <summary>Writes the error that ends a failed stream.</summary>
     internal static void WriteStream(IBufferWriter<byte> to, Status status)
     {
-        var http = HttpCode(status.StatusCode);
+        var http = ToHttpCode(status.StatusCode);
         Write(to, $"{{\"error\":{{\"grpc_code\":{(int)status.StatusCode},\"http_code\":{http},\"message\":");
         JsonWriter.WriteText(to, status.Detail);
         Write(to, $",\"http_status\":\"{ReasonPhrases.GetReasonPhrase(http)}\"}}}}");

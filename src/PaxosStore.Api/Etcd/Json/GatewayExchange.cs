@@ -19,7 +19,7 @@ internal sealed class GatewayExchange(
     // A message near the size limit is less than twice as large in JSON as in protobuf.
     private readonly JsonValueSplitter _values = new(input, 2L * maxMessageBytes);
 
-    private bool _broken;
+    private bool _isBroken;
 
     internal GatewayCall Call { get; } = call;
 
@@ -54,7 +54,7 @@ internal sealed class GatewayExchange(
         {
             // The body is truncated or is invalid HTTP. The connection cannot be reused, because the start of the next
             // request is unknown.
-            _broken = true;
+            _isBroken = true;
             CloseAfterResponse();
             http.Abort();
             throw new OperationCanceledException("The request body is incomplete.", e);
@@ -77,7 +77,7 @@ internal sealed class GatewayExchange(
     {
         var body = new ArrayBufferWriter<byte>();
         GatewayErrors.WriteCall(body, status);
-        await SendAsync(GatewayErrors.HttpCode(status.StatusCode), body);
+        await SendAsync(GatewayErrors.ToHttpCode(status.StatusCode), body);
     }
 
     /// <summary>Starts the response stream if it has not started yet.</summary>
@@ -113,7 +113,7 @@ internal sealed class GatewayExchange(
     /// <summary>Ends a failed stream with its error.</summary>
     internal async Task FailAsync(Status status)
     {
-        Begin(GatewayErrors.HttpCode(status.StatusCode));
+        Begin(GatewayErrors.ToHttpCode(status.StatusCode));
         GatewayErrors.WriteStream(output, status);
         await FlushAsync(Call.CancellationToken);
     }
@@ -124,7 +124,7 @@ internal sealed class GatewayExchange(
     /// </summary>
     internal void End()
     {
-        while (!_broken && input.TryRead(out var rest))
+        while (!_isBroken && input.TryRead(out var rest))
         {
             input.AdvanceTo(rest.Buffer.End);
             if (rest.IsCompleted)

@@ -140,7 +140,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
                     interceptor.DuplexStreamingServerHandler(reader, writer, context, inner);
             }
 
-            var requests = new Reader<TRequest>(exchange, await FirstAsync<TRequest>(exchange));
+            var requests = new Reader<TRequest>(exchange, await ReadFirstAsync<TRequest>(exchange));
             await StreamAsync(exchange, () => call(requests, new Writer<TResponse>(exchange, write), exchange.Call));
         });
     }
@@ -151,7 +151,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
         JsonWriter.Write(to, (IMessage)reply!);
 
     // Reads the first request. If it cannot be parsed, the call fails before it reaches the service.
-    private static async ValueTask<TRequest?> FirstAsync<TRequest>(GatewayExchange exchange)
+    private static async ValueTask<TRequest?> ReadFirstAsync<TRequest>(GatewayExchange exchange)
         where TRequest : class
     {
         try
@@ -186,13 +186,13 @@ internal sealed class GatewayMethods : ServiceBinderBase
         where TRequest : class
     {
         private TRequest? _next = first;
-        private bool _ended = first is null;
+        private bool _hasEnded = first is null;
 
         public TRequest Current { get; private set; } = null!;
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
-            if (_ended)
+            if (_hasEnded)
             {
                 return false;
             }
@@ -201,7 +201,7 @@ internal sealed class GatewayMethods : ServiceBinderBase
             {
                 var request = _next ?? await exchange.ReadAsync<TRequest>(cancellationToken);
                 _next = null;
-                _ended = request is null;
+                _hasEnded = request is null;
                 if (request is not null)
                 {
                     Current = request;
@@ -212,10 +212,10 @@ internal sealed class GatewayMethods : ServiceBinderBase
                     || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested)
                 )
             {
-                _ended = true;
+                _hasEnded = true;
             }
 
-            return !_ended;
+            return !_hasEnded;
         }
     }
 

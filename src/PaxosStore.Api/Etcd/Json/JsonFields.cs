@@ -46,12 +46,12 @@ internal sealed class JsonField(FieldDescriptor descriptor)
         {
             FieldType.Bytes => "[]uint8",
             FieldType.Message => "map[string]json.RawMessage",
-            FieldType.Enum => GoName(descriptor.EnumType),
+            FieldType.Enum => GetGoName(descriptor.EnumType),
             _ => descriptor.FieldType.ToString().ToLowerInvariant(),
         };
 
     // Nested types: package.Outer_Inner.
-    private static string GoName(EnumDescriptor type)
+    private static string GetGoName(EnumDescriptor type)
     {
         var package = type.File.Package;
         return $"{package}.{type.FullName[(package.Length + 1)..].Replace('.', '_')}";

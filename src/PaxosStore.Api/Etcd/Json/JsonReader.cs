@@ -10,14 +10,13 @@ using Google.Protobuf.Reflection;
 namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
-/// Thrown when a request is invalid JSON or does not match its message type. The client sees the message.
+/// Thrown when a request is invalid JSON or does not match its protobuf type. The exception text is sent to the client.
 /// </summary>
 internal sealed class JsonShapeException(string message) : Exception(message);
 
 /// <summary>
 /// Parses messages as etcd's gateway does. It accepts proto or camelCase field names, quoted or unquoted numbers, enum
-/// names or numbers, and standard base64 for bytes. It ignores unknown fields and <c>null</c> values. If a field is
-/// repeated, the last value wins.
+/// names or numbers, and standard base64 for bytes. It ignores unknown fields and <c>null</c> values. If a field appears more than once, the last value wins.
 /// </summary>
 internal static class JsonReader
 {
@@ -57,7 +56,7 @@ internal static class JsonReader
 
         if (reader.TokenType != JsonTokenType.StartObject)
         {
-            throw Mismatch(ref reader, "map[string]json.RawMessage");
+            throw CreateMismatchError(ref reader, "map[string]json.RawMessage");
         }
 
         var fields = JsonFields.Of(message.Descriptor);
@@ -89,7 +88,7 @@ internal static class JsonReader
 
         if (reader.TokenType != JsonTokenType.StartArray)
         {
-            throw Mismatch(ref reader, "[]json.RawMessage");
+            throw CreateMismatchError(ref reader, "[]json.RawMessage");
         }
 
         list.Clear();
@@ -110,33 +109,33 @@ internal static class JsonReader
         switch (field.Descriptor.FieldType)
         {
             case FieldType.Message:
-                var message = Empty(field.Descriptor.MessageType);
+                var message = CreateEmpty(field.Descriptor.MessageType);
                 ReadMessage(ref reader, message);
                 return message;
             case FieldType.Bytes:
                 return reader.TokenType == JsonTokenType.String
                     ? FromBase64(reader.GetString()!)
-                    : throw Mismatch(ref reader, field.GoType);
+                    : throw CreateMismatchError(ref reader, field.GoType);
             case FieldType.String:
                 return reader.TokenType == JsonTokenType.String
                     ? reader.GetString()
-                    : throw Mismatch(ref reader, field.GoType);
+                    : throw CreateMismatchError(ref reader, field.GoType);
             case FieldType.Bool:
                 return reader.TokenType is JsonTokenType.True or JsonTokenType.False
                     ? reader.GetBoolean()
-                    : throw Mismatch(ref reader, field.GoType);
+                    : throw CreateMismatchError(ref reader, field.GoType);
             case FieldType.Enum when reader.TokenType == JsonTokenType.String:
                 return ParseEnum(reader.GetString()!, field);
             default:
-                return Number(ref reader, field);
+                return ReadNumber(ref reader, field);
         }
     }
 
-    private static object? Number(ref Utf8JsonReader reader, JsonField field)
+    private static object? ReadNumber(ref Utf8JsonReader reader, JsonField field)
     {
         if (reader.TokenType is not (JsonTokenType.Number or JsonTokenType.String))
         {
-            throw Mismatch(ref reader, field.GoType);
+            throw CreateMismatchError(ref reader, field.GoType);
         }
 
         var text =
@@ -157,7 +156,7 @@ internal static class JsonReader
 
             if (text[0] != '-' && !char.IsAsciiDigit(text[0]))
             {
-                throw new JsonShapeException($"invalid character {Quoted(text)} looking for beginning of value");
+                throw new JsonShapeException($"invalid character {QuoteFirstChar(text)} looking for beginning of value");
             }
         }
 
@@ -195,7 +194,7 @@ internal static class JsonReader
             );
     }
 
-    // Unboxing turns the number into the enum.
+    // Returning an int is enough: the protobuf accessor unboxes it as the enum type.
     private static int ParseEnum(string name, JsonField field) =>
         field.Descriptor.EnumType.FindValueByName(name)?.Number
         ?? throw new JsonShapeException($"unknown value \"{name}\" for enum {field.GoType}");
@@ -216,14 +215,14 @@ internal static class JsonReader
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=\r\n"
     );
 
-    private static string Quoted(string text) => text[0] == '\'' ? "'\\''" : $"'{text[0]}'";
+    private static string QuoteFirstChar(string text) => text[0] == '\'' ? "'\\''" : $"'{text[0]}'";
 
-    private static IMessage Empty(MessageDescriptor type) => type.Parser.ParseFrom(ByteString.Empty);
+    private static IMessage CreateEmpty(MessageDescriptor type) => type.Parser.ParseFrom(ByteString.Empty);
 
     private static object DefaultValue(FieldDescriptor field) =>
         field.FieldType switch
         {
-            FieldType.Message => Empty(field.MessageType),
+            FieldType.Message => CreateEmpty(field.MessageType),
             FieldType.Bytes => ByteString.Empty,
             FieldType.String => "",
             FieldType.Bool => false,
@@ -233,7 +232,7 @@ internal static class JsonReader
             _ => 0,
         };
 
-    private static JsonShapeException Mismatch(ref Utf8JsonReader reader, string goType)
+    private static JsonShapeException CreateMismatchError(ref Utf8JsonReader reader, string goType)
     {
         var found = reader.TokenType switch
         {

@@ -17,10 +17,10 @@ internal sealed class JsonValueSplitter(PipeReader input, long maxBytes)
 {
     private static readonly SearchValues<byte> Boundaries = SearchValues.Create(" \t\r\n{[\""u8);
 
-    private bool _inString;
-    private bool _escaped;
-    private bool _nested;
-    private bool _bare;
+    private bool _isInString;
+    private bool _isEscaped;
+    private bool _isNested;
+    private bool _isBareValue;
     private int _depth;
 
     /// <summary>Passes the next value to <paramref name="onValue"/>. Returns false at the end of the body.</summary>
@@ -51,7 +51,7 @@ internal sealed class JsonValueSplitter(PipeReader input, long maxBytes)
                     : new JsonTooLargeException(length);
             }
 
-            if (end < 0 && read.IsCompleted && _bare && buffer.Length > 0)
+            if (end < 0 && read.IsCompleted && _isBareValue && buffer.Length > 0)
             {
                 end = buffer.Length - scanned;
             }
@@ -112,12 +112,12 @@ internal sealed class JsonValueSplitter(PipeReader input, long maxBytes)
             var span = segment.Span;
             for (var i = 0; i < span.Length; i++)
             {
-                if (_bare && Boundaries.Contains(span[i]))
+                if (_isBareValue && Boundaries.Contains(span[i]))
                 {
                     return position + i;
                 }
 
-                if (Ends(span[i]))
+                if (IsEndOfValue(span[i]))
                 {
                     return position + i + 1;
                 }
@@ -131,41 +131,41 @@ internal sealed class JsonValueSplitter(PipeReader input, long maxBytes)
 
     // Returns whether this byte ends the value. A bare value (one without brackets or quotes) ends before the next
     // whitespace or value.
-    private bool Ends(byte next)
+    private bool IsEndOfValue(byte next)
     {
-        if (_inString)
+        if (_isInString)
         {
-            if (_escaped)
+            if (_isEscaped)
             {
-                _escaped = false;
+                _isEscaped = false;
             }
             else if (next == '\\')
             {
-                _escaped = true;
+                _isEscaped = true;
             }
             else if (next == '"')
             {
-                _inString = false;
+                _isInString = false;
             }
 
-            return !_inString && !_nested;
+            return !_isInString && !_isNested;
         }
 
         switch (next)
         {
             case (byte)'"':
-                _inString = true;
+                _isInString = true;
                 return false;
             case (byte)'{' or (byte)'[':
-                _nested = true;
+                _isNested = true;
                 _depth++;
                 return false;
-            case (byte)'}' or (byte)']' when _nested:
+            case (byte)'}' or (byte)']' when _isNested:
                 return --_depth == 0;
             default:
-                if (!_nested)
+                if (!_isNested)
                 {
-                    _bare = true;
+                    _isBareValue = true;
                 }
 
                 return false;
@@ -174,10 +174,10 @@ internal sealed class JsonValueSplitter(PipeReader input, long maxBytes)
 
     private void Reset()
     {
-        _inString = false;
-        _escaped = false;
-        _nested = false;
-        _bare = false;
+        _isInString = false;
+        _isEscaped = false;
+        _isNested = false;
+        _isBareValue = false;
         _depth = 0;
     }
 }

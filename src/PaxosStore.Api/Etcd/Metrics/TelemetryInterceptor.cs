@@ -22,7 +22,7 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
     )
     {
         using var activity = ApiDiagnostics.StartRequest("etcd", context.Method, context.Http());
-        var tags = _tags.GetOrAdd(context.Method, Tags, kind);
+        var tags = _tags.GetOrAdd(context.Method, GetTags, kind);
         metrics.Started.Add(1, tags);
         var start = Stopwatch.GetTimestamp();
         var code = StatusCode.Unknown;
@@ -35,12 +35,12 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
         catch (RpcException e)
         {
             code = e.StatusCode;
-            activity?.SetStatus(ActivityStatusCode.Error, GoName(code));
+            activity?.SetStatus(ActivityStatusCode.Error, GetGoName(code));
             throw;
         }
         finally
         {
-            metrics.Handled.Add(1, new TagList(tags) { { "grpc_code", GoName(code) } });
+            metrics.Handled.Add(1, new TagList(tags) { { "grpc_code", GetGoName(code) } });
 
             // These methods wait for other clients, so their duration does not measure server latency.
             if (context.Method is not ("/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign"))
@@ -50,7 +50,7 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
         }
     }
 
-    private static KeyValuePair<string, object?>[] Tags(string method, MethodType kind)
+    private static KeyValuePair<string, object?>[] GetTags(string method, MethodType kind)
     {
         var slash = method.LastIndexOf('/');
         var type = kind switch
@@ -67,5 +67,5 @@ internal sealed class TelemetryInterceptor(GrpcMetrics metrics) : CallFilter
         ];
     }
 
-    private static string GoName(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();
+    private static string GetGoName(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();
 }

@@ -153,7 +153,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         else
         {
             reply.Perm.AddRange(
-                role.Permissions.Where(permission => permission.Range.Space == KeySpace.User).Select(Wire)
+                role.Permissions.Where(permission => permission.Range.Space == KeySpace.User).Select(ToWire)
             );
         }
 
@@ -187,7 +187,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
             throw EtcdErrors.PermissionNotGiven;
         }
 
-        var range = ToKv.Range(request.Perm.Key, request.Perm.RangeEnd);
+        var range = ToKv.ConvertRange(request.Perm.Key, request.Perm.RangeEnd);
         if (
             request.Perm.Key.IsEmpty
             || (range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0)
@@ -212,7 +212,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         new()
         {
             Header = await RunAsync(
-                new RoleRevokeCommand(request.Role, ToKv.Range(request.Key, request.RangeEnd)),
+                new RoleRevokeCommand(request.Role, ToKv.ConvertRange(request.Key, request.RangeEnd)),
                 context
             ),
         };
@@ -243,7 +243,7 @@ internal sealed class AuthService(GuardedStore guarded, Passwords passwords, Rep
         }
     }
 
-    private static WirePermission Wire(Permission permission) =>
+    private static WirePermission ToWire(Permission permission) =>
         new()
         {
             PermType = (WirePermission.Types.Type)((int)permission.Access - 1),

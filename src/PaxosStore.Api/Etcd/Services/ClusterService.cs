@@ -17,21 +17,21 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         }
 
         var status = store.Status;
-        var reply = new MemberListResponse { Header = Header(status) };
-        reply.Members.AddRange(status.Members.Select(Wire));
+        var reply = new MemberListResponse { Header = CreateHeader(status) };
+        reply.Members.AddRange(status.Members.Select(ToWire));
         return reply;
     }
 
     /// <inheritdoc/>
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
-        var url = PeerUrls.One(request.PeerURLs);
+        var url = PeerUrls.GetSingle(request.PeerURLs);
         var added = await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken);
         var status = store.Status;
-        var reply = new MemberAddResponse { Header = Header(status), Member = Wire(added) };
+        var reply = new MemberAddResponse { Header = CreateHeader(status), Member = ToWire(added) };
 
         // This node may not have applied the change yet, but the reply must include it.
-        reply.Members.AddRange(status.Members.Where(m => m.Id != added.Id).Append(added).Select(Wire));
+        reply.Members.AddRange(status.Members.Where(m => m.Id != added.Id).Append(added).Select(ToWire));
         return reply;
     }
 
@@ -43,8 +43,8 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     {
         await admin.RemoveMemberAsync(request.ID, context.CancellationToken);
         var status = store.Status;
-        var reply = new MemberRemoveResponse { Header = Header(status) };
-        reply.Members.AddRange(status.Members.Where(m => m.Id != request.ID).Select(Wire));
+        var reply = new MemberRemoveResponse { Header = CreateHeader(status) };
+        reply.Members.AddRange(status.Members.Where(m => m.Id != request.ID).Select(ToWire));
         return reply;
     }
 
@@ -54,11 +54,11 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         ServerCallContext context
     )
     {
-        var url = PeerUrls.One(request.PeerURLs);
+        var url = PeerUrls.GetSingle(request.PeerURLs);
         await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken);
         var status = store.Status;
-        var reply = new MemberUpdateResponse { Header = Header(status) };
-        reply.Members.AddRange(status.Members.Select(m => Wire(m.Id == request.ID ? m with { PeerUrls = [url] } : m)));
+        var reply = new MemberUpdateResponse { Header = CreateHeader(status) };
+        reply.Members.AddRange(status.Members.Select(m => ToWire(m.Id == request.ID ? m with { PeerUrls = [url] } : m)));
         return reply;
     }
 
@@ -70,16 +70,16 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     {
         await admin.PromoteMemberAsync(request.ID, context.CancellationToken);
         var status = store.Status;
-        var reply = new MemberPromoteResponse { Header = Header(status) };
+        var reply = new MemberPromoteResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(
-            status.Members.Select(m => Wire(m.Id == request.ID ? m with { IsNonVoting = false } : m))
+            status.Members.Select(m => ToWire(m.Id == request.ID ? m with { IsNonVoting = false } : m))
         );
         return reply;
     }
 
-    private ResponseHeader Header(StoreStatus status) => headers.At(0, status.Term);
+    private ResponseHeader CreateHeader(StoreStatus status) => headers.At(0, status.Term);
 
-    private static Member Wire(MemberInfo member)
+    private static Member ToWire(MemberInfo member)
     {
         var wire = new Member
         {

@@ -68,7 +68,7 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
     {
         var caller = context.Store();
         var view = await caller.ReadAsync(KeyQueue.Oldest(request.Name.Memory), context.CancellationToken);
-        return Oldest(view, request) is { } oldest ? Reply(oldest, view.Revision) : throw EtcdErrors.ElectionNoLeader;
+        return Oldest(view, request) is { } oldest ? CreateReply(oldest, view.Revision) : throw EtcdErrors.ElectionNoLeader;
     }
 
     /// <inheritdoc/>
@@ -138,7 +138,7 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
                 revision = kv.ModRevision;
             }
 
-            await writer.WriteAsync(Reply(kv, revision), cancellation);
+            await writer.WriteAsync(CreateReply(kv, revision), cancellation);
             using var changes = new EventCursor(caller, new WatchSpec(KeyRange.SingleKey(kv.Key), revision + 1));
             while (true)
             {
@@ -149,7 +149,7 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
                         return;
                     }
 
-                    await writer.WriteAsync(Reply(change.Kv, change.Kv.ModRevision), cancellation);
+                    await writer.WriteAsync(CreateReply(change.Kv, change.Kv.ModRevision), cancellation);
                 }
             }
         }
@@ -163,6 +163,6 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
     private static KeyValue? Oldest(KvView view, LeaderRequest request) =>
         view.Range(KeyQueue.Oldest(request.Name.Memory)).Kvs is [var oldest] ? oldest : null;
 
-    private LeaderResponse Reply(KeyValue kv, long revision) =>
-        new() { Header = headers.At(revision, store.View.Term), Kv = Translation.FromKv.Wire(kv) };
+    private LeaderResponse CreateReply(KeyValue kv, long revision) =>
+        new() { Header = headers.At(revision, store.View.Term), Kv = Translation.FromKv.ToWire(kv) };
 }

@@ -29,11 +29,11 @@ internal sealed class HealthService(StreamEnds ends) : Health.HealthBase
     )
     {
         using var end = ends.Begin(context);
-        var known = request.Service.Length == 0;
+        var isKnownService = request.Service.Length == 0;
         await responseStream.WriteAsync(
             new HealthCheckResponse
             {
-                Status = known
+                Status = isKnownService
                     ? HealthCheckResponse.Types.ServingStatus.Serving
                     : HealthCheckResponse.Types.ServingStatus.ServiceUnknown,
             }

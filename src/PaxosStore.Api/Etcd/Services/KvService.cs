@@ -19,9 +19,9 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
-        var op = ToKv.Op(request);
+        var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
-        var reply = FromKv.Reply(view.Range(op));
+        var reply = FromKv.ToReply(view.Range(op));
         reply.Header = headers.At(view);
         return reply;
     }
@@ -38,13 +38,13 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     {
         RequestChecks.Check(request);
         RequestChecks.CheckStream(request);
-        var op = ToKv.Op(request);
+        var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
         var chunks = new RangeChunker(view, op, _limits.MaxRequestBytes);
         while (chunks.Next() is { } chunk)
         {
-            var reply = FromKv.Reply(chunk);
-            if (chunks.AtEnd)
+            var reply = FromKv.ToReply(chunk);
+            if (chunks.IsAtEnd)
             {
                 reply.Header = headers.At(view);
             }
@@ -60,8 +60,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
-        var result = await WriteAsync(request, ToKv.Op(request), context);
-        var reply = FromKv.Reply((PutResult)result.Op);
+        var result = await WriteAsync(request, ToKv.ConvertOp(request), context);
+        var reply = FromKv.ToReply((PutResult)result.Op);
         reply.Header = headers.At(result);
         return reply;
     }
@@ -70,8 +70,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
-        var result = await WriteAsync(request, ToKv.Op(request), context);
-        var reply = FromKv.Reply((DeleteRangeResult)result.Op);
+        var result = await WriteAsync(request, ToKv.ConvertOp(request), context);
+        var reply = FromKv.ToReply((DeleteRangeResult)result.Op);
         reply.Header = headers.At(result);
         return reply;
     }
@@ -80,12 +80,12 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request, _limits.MaxTxnOps);
-        var op = ToKv.Op(request);
+        var op = ToKv.ConvertOp(request);
         TxnResult outcome;
         ResponseHeader header;
         if (op.IsReadOnly)
         {
-            var view = await ReadAsync(op, AllSerializable(request), context);
+            var view = await ReadAsync(op, AreAllSerializable(request), context);
             outcome = view.Evaluate(op);
             header = headers.At(view);
         }
@@ -96,7 +96,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             header = headers.At(result);
         }
 
-        var reply = FromKv.Reply(outcome, header.Revision);
+        var reply = FromKv.ToReply(outcome, header.Revision);
         reply.Header = header;
         return reply;
     }
@@ -127,7 +127,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);
 
     // Returns false if the transaction has only comparisons, because the client did not opt in to stale reads.
-    private static bool AllSerializable(TxnRequest request)
+    private static bool AreAllSerializable(TxnRequest request)
     {
         var any = false;
         foreach (var op in request.Success.Concat(request.Failure))

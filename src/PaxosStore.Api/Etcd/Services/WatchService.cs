@@ -77,7 +77,7 @@ internal sealed class WatchService(
 
     private void Write(WatchFrame frame, SerializationContext context)
     {
-        var size = WatchFrameWriter.Size(frame);
+        var size = WatchFrameWriter.GetSize(frame);
         metrics.BytesSent.Add(size);
         context.SetPayloadLength(size);
         WatchFrameWriter.Write(frame, context.GetBufferWriter());
@@ -87,7 +87,7 @@ internal sealed class WatchService(
     // The JSON writer needs a generated message, so parse one from the frame's bytes.
     private static void WriteJson(IBufferWriter<byte> to, WatchFrame frame)
     {
-        var bytes = new ArrayBufferWriter<byte>(WatchFrameWriter.Size(frame));
+        var bytes = new ArrayBufferWriter<byte>(WatchFrameWriter.GetSize(frame));
         WatchFrameWriter.Write(frame, bytes);
         JsonWriter.Write(to, WatchResponse.Parser.ParseFrom(bytes.WrittenSpan));
     }

@@ -9,25 +9,25 @@ namespace PaxosStore.Api.Etcd.Translation;
 /// <summary>Translates results of the store to etcd's replies. Keys and values are shared, never copied.</summary>
 internal static class FromKv
 {
-    internal static RangeResponse Reply(RangeResult result)
+    internal static RangeResponse ToReply(RangeResult result)
     {
         var reply = new RangeResponse { More = result.More, Count = result.Count };
         Add(reply.Kvs, result.Kvs);
         return reply;
     }
 
-    internal static PutResponse Reply(PutResult result)
+    internal static PutResponse ToReply(PutResult result)
     {
         var reply = new PutResponse();
         if (result.Previous is { } previous)
         {
-            reply.PrevKv = Wire(previous);
+            reply.PrevKv = ToWire(previous);
         }
 
         return reply;
     }
 
-    internal static DeleteRangeResponse Reply(DeleteRangeResult result)
+    internal static DeleteRangeResponse ToReply(DeleteRangeResult result)
     {
         var reply = new DeleteRangeResponse { Deleted = result.Deleted };
         Add(reply.PrevKvs, result.Previous);
@@ -40,18 +40,18 @@ internal static class FromKv
     /// </summary>
     /// <param name="result">The transaction's result.</param>
     /// <param name="revision">The store's revision after the transaction.</param>
-    internal static TxnResponse Reply(TxnResult result, long revision)
+    internal static TxnResponse ToReply(TxnResult result, long revision)
     {
-        var running = Changes(result) ? revision - 1 : revision;
-        return Reply(result, ref running, revision);
+        var running = HasChanges(result) ? revision - 1 : revision;
+        return ToReply(result, ref running, revision);
     }
 
-    private static TxnResponse Reply(TxnResult result, ref long running, long final)
+    private static TxnResponse ToReply(TxnResult result, ref long running, long final)
     {
         var reply = new TxnResponse { Header = new ResponseHeader(), Succeeded = result.Succeeded };
         foreach (var op in result.Responses)
         {
-            if (op is not TxnResult && Changes(op))
+            if (op is not TxnResult && HasChanges(op))
             {
                 running = final;
             }
@@ -67,30 +67,30 @@ internal static class FromKv
         switch (op)
         {
             case RangeResult range:
-                var ranged = Reply(range);
+                var ranged = ToReply(range);
                 ranged.Header = new ResponseHeader { Revision = running };
                 return new ResponseOp { ResponseRange = ranged };
             case PutResult put:
-                var written = Reply(put);
+                var written = ToReply(put);
                 written.Header = new ResponseHeader { Revision = running };
                 return new ResponseOp { ResponsePut = written };
             case DeleteRangeResult delete:
-                var deleted = Reply(delete);
+                var deleted = ToReply(delete);
                 deleted.Header = new ResponseHeader { Revision = running };
                 return new ResponseOp { ResponseDeleteRange = deleted };
             case TxnResult txn:
-                return new ResponseOp { ResponseTxn = Reply(txn, ref running, final) };
+                return new ResponseOp { ResponseTxn = ToReply(txn, ref running, final) };
             default:
                 throw new InvalidOperationException($"No reply for {op.GetType().Name}.");
         }
     }
 
-    private static bool Changes(KvOpResult op) =>
+    private static bool HasChanges(KvOpResult op) =>
         op switch
         {
             PutResult => true,
             DeleteRangeResult delete => delete.Deleted > 0,
-            TxnResult txn => txn.Responses.Any(Changes),
+            TxnResult txn => txn.Responses.Any(HasChanges),
             _ => false,
         };
 
@@ -107,11 +107,11 @@ internal static class FromKv
         target.Capacity = kvs.Length;
         foreach (var kv in kvs)
         {
-            target.Add(Wire(kv));
+            target.Add(ToWire(kv));
         }
     }
 
-    internal static Mvccpb.KeyValue Wire(KeyValue kv) =>
+    internal static Mvccpb.KeyValue ToWire(KeyValue kv) =>
         new()
         {
             Key = UnsafeByteOperations.UnsafeWrap(kv.Key),

@@ -5,6 +5,6 @@ internal static class PeerUrls
 {
     /// <summary>Returns the only URL. The store validates it.</summary>
     /// <exception cref="Grpc.Core.RpcException">There is not exactly one URL.</exception>
-    internal static string One(IReadOnlyList<string> urls) =>
+    internal static string GetSingle(IReadOnlyList<string> urls) =>
         urls.Count == 1 ? urls[0].Trim() : throw EtcdErrors.MemberBadUrls;
 }

@@ -25,7 +25,7 @@ internal sealed class RangeChunker(KvView view, RangeOp op, int chunkBytes)
     private long _keysPerChunk = InitialKeyCount;
 
     /// <summary>Gets whether the last chunk has been returned.</summary>
-    internal bool AtEnd { get; private set; }
+    internal bool IsAtEnd { get; private set; }
 
     /// <summary>
     /// Returns the next chunk, or null at the end. Only the last chunk sets <c>Count</c> and <c>More</c>.
@@ -35,7 +35,7 @@ internal sealed class RangeChunker(KvView view, RangeOp op, int chunkBytes)
     /// </exception>
     internal RangeResult? Next()
     {
-        if (AtEnd)
+        if (IsAtEnd)
         {
             return null;
         }
@@ -72,7 +72,7 @@ internal sealed class RangeChunker(KvView view, RangeOp op, int chunkBytes)
 
     private RangeResult End(System.Collections.Immutable.ImmutableArray<KeyValue> kvs, bool more)
     {
-        AtEnd = true;
+        IsAtEnd = true;
         return new RangeResult(kvs, more, _total);
     }
 

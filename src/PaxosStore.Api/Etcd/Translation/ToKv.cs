@@ -14,7 +14,7 @@ internal static class ToKv
     /// <summary>
     /// Converts an etcd key range. An empty end selects a single key. An end of one zero byte means no upper bound.
     /// </summary>
-    internal static KeyRange Range(ByteString key, ByteString end)
+    internal static KeyRange ConvertRange(ByteString key, ByteString end)
     {
         if (end.IsEmpty)
         {
@@ -25,8 +25,8 @@ internal static class ToKv
         return new KeyRange(key.Memory, unbounded ? ReadOnlyMemory<byte>.Empty : end.Memory);
     }
 
-    internal static RangeOp Op(RangeRequest request) =>
-        new(Range(request.Key, request.RangeEnd))
+    internal static RangeOp ConvertOp(RangeRequest request) =>
+        new(ConvertRange(request.Key, request.RangeEnd))
         {
             Limit = Math.Max(0, request.Limit),
             Revision = Math.Max(0, request.Revision),
@@ -40,7 +40,7 @@ internal static class ToKv
             MaxCreateRevision = request.MaxCreateRevision,
         };
 
-    internal static PutOp Op(PutRequest request) =>
+    internal static PutOp ConvertOp(PutRequest request) =>
         new(request.Key.Memory, request.Value.Memory)
         {
             Lease = request.Lease,
@@ -49,24 +49,24 @@ internal static class ToKv
             IgnoreLease = request.IgnoreLease,
         };
 
-    internal static DeleteRangeOp Op(DeleteRangeRequest request) =>
-        new(Range(request.Key, request.RangeEnd)) { PreviousKvs = request.PrevKv };
+    internal static DeleteRangeOp ConvertOp(DeleteRangeRequest request) =>
+        new(ConvertRange(request.Key, request.RangeEnd)) { PreviousKvs = request.PrevKv };
 
-    internal static TxnOp Op(TxnRequest request) =>
-        new([.. request.Compare.Select(Condition)], [.. request.Success.Select(Op)], [.. request.Failure.Select(Op)]);
+    internal static TxnOp ConvertOp(TxnRequest request) =>
+        new([.. request.Compare.Select(ConvertCondition)], [.. request.Success.Select(ConvertOp)], [.. request.Failure.Select(ConvertOp)]);
 
-    private static KvOp Op(RequestOp op) =>
+    private static KvOp ConvertOp(RequestOp op) =>
         op.RequestCase switch
         {
-            RequestOp.RequestOneofCase.RequestRange => Op(op.RequestRange),
-            RequestOp.RequestOneofCase.RequestPut => Op(op.RequestPut),
-            RequestOp.RequestOneofCase.RequestDeleteRange => Op(op.RequestDeleteRange),
-            RequestOp.RequestOneofCase.RequestTxn => Op(op.RequestTxn),
+            RequestOp.RequestOneofCase.RequestRange => ConvertOp(op.RequestRange),
+            RequestOp.RequestOneofCase.RequestPut => ConvertOp(op.RequestPut),
+            RequestOp.RequestOneofCase.RequestDeleteRange => ConvertOp(op.RequestDeleteRange),
+            RequestOp.RequestOneofCase.RequestTxn => ConvertOp(op.RequestTxn),
             _ => throw EtcdErrors.KeyNotFound,
         };
 
     // An operand that does not match the target is treated as zero or empty.
-    private static Comparison Condition(Compare compare)
+    private static Comparison ConvertCondition(Compare compare)
     {
         var number = compare.Target switch
         {
@@ -77,7 +77,7 @@ internal static class ToKv
             _ => 0,
         };
         return new Comparison(
-            Range(compare.Key, compare.RangeEnd),
+            ConvertRange(compare.Key, compare.RangeEnd),
             (CompareTarget)compare.Target,
             (CompareResult)compare.Result,
             number,

@@ -17,7 +17,7 @@ internal sealed class FrameSink(IServerStreamWriter<WatchFrame> writer, StreamFl
     {
         writer.WriteOptions = Buffered;
         await writer.WriteAsync(frame, cancellation);
-        _bufferedBytes += WatchFrameWriter.Size(frame);
+        _bufferedBytes += WatchFrameWriter.GetSize(frame);
         if (_bufferedBytes >= flushBytes)
         {
             await FlushAsync(cancellation);

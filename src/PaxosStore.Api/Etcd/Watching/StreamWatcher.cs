@@ -55,7 +55,7 @@ internal sealed class StreamWatcher : IDisposable
     internal bool Active { get; private set; } = true;
 
     /// <summary>Gets or sets whether events were sent since the last periodic progress notification.</summary>
-    internal bool SentEvents { get; set; }
+    internal bool HasSentEvents { get; set; }
 
     /// <summary>Puts the watcher into the ready queue unless it is there already. Any thread may call this.</summary>
     internal void MarkReady()

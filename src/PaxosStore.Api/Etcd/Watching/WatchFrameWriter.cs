@@ -33,22 +33,22 @@ internal static class WatchFrameWriter
         KvLease = 6 << 3;
 
     /// <summary>Returns the encoded size of the frame.</summary>
-    internal static int Size(WatchFrame frame)
+    internal static int GetSize(WatchFrame frame)
     {
-        var size = HeadSize(frame);
+        var size = GetHeadSize(frame);
         foreach (var item in frame.Events.Span)
         {
-            size += EventFieldSize(item, frame.PreviousKv);
+            size += GetEventFieldSize(item, frame.PreviousKv);
         }
 
         return size;
     }
 
     /// <summary>Returns the encoded size of the frame without its events.</summary>
-    internal static int HeadSize(WatchFrame frame)
+    internal static int GetHeadSize(WatchFrame frame)
     {
         var size =
-            BytesField(HeaderSize(frame))
+            GetBytesFieldSize(GetHeaderSize(frame))
             + Field((ulong)frame.WatchId)
             + Field((ulong)frame.CompactRevision)
             + Flag(frame.Created)
@@ -56,22 +56,22 @@ internal static class WatchFrameWriter
             + Flag(frame.Fragment);
         return frame.CancelReason.Length == 0
             ? size
-            : size + BytesField(Encoding.UTF8.GetByteCount(frame.CancelReason));
+            : size + GetBytesFieldSize(Encoding.UTF8.GetByteCount(frame.CancelReason));
     }
 
     /// <summary>Returns the number of bytes that an event adds to a frame.</summary>
-    internal static int EventFieldSize(KvEvent item, bool previous) => BytesField(EventSize(item, previous));
+    internal static int GetEventFieldSize(KvEvent item, bool previous) => GetBytesFieldSize(GetEventSize(item, previous));
 
     /// <summary>Writes the frame.</summary>
     internal static void Write(WatchFrame frame, IBufferWriter<byte> target)
     {
-        var headSize = HeadSize(frame);
+        var headSize = GetHeadSize(frame);
         var head = new Cursor(target.GetSpan(headSize));
         WriteHead(ref head, frame);
         target.Advance(head.Position);
         foreach (var item in frame.Events.Span)
         {
-            var cursor = new Cursor(target.GetSpan(EventFieldSize(item, frame.PreviousKv)));
+            var cursor = new Cursor(target.GetSpan(GetEventFieldSize(item, frame.PreviousKv)));
             WriteEvent(ref cursor, item, frame.PreviousKv);
             target.Advance(cursor.Position);
         }
@@ -80,7 +80,7 @@ internal static class WatchFrameWriter
     private static void WriteHead(ref Cursor to, WatchFrame frame)
     {
         to.Byte(FrameHeader);
-        to.Varint((ulong)HeaderSize(frame));
+        to.Varint((ulong)GetHeaderSize(frame));
         to.Field(HeaderCluster, frame.ClusterId);
         to.Field(HeaderMember, frame.MemberId);
         to.Field(HeaderRevision, (ulong)frame.Revision);
@@ -100,10 +100,10 @@ internal static class WatchFrameWriter
     private static void WriteEvent(ref Cursor to, KvEvent item, bool previous)
     {
         to.Byte(FrameEvent);
-        to.Varint((ulong)EventSize(item, previous));
+        to.Varint((ulong)GetEventSize(item, previous));
         to.Field(EventType, item.IsDelete ? 1u : 0u);
         WriteKv(ref to, EventKv, item.Kv);
-        if (previous && Previous(item) is { } before)
+        if (previous && GetPrevious(item) is { } before)
         {
             WriteKv(ref to, EventPrevious, before);
         }
@@ -112,7 +112,7 @@ internal static class WatchFrameWriter
     private static void WriteKv(ref Cursor to, byte tag, KeyValue kv)
     {
         to.Byte(tag);
-        to.Varint((ulong)KvSize(kv));
+        to.Varint((ulong)GetKvSize(kv));
         to.Bytes(KvKey, kv.Key.Span);
         to.Field(KvCreate, (ulong)kv.CreateRevision);
         to.Field(KvMod, (ulong)kv.ModRevision);
@@ -121,35 +121,35 @@ internal static class WatchFrameWriter
         to.Field(KvLease, (ulong)kv.Lease);
     }
 
-    private static int HeaderSize(WatchFrame frame) =>
+    private static int GetHeaderSize(WatchFrame frame) =>
         Field(frame.ClusterId) + Field(frame.MemberId) + Field((ulong)frame.Revision) + Field(frame.Term);
 
-    private static int EventSize(KvEvent item, bool previous)
+    private static int GetEventSize(KvEvent item, bool previous)
     {
-        var size = Flag(item.IsDelete) + BytesField(KvSize(item.Kv));
-        return previous && Previous(item) is { } before ? size + BytesField(KvSize(before)) : size;
+        var size = Flag(item.IsDelete) + GetBytesFieldSize(GetKvSize(item.Kv));
+        return previous && GetPrevious(item) is { } before ? size + GetBytesFieldSize(GetKvSize(before)) : size;
     }
 
     // A put that creates the key has no previous version, even when the same transaction has deleted the key before.
-    private static KeyValue? Previous(KvEvent item) =>
+    private static KeyValue? GetPrevious(KvEvent item) =>
         !item.IsDelete && item.Kv.CreateRevision == item.Kv.ModRevision ? null : item.Previous;
 
-    private static int KvSize(KeyValue kv) =>
-        (kv.Key.IsEmpty ? 0 : BytesField(kv.Key.Length))
-        + (kv.Value.IsEmpty ? 0 : BytesField(kv.Value.Length))
+    private static int GetKvSize(KeyValue kv) =>
+        (kv.Key.IsEmpty ? 0 : GetBytesFieldSize(kv.Key.Length))
+        + (kv.Value.IsEmpty ? 0 : GetBytesFieldSize(kv.Value.Length))
         + Field((ulong)kv.CreateRevision)
         + Field((ulong)kv.ModRevision)
         + Field((ulong)kv.Version)
         + Field((ulong)kv.Lease);
 
     // Every tag here is one byte long. Zeros are not written.
-    private static int Field(ulong value) => value == 0 ? 0 : 1 + VarintSize(value);
+    private static int Field(ulong value) => value == 0 ? 0 : 1 + GetVarintSize(value);
 
     private static int Flag(bool value) => value ? 2 : 0;
 
-    private static int BytesField(int length) => 1 + VarintSize((ulong)length) + length;
+    private static int GetBytesFieldSize(int length) => 1 + GetVarintSize((ulong)length) + length;
 
-    private static int VarintSize(ulong value) => (System.Numerics.BitOperations.Log2(value | 1) / 7) + 1;
+    private static int GetVarintSize(ulong value) => (System.Numerics.BitOperations.Log2(value | 1) / 7) + 1;
 
     private ref struct Cursor(Span<byte> span)
     {

@@ -34,7 +34,7 @@ internal sealed class WatchStream(
     // The IDs of watchers cancelled by a compaction. As in etcd, an ID stays reserved until the client also cancels it,
     // which many clients do.
     private readonly HashSet<long> _compactedIds = [];
-    private readonly ConcurrentQueue<StreamWatcher> _ready = new();
+    private readonly ConcurrentQueue<StreamWatcher> _readyWatchers = new();
     private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(
         new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true, SingleWriter = true }
     );
@@ -112,7 +112,7 @@ internal sealed class WatchStream(
 
     private void Enqueue(StreamWatcher watcher)
     {
-        _ready.Enqueue(watcher);
+        _readyWatchers.Enqueue(watcher);
         Wake();
     }
 
@@ -124,7 +124,7 @@ internal sealed class WatchStream(
             await HandleAsync(request, cancellation);
         }
 
-        for (var n = _ready.Count; n > 0 && _ready.TryDequeue(out var watcher); n--)
+        for (var n = _readyWatchers.Count; n > 0 && _readyWatchers.TryDequeue(out var watcher); n--)
         {
             watcher.MarkDequeued();
             if (watcher.Active)
@@ -138,7 +138,7 @@ internal sealed class WatchStream(
             await SendPeriodicProgressAsync(cancellation);
         }
 
-        return !_ready.IsEmpty || _requests.Reader.TryPeek(out _);
+        return !_readyWatchers.IsEmpty || _requests.Reader.TryPeek(out _);
     }
 
     private ValueTask HandleAsync(WatchRequest request, CancellationToken cancellation) =>
@@ -155,10 +155,10 @@ internal sealed class WatchStream(
 
     private async ValueTask CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
-        if ((await caller.AuthorizeWatchAsync(Range(request), cancellation) ?? Validate(request)) is { } reason)
+        if ((await caller.AuthorizeWatchAsync(GetRange(request), cancellation) ?? Validate(request)) is { } reason)
         {
             await sink.WriteAsync(
-                Frame(-1, store.View.Revision) with
+                CreateFrame(-1, store.View.Revision) with
                 {
                     Created = true,
                     Canceled = true,
@@ -171,7 +171,7 @@ internal sealed class WatchStream(
 
         var id = request.WatchId != 0 ? request.WatchId : AllocateId();
         var spec = new WatchSpec(
-            Range(request),
+            GetRange(request),
             request.StartRevision,
             IncludePuts: !request.Filters.Contains(CreateFilter.Noput),
             IncludeDeletes: !request.Filters.Contains(CreateFilter.Nodelete)
@@ -181,7 +181,7 @@ internal sealed class WatchStream(
         };
         var watcher = new StreamWatcher(id, request, spec.Range, caller.Watch(spec), Enqueue);
         _watchers.Add(id, watcher);
-        await sink.WriteAsync(Frame(id, watcher.CreatedRevision) with { Created = true }, cancellation);
+        await sink.WriteAsync(CreateFrame(id, watcher.CreatedRevision) with { Created = true }, cancellation);
         watcher.MarkReady();
     }
 
@@ -192,7 +192,7 @@ internal sealed class WatchStream(
             return EtcdErrors.WatchCompacted;
         }
 
-        var range = Range(request);
+        var range = GetRange(request);
         if (range.End is { IsEmpty: false } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0)
         {
             return EtcdErrors.WatchEmptyRange;
@@ -201,9 +201,9 @@ internal sealed class WatchStream(
         return request.WatchId != 0 && IsIdInUse(request.WatchId) ? EtcdErrors.WatchDuplicateId : null;
     }
 
-    private static KeyRange Range(WatchCreateRequest request)
+    private static KeyRange GetRange(WatchCreateRequest request)
     {
-        var range = ToKv.Range(request.Key, request.RangeEnd);
+        var range = ToKv.ConvertRange(request.Key, request.RangeEnd);
         return request.Key.IsEmpty ? range with { Start = new byte[1] } : range;
     }
 
@@ -230,7 +230,7 @@ internal sealed class WatchStream(
             return;
         }
 
-        await sink.WriteAsync(Frame(id, store.View.Revision) with { Canceled = true }, cancellation);
+        await sink.WriteAsync(CreateFrame(id, store.View.Revision) with { Canceled = true }, cancellation);
     }
 
     // Sends the watcher's next events. Returns the revision up to which all events were sent, or -1 if the watcher has
@@ -250,7 +250,7 @@ internal sealed class WatchStream(
             watcher.Dispose();
 
             // As in etcd, the frame carries the compact revision but no header revision.
-            var compacted = Frame(watcher.Id, revision: 0) with
+            var compacted = CreateFrame(watcher.Id, revision: 0) with
             {
                 Canceled = true,
                 CompactRevision = e.CompactRevision,
@@ -268,13 +268,13 @@ internal sealed class WatchStream(
                 return -1;
             }
 
-            watcher.SentEvents = true;
+            watcher.HasSentEvents = true;
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
         if (batch.IsProgressDue)
         {
-            await sink.WriteAsync(Frame(watcher.Id, batch.Revision), cancellation);
+            await sink.WriteAsync(CreateFrame(watcher.Id, batch.Revision), cancellation);
         }
 
         if (batch.CaughtUp)
@@ -298,7 +298,7 @@ internal sealed class WatchStream(
         watcher.Dispose();
         var reason = EtcdErrors.WatchRefused(EtcdErrors.FromStore(refusal));
         return sink.WriteAsync(
-            Frame(watcher.Id, store.View.Revision) with
+            CreateFrame(watcher.Id, store.View.Revision) with
             {
                 Canceled = true,
                 CancelReason = reason,
@@ -310,15 +310,15 @@ internal sealed class WatchStream(
     private async ValueTask SendEventsAsync(StreamWatcher watcher, WatchBatch batch, CancellationToken cancellation)
     {
         var events = batch.Events as KvEvent[] ?? [.. batch.Events];
-        var frame = Frame(watcher.Id, batch.Revision) with { PreviousKv = watcher.PreviousKv };
+        var frame = CreateFrame(watcher.Id, batch.Revision) with { PreviousKv = watcher.PreviousKv };
         var rest = events.AsMemory();
         if (watcher.Fragment)
         {
-            var head = WatchFrameWriter.HeadSize(frame with { Fragment = true });
+            var head = WatchFrameWriter.GetHeadSize(frame with { Fragment = true });
             for (
-                var n = FirstFragment(rest.Span, head, watcher.PreviousKv);
+                var n = CountEventsInFirstFragment(rest.Span, head, watcher.PreviousKv);
                 n < rest.Length;
-                n = FirstFragment(rest.Span, head, watcher.PreviousKv)
+                n = CountEventsInFirstFragment(rest.Span, head, watcher.PreviousKv)
             )
             {
                 await sink.WriteAsync(frame with { Events = rest[..n], Fragment = true }, cancellation);
@@ -330,12 +330,12 @@ internal sealed class WatchStream(
     }
 
     // Returns how many events fit into one message, at least one.
-    private int FirstFragment(ReadOnlySpan<KvEvent> events, int head, bool previous)
+    private int CountEventsInFirstFragment(ReadOnlySpan<KvEvent> events, int head, bool previous)
     {
         var size = head;
         for (var n = 0; n < events.Length; n++)
         {
-            size += WatchFrameWriter.EventFieldSize(events[n], previous);
+            size += WatchFrameWriter.GetEventFieldSize(events[n], previous);
             if (n > 0 && size >= options.MaxRequestBytes)
             {
                 return n;
@@ -370,29 +370,29 @@ internal sealed class WatchStream(
             return;
         }
 
-        await sink.WriteAsync(Frame(-1, revision), cancellation);
+        await sink.WriteAsync(CreateFrame(-1, revision), cancellation);
     }
 
     private async ValueTask SendPeriodicProgressAsync(CancellationToken cancellation)
     {
         foreach (var watcher in _watchers.Values.Where(w => w.ProgressNotify).ToArray())
         {
-            if (watcher.SentEvents)
+            if (watcher.HasSentEvents)
             {
-                watcher.SentEvents = false;
+                watcher.HasSentEvents = false;
                 continue;
             }
 
             var through = await DeliverAsync(watcher, cancellation);
-            if (through < watcher.StartRevision - 1 || watcher.SentEvents || !watcher.Active)
+            if (through < watcher.StartRevision - 1 || watcher.HasSentEvents || !watcher.Active)
             {
                 continue;
             }
 
-            await sink.WriteAsync(Frame(watcher.Id, through), cancellation);
+            await sink.WriteAsync(CreateFrame(watcher.Id, through), cancellation);
         }
     }
 
-    private WatchFrame Frame(long id, long revision) =>
+    private WatchFrame CreateFrame(long id, long revision) =>
         new(headers.ClusterId, headers.MemberId, revision, store.View.Term, id);
 }

@@ -112,7 +112,7 @@ internal sealed class Reports(
             voter => new { server_addresses = new[] { voter.Value }, learner_type = "participant" }
         );
         return new(
-            Lines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"),
+            FormatLines(voters, voter => $"server.{voter.Key}={voter.Value}:participant"),
             new() { ["current_config"] = shown }
         );
     }
@@ -134,11 +134,11 @@ internal sealed class Reports(
         }
 
         var outstanding = all.Sum(client => client.Traffic.Outstanding);
-        var stats = TrafficFields(traffic, outstanding);
+        var stats = GetTrafficFields(traffic, outstanding);
         stats["num_alive_client_connections"] = all.Length;
         stats["last_processed_zxid"] = zxid;
         stats["server_state"] = mode;
-        var clientList = listsClients ? $"Clients:\n{Lines(all, client => Line(client, ""))}\n" : "";
+        var clientList = listsClients ? $"Clients:\n{FormatLines(all, client => FormatLine(client, ""))}\n" : "";
         var report = new Report(
             $"Zookeeper version: {Version}\n"
                 + clientList
@@ -156,7 +156,7 @@ internal sealed class Reports(
         );
         if (listsClients)
         {
-            report.Fields["connections"] = all.Select(Fields);
+            report.Fields["connections"] = all.Select(GetFields);
         }
 
         return report;
@@ -166,8 +166,8 @@ internal sealed class Reports(
     {
         var all = clients.All();
         return new(
-            Lines(all, client => Line(client, Details(client, client.Traffic.Stats))) + "\n",
-            new() { ["connections"] = all.Select(Fields) }
+            FormatLines(all, client => FormatLine(client, Details(client, client.Traffic.Stats))) + "\n",
+            new() { ["connections"] = all.Select(GetFields) }
         );
 
         static string Details(Client client, TrafficStats traffic) =>
@@ -245,7 +245,7 @@ internal sealed class Reports(
         return new("Connection stats reset.\n", []);
     }
 
-    private static string Lines<T>(IEnumerable<T> items, Func<T, string> line) =>
+    private static string FormatLines<T>(IEnumerable<T> items, Func<T, string> line) =>
         string.Concat(items.Select(item => line(item) + "\n"));
 
     private static Report Groups<TKey, TItem>(
@@ -256,17 +256,17 @@ internal sealed class Reports(
     )
         where TKey : notnull =>
         new(
-            string.Concat(groups.Select(group => $"{heading(group.Key)}\n{Lines(group, item => "\t" + line(item))}"))
+            string.Concat(groups.Select(group => $"{heading(group.Key)}\n{FormatLines(group, item => "\t" + line(item))}"))
                 + "\n",
             new() { [name] = groups.ToDictionary(group => group.Key, group => group.ToArray()) }
         );
 
-    private static string Line(Client client, string details) =>
+    private static string FormatLine(Client client, string details) =>
         $" /{client.Address}[1](queued={client.Traffic.Outstanding},"
         + $"recved={client.Traffic.Stats.Received},sent={client.Traffic.Stats.Sent}{details})";
 
-    private static OrderedDictionary<string, object?> Fields(Client client) =>
-        new(TrafficFields(client.Traffic.Stats, client.Traffic.Outstanding))
+    private static OrderedDictionary<string, object?> GetFields(Client client) =>
+        new(GetTrafficFields(client.Traffic.Stats, client.Traffic.Outstanding))
         {
             ["remote_socket_address"] = client.Address.ToString(),
             ["session_id"] = client.Lease.Session.Id,
@@ -274,7 +274,7 @@ internal sealed class Reports(
             ["session_timeout"] = client.Lease.TimeoutMs,
         };
 
-    private static OrderedDictionary<string, object?> TrafficFields(TrafficStats traffic, int outstanding) =>
+    private static OrderedDictionary<string, object?> GetTrafficFields(TrafficStats traffic, int outstanding) =>
         new()
         {
             ["avg_latency"] = traffic.AverageMs,

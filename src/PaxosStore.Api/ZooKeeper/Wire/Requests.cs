@@ -85,7 +85,7 @@ internal abstract record Request
             ),
             OpCode.GetAcl or OpCode.GetAllChildrenNumber => new Read(type, body.Text(), Watches: false),
             OpCode.MultiRead => new MultiRead([
-                .. Items(body)
+                .. ReadItems(body)
                     .Select(item =>
                         item is OpCode.GetData or OpCode.GetChildren
                             ? new Read(item, body.Text(), body.Bool())
@@ -96,10 +96,10 @@ internal abstract record Request
             OpCode.Ping => new Ping(),
             OpCode.CheckWatches or OpCode.RemoveWatches => new CheckWatches(
                 body.Text(),
-                WatchType(body.Int()),
+                ReadWatchType(body.Int()),
                 Removes: type == OpCode.RemoveWatches
             ),
-            OpCode.AddWatch => new AddWatch(body.Text(), WatchMode(body.Int())),
+            OpCode.AddWatch => new AddWatch(body.Text(), ReadWatchMode(body.Int())),
             OpCode.SetWatches => new SetWatches(body.Long(), body.Texts(), body.Texts(), body.Texts(), [], []),
             OpCode.SetWatches2 => new SetWatches(
                 body.Long(),
@@ -141,7 +141,7 @@ internal abstract record Request
     {
         var ops = ImmutableArray.CreateBuilder<ZnodeOp>();
         var types = ImmutableArray.CreateBuilder<OpCode>();
-        foreach (var type in Items(body))
+        foreach (var type in ReadItems(body))
         {
             ops.Add(ParseOp(type, body));
 
@@ -163,7 +163,7 @@ internal abstract record Request
     /// <summary>
     /// Reads the header of each item of a multi. The caller reads the item's body before it asks for the next.
     /// </summary>
-    private static IEnumerable<OpCode> Items(JuteReader body)
+    private static IEnumerable<OpCode> ReadItems(JuteReader body)
     {
         while ((body.Int(), body.Bool(), body.Int()) is (var type, false, _))
         {
@@ -182,7 +182,7 @@ internal abstract record Request
         );
     }
 
-    private static WatchKinds WatchType(int type) =>
+    private static WatchKinds ReadWatchType(int type) =>
         type switch
         {
             1 => WatchKinds.Children,
@@ -193,7 +193,7 @@ internal abstract record Request
             _ => throw new FormatException("The watch type is unknown."),
         };
 
-    private static WatchKinds WatchMode(int mode) =>
+    private static WatchKinds ReadWatchMode(int mode) =>
         mode switch
         {
             0 => WatchKinds.Persistent,

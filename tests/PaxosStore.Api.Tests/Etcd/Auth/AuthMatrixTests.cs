@@ -43,8 +43,8 @@ public sealed class AuthMatrixTests
     [Fact]
     public void Methods_without_an_access_rule_require_root()
     {
-        Assert.Equal(AccessRule.Root, AccessRules.Of("/etcdserverpb.KV/Unheard"));
-        var open = AuthMatrix.Methods.Where(m => AccessRules.Of(m) == AccessRule.Anyone).Order();
+        Assert.Equal(AccessRule.Root, AccessRules.GetRule("/etcdserverpb.KV/Unheard"));
+        var open = AuthMatrix.Methods.Where(m => AccessRules.GetRule(m) == AccessRule.Anyone).Order();
         Assert.Equal(
             [
                 "/etcdserverpb.Auth/AuthStatus",
