@@ -25,9 +25,9 @@ public sealed class Acceptor
     // The highest slot that the local proposer proposed while the disk was behind.
     private Slot _highestProposedSlot;
 
-    // The log time last reported by the newest known leader. This time replaces an older leader's time even if the new time is lower,
-    // which happens when a quorum lost the older time in a crash. A later leader that resumed from the older time would
-    // shorten every key lease renewed since the crash.
+    // The log time last reported by the newest known leader. This time replaces an older leader's time even if the new
+    // time is lower, which happens when a quorum lost the older time in a crash. A later leader that resumed from the
+    // older time would shorten every key lease renewed since the crash.
     private (Ballot Leader, TimeSpan Time) _leaderTime;
 
     private Ballot _leaderRelayed;
@@ -274,9 +274,9 @@ public sealed class Acceptor
         && _admission.HasMissedHistory(_log.HasUndecidedChange);
 
     /// <summary>
-    /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal write. The sender
-    /// retries. Also records the highest slot that the local proposer proposed: other nodes may vote in those slots, so
-    /// they must be reported to a node that has lost its votes.
+    /// Returns whether to drop a message because the disk is behind and the reply would have to wait for a journal
+    /// write. The sender retries. Also records the highest slot that the local proposer proposed: other nodes may vote
+    /// in those slots, so they must be reported to a node that has lost its votes.
     /// </summary>
     internal bool ShouldDropWhileDiskIsBehind(NodeId from, Message message)
     {
@@ -390,7 +390,8 @@ public sealed class Acceptor
 
     private void OnPrepare(NodeId from, Prepare m)
     {
-        // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can catch up, because its node may not know a leader to ask.
+        // Reject a proposer that is too far behind to be sent all missing votes. Send entries so that the proposer can
+        // catch up, because its node may not know a leader to ask.
         var tooFarBehind = _log.Chosen - m.Held > _options.LearnerWindow || !_rules.ReportsAll(m.Held, _log.Base);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
         {

@@ -23,9 +23,10 @@ namespace PaxosStore.Consensus;
 /// </para>
 /// <para>
 /// Such a node asks in two rounds, because a leader may still count a lost vote. The leader's acceptor received the
-/// proposal before that vote was cast, and therefore before the first round. If that acceptor accepted the value, or dropped the value
-/// because its disk was behind, its reply covers the slot. If that acceptor rejected the value, the leader sees the rejection
-/// before any vote cast after the first round, and the second round reports all earlier votes.
+/// proposal before that vote was cast, and therefore before the first round. If that acceptor accepted the value, or
+/// dropped the value because its disk was behind, its reply covers the slot. If that acceptor rejected the value, the
+/// leader sees the rejection before any vote cast after the first round, and the second round reports all earlier
+/// votes.
 /// </para>
 /// <para>
 /// If the node was the leader, learners may still count one of its lost votes. In the second round the peers therefore
@@ -43,7 +44,8 @@ internal sealed class Admission(
     SafetyRules rules
 )
 {
-    // The number of election timeouts that a founder waits to be recognized after it missed a membership change. The peer that can recognize this founder may be temporarily unreachable.
+    // The number of election timeouts that a founder waits to be recognized after it missed a membership change. The
+    // peer that can recognize this founder may be temporarily unreachable.
     private const int TimeoutInElections = 10;
 
     // Invariant: an entry never changes.
@@ -253,7 +255,8 @@ internal sealed class Admission(
 
         var newest = governing[^1].Configuration.Version;
         var isMember = governing.Nodes().Contains(from);
-        var isNewcomer = IsAdmitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
+        var isNewcomer =
+            IsAdmitted && isMember && !governing.IsVoter(from) && !rules.MayHaveBeenPromoted(changeAccepted);
         var vouches = rules.MayVouch(isNewcomer, newest == 0 && governing.IsVoter(from), hasLostRecords);
         if (!_peers.TryGetValue(from, out var knownIncarnation))
         {
@@ -275,7 +278,13 @@ internal sealed class Admission(
             new Outgoing(
                 from,
                 Role.Acceptor,
-                new Welcome(knownIncarnation.Incarnation, promised, last, vouches ? newest : knownIncarnation.Configuration, m.Nonce)
+                new Welcome(
+                    knownIncarnation.Incarnation,
+                    promised,
+                    last,
+                    vouches ? newest : knownIncarnation.Configuration,
+                    m.Nonce
+                )
             )
         );
     }

@@ -66,7 +66,8 @@ public sealed record ChosenRecord(Slot Chosen) : JournalRecord;
 /// <param name="Chosen">The chosen watermark.</param>
 /// <param name="Peers">The incarnations of all known peers.</param>
 /// <param name="JoinedAt">
-/// The configuration version at which this node joined, or null for a founder. A snapshot may be older than this version.
+/// The configuration version at which this node joined, or null for a founder. A snapshot may be older than this
+/// version.
 /// </param>
 public sealed record BaseRecord(
     LogBase Base,
@@ -123,8 +124,8 @@ public enum StopReason
 }
 
 /// <summary>
-/// The output of one step of a role. <see cref="Replica"/> decides when to perform the effects. The role reuses the instance in
-/// its next step.
+/// The output of one step of a role. <see cref="Replica"/> decides when to perform the effects. The role reuses the
+/// instance in its next step.
 /// </summary>
 public sealed class Effects
 {

@@ -1,10 +1,10 @@
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Computes the log time for one ballot: the log time at election plus the time elapsed since. The leader sends the log time to
-/// the acceptors with every confirmation request, and they report it to the next leader. The clock pauses when no
-/// quorum has replied within the limit. A deposed leader therefore cannot get ahead of its successor by more than the
-/// limit, and the time for which a process was suspended does not count.
+/// Computes the log time for one ballot: the log time at election plus the time elapsed since. The leader sends the log
+/// time to the acceptors with every confirmation request, and they report it to the next leader. The clock pauses when
+/// no quorum has replied within the limit. A deposed leader therefore cannot get ahead of its successor by more than
+/// the limit, and the time for which a process was suspended does not count.
 /// </summary>
 internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan now, TimeSpan limit)
 {
@@ -19,8 +19,8 @@ internal sealed class LeaderClock(SafetyRules rules, TimeSpan start, TimeSpan no
 
     /// <summary>
     /// Returns whether the clock is paused because no quorum has replied within the limit. A value proposed now could
-    /// carry a stale time, and if a successor adopted the value, the key leases that the value renews would expire early. Replies to
-    /// requests sent before a process suspension do not resume the clock.
+    /// carry a stale time, and if a successor adopted the value, the key leases that the value renews would expire
+    /// early. Replies to requests sent before a process suspension do not resume the clock.
     /// </summary>
     public bool IsPaused(TimeSpan elapsed) => elapsed - _acknowledgedSentAt >= limit;
 

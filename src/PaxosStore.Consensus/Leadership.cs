@@ -18,8 +18,8 @@ internal sealed class Leadership
     private readonly ReadRounds _reads;
     private readonly Followers _followers;
 
-    // _configurations includes all changes proposed under this ballot. _activeConfigurations holds those that govern the slots
-    // after _chosenSlot, and _recipients holds their members.
+    // _configurations includes all changes proposed under this ballot. _activeConfigurations holds those that govern
+    // the slots after _chosenSlot, and _recipients holds their members.
     private readonly ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _activeConfigurations;
     private ImmutableArray<NodeId> _recipients;
@@ -519,7 +519,12 @@ internal sealed class Leadership
                 continue;
             }
 
-            SendInPieces([voter], _chosenSlot + lacking + 1, [.. _inFlight[lacking..due].Select(s => s.Value)], effects);
+            SendInPieces(
+                [voter],
+                _chosenSlot + lacking + 1,
+                [.. _inFlight[lacking..due].Select(s => s.Value)],
+                effects
+            );
         }
 
         foreach (var slot in _inFlight.Take(due))

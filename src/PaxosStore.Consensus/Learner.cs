@@ -16,12 +16,13 @@ public sealed class Learner
     private readonly Effects _effects = new();
     private readonly SnapshotFetch _snapshotFetch;
 
-    // _configurations includes all delivered changes. _activeConfigurations holds those that govern the slots after _lastDeliveredSlot.
+    // _configurations includes all delivered changes. _activeConfigurations holds those that govern the slots after
+    // _lastDeliveredSlot.
     private ConfigurationHistory _configurations;
     private ImmutableArray<Governing> _activeConfigurations;
 
-    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_lastDeliveredSlot, _lastDeliveredSlot +
-    // LearnerWindow].
+    // Votes of this node's acceptor in slots not yet delivered. Invariant: only slots in (_lastDeliveredSlot,
+    // _lastDeliveredSlot + LearnerWindow].
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
     private readonly ImmutableArray<(Slot, Value)>.Builder _missing = ImmutableArray.CreateBuilder<(Slot, Value)>();
 
@@ -170,7 +171,8 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls <see cref="OnPieceStored"/>.
+    /// Returns whether this is the expected snapshot piece. If so, the caller stores it and calls
+    /// <see cref="OnPieceStored"/>.
     /// </summary>
     public bool IsExpectedPiece(NodeId from, SnapshotPiece piece) =>
         piece.Base.Through > _lastDeliveredSlot && _snapshotFetch.IsExpectedPiece(from, piece);
@@ -223,7 +225,9 @@ public sealed class Learner
     {
         _activeConfigurations = _configurations.From(_lastDeliveredSlot.Next);
         _effects.Send(_self, Role.Proposer, new Configured(_activeConfigurations));
-        var leaving = _configurations.LatestConfiguration.Version >= _memberSince && !_activeConfigurations.Nodes().Contains(_self);
+        var leaving =
+            _configurations.LatestConfiguration.Version >= _memberSince
+            && !_activeConfigurations.Nodes().Contains(_self);
         if (leaving)
         {
             _releasedBy.Clear();
@@ -239,8 +243,8 @@ public sealed class Learner
 
     /// <summary>
     /// Asks the remaining voters to release this removed node. Until a quorum of them has recorded as chosen every slot
-    /// that this node could vote in, they need this node's promises. If this node left earlier, a cluster that shrinks from two nodes
-    /// to one could stall forever.
+    /// that this node could vote in, they need this node's promises. If this node left earlier, a cluster that shrinks
+    /// from two nodes to one could stall forever.
     /// </summary>
     private void AskToLeave(TimeSpan now)
     {
@@ -297,7 +301,10 @@ public sealed class Learner
             return;
         }
 
-        var maxWait = _highestChosenSlot - _lastDeliveredSlot > _options.LearnerWindow ? TimeSpan.Zero : _options.HeartbeatInterval / 2;
+        var maxWait =
+            _highestChosenSlot - _lastDeliveredSlot > _options.LearnerWindow
+                ? TimeSpan.Zero
+                : _options.HeartbeatInterval / 2;
         if (!_isFetching && !_snapshotFetch.IsInProgress && now - _behindSince >= maxWait)
         {
             Fetch(now);

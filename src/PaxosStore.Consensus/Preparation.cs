@@ -39,7 +39,8 @@ internal sealed class Preparation(NodeId self, ImmutableArray<Governing> governi
     public bool MayLead => rules.MayLead(_activeConfigurations.IsVoterInAll(self));
 
     /// <summary>The nodes that promised and may lead in place of this one.</summary>
-    public IEnumerable<NodeId> Successors => _promised.Where(voter => _activeConfigurations.IsVoterInAll(voter)).Order();
+    public IEnumerable<NodeId> Successors =>
+        _promised.Where(voter => _activeConfigurations.IsVoterInAll(voter)).Order();
 
     /// <summary>The nodes whose promises count.</summary>
     public ImmutableArray<NodeId> Voters => _activeConfigurations.Voters();

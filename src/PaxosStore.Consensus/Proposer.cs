@@ -401,7 +401,11 @@ public sealed class Proposer
     /// </summary>
     private void HandOver(NodeId? to)
     {
-        if (_leadership is { } leadership && (to ?? leadership.FindBestSuccessor()) is { } successor && successor != _self)
+        if (
+            _leadership is { } leadership
+            && (to ?? leadership.FindBestSuccessor()) is { } successor
+            && successor != _self
+        )
         {
             _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
         }

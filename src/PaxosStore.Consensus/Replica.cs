@@ -119,7 +119,14 @@ public sealed class Replica
         Learner = new Learner(_self, learnerBase, options, memberSince: joinedAt ?? 0, rules);
         _recoveredMessages = [.. Acceptor.GetRecoveredLog(Learner.LastDeliveredSlot)];
 
-        Proposer = new Proposer(_self, Acceptor.Configurations, options, GetHighestUsedBallot(start), start.Seed, rules);
+        Proposer = new Proposer(
+            _self,
+            Acceptor.Configurations,
+            options,
+            GetHighestUsedBallot(start),
+            start.Seed,
+            rules
+        );
     }
 
     /// <summary>Gets the role that runs for leader and proposes values.</summary>
@@ -239,10 +246,12 @@ public sealed class Replica
     }
 
     /// <summary>Reports that a snapshot piece has been stored.</summary>
-    public ReplicaOutput OnPieceStored(SnapshotPiece piece, TimeSpan now) => Learn(Clear(Role.Learner), Learner.OnPieceStored(piece, now));
+    public ReplicaOutput OnPieceStored(SnapshotPiece piece, TimeSpan now) =>
+        Learn(Clear(Role.Learner), Learner.OnPieceStored(piece, now));
 
     /// <summary>Advances the learner to a complete local snapshot that the state machine has already loaded.</summary>
-    public ReplicaOutput Install(LogBase snapshot, TimeSpan now) => Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
+    public ReplicaOutput Install(LogBase snapshot, TimeSpan now) =>
+        Learn(Clear(Role.Learner), Learner.Install(snapshot, now));
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
     public void AbandonSnapshotTransfer() => Learner.AbandonSnapshotTransfer();

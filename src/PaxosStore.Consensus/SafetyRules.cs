@@ -152,7 +152,9 @@ internal class SafetyRules
     /// </summary>
     public virtual bool HasCaughtUp(long? behind) => behind <= Configuration.DefaultAlpha;
 
-    /// <summary>No slot is proposed more than α after the last chosen slot, because the voters of such a slot are not known yet.</summary>
+    /// <summary>
+    /// No slot is proposed more than α after the last chosen slot, because the voters of such a slot are not known yet.
+    /// </summary>
     public virtual bool KnowsVoters(Slot slot, Slot chosen, int alpha) => slot - chosen <= alpha;
 
     /// <summary>
@@ -177,8 +179,8 @@ internal class SafetyRules
     /// <summary>
     /// Enough of the <paramref name="others"/> must vouch for a node. An added node needs a majority, which overlaps
     /// every quorum. A founder needs more: any two such groups must share a node with an intact journal even if a
-    /// minority lost theirs. A node that lost records needs all of them, because a single proposer may hold one of its lost
-    /// promises. A sole voter is admitted only as a founder; otherwise it must have voted before.
+    /// minority lost theirs. A node that lost records needs all of them, because a single proposer may hold one of its
+    /// lost promises. A sole voter is admitted only as a founder; otherwise it must have voted before.
     /// </summary>
     public virtual bool HasEnoughWelcomes(int welcomes, int others, bool hasLostRecords, bool isFounder)
     {

@@ -16,7 +16,11 @@ internal sealed class SlotLog
     public bool TryGet(Slot slot, out Ballot ballot, out Value value)
     {
         var index = slot - First + _droppedCount;
-        if (index >= _droppedCount && index < _entries.Count && _entries[(int)index] is { Value: { } storedValue } entry)
+        if (
+            index >= _droppedCount
+            && index < _entries.Count
+            && _entries[(int)index] is { Value: { } storedValue } entry
+        )
         {
             ballot = entry.Ballot;
             value = storedValue;

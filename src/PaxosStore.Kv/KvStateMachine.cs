@@ -169,7 +169,11 @@ public sealed class KvStateMachine
 
         // Compaction comes first, so that every revision of this batch is readable on its view.
         _state.Quota.CompactUnderPressure();
-        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _store.Leases.FindFirstExpired(_state.LogTime) is { } expiredLeaseId; i++)
+        for (
+            var i = 0;
+            i < MaxLeaseExpiriesPerBatch && _store.Leases.FindFirstExpired(_state.LogTime) is { } expiredLeaseId;
+            i++
+        )
         {
             _state.EndLease(expiredLeaseId);
         }

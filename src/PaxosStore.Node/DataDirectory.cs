@@ -78,7 +78,8 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this process opened it.
+    /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this
+    /// process opened it.
     /// </summary>
     /// <exception cref="NodeStartupException">The directory is not writable, or another process uses it.</exception>
     public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);

@@ -100,7 +100,10 @@ public sealed record NodeSettings
     /// <summary>How much history this member asks the cluster to keep.</summary>
     public Retention Retention { get; init; }
 
-    /// <summary>The number of log entries between snapshots. Snapshots are less frequent if the state is much larger than the log.</summary>
+    /// <summary>
+    /// The number of log entries between snapshots. Snapshots are less frequent if the state is much larger than the
+    /// log.
+    /// </summary>
     public required int SnapshotCount { get; init; }
 
     /// <summary>The time without a heartbeat after which a node may start an election.</summary>
@@ -128,7 +131,9 @@ public sealed record NodeSettings
 
     /// <summary>Id of the cluster: a digest of token and member ids.</summary>
     public ulong ClusterId =>
-        ComputeDigest(string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x"))));
+        ComputeDigest(
+            string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x")))
+        );
 
     /// <summary>Id of the member with a peer URL.</summary>
     public ulong MemberIdOf(Uri peerUrl)

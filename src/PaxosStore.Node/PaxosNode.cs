@@ -210,8 +210,8 @@ public sealed class PaxosNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Disables authentication if <c>paxosctl auth-off</c> left its marker file in the data directory. Write access to the directory is
-    /// sufficient authorization.
+    /// Disables authentication if <c>paxosctl auth-off</c> left its marker file in the data directory. Write access to
+    /// the directory is sufficient authorization.
     /// </summary>
     private async Task SwitchAuthOffAsync()
     {

@@ -81,8 +81,9 @@ public class ReplicaTests
         }
 
         hollow.Install(later, TimeSpan.FromSeconds(60));
-        Assert.Contains(Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).MessagesToSend.ToArray()), o =>
-            o.Message is Probe
+        Assert.Contains(
+            Enumerable.Range(61, 9).SelectMany(s => hollow.Tick(Role.Proposer, At(s)).MessagesToSend.ToArray()),
+            o => o.Message is Probe
         );
     }
 
@@ -162,7 +163,9 @@ public class ReplicaTests
         var journal = new List<JournalWrite> { new(1, first.Begin().RecordsToWrite) };
         var snapshot = new LogBase(new Slot(9), TimeSpan.Zero, [new Governing(new Slot(1), before)]);
         first.OnWritten();
-        journal.Add(new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite));
+        journal.Add(
+            new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite)
+        );
 
         var second = new Replica(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
         foreach (var voter in before.Voters)

@@ -22,18 +22,10 @@ public sealed class BadInputTests
     [Theory]
     [InlineData("--name", "", "--name: '' is invalid; expected a name")]
     [InlineData("--name", "a b", "--name: 'a b' is invalid; expected a name")]
-    [InlineData(
-        "--request-timeout",
-        "soon",
-        "--request-timeout: 'soon' is invalid; expected a duration such as 100ms"
-    )]
+    [InlineData("--request-timeout", "soon", "--request-timeout: 'soon' is invalid; expected a duration such as 100ms")]
     [InlineData("--request-timeout", "-5", "--request-timeout: '-5' is invalid; expected a duration")]
     [InlineData("--request-timeout", "0", "expected a duration from 1ms to 24h")]
-    [InlineData(
-        "--pipeline-window",
-        "0",
-        "--pipeline-window: '0' is invalid; expected a whole number of at least 1"
-    )]
+    [InlineData("--pipeline-window", "0", "--pipeline-window: '0' is invalid; expected a whole number of at least 1")]
     [InlineData(
         "--log-level",
         "loud",

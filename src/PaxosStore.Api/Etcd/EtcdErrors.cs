@@ -16,7 +16,8 @@ internal static class EtcdErrors
     internal static RpcException KeyNotFound => CreateError(StatusCode.InvalidArgument, "key not found");
     internal static RpcException ValueProvided => CreateError(StatusCode.InvalidArgument, "value is provided");
     internal static RpcException LeaseProvided => CreateError(StatusCode.InvalidArgument, "lease is provided");
-    internal static RpcException TooManyOps => CreateError(StatusCode.InvalidArgument, "too many operations in txn request");
+    internal static RpcException TooManyOps =>
+        CreateError(StatusCode.InvalidArgument, "too many operations in txn request");
     internal static RpcException DuplicateKey =>
         CreateError(StatusCode.InvalidArgument, "duplicate key given in txn request");
     internal static RpcException InvalidSort => CreateError(StatusCode.InvalidArgument, "invalid sort option");
@@ -43,9 +44,11 @@ internal static class EtcdErrors
     internal static RpcException LeaseExists => CreateError(StatusCode.FailedPrecondition, "lease already exists");
 
     // Membership.
-    internal static RpcException MemberBadUrls => CreateError(StatusCode.InvalidArgument, "given member URLs are invalid");
+    internal static RpcException MemberBadUrls =>
+        CreateError(StatusCode.InvalidArgument, "given member URLs are invalid");
     internal static RpcException MemberNotFound => CreateError(StatusCode.NotFound, "member not found");
-    internal static RpcException PeerUrlExists => CreateError(StatusCode.FailedPrecondition, "Peer URLs already exists");
+    internal static RpcException PeerUrlExists =>
+        CreateError(StatusCode.FailedPrecondition, "Peer URLs already exists");
     internal static RpcException TooManyLearners =>
         CreateError(StatusCode.FailedPrecondition, "too many learner members in cluster");
     internal static RpcException MemberNotLearner =>
@@ -53,7 +56,8 @@ internal static class EtcdErrors
     internal static RpcException LearnerNotReady =>
         CreateError(StatusCode.FailedPrecondition, "can only promote a learner member which is in sync with leader");
     internal static RpcException NotLeader => CreateError(StatusCode.FailedPrecondition, "not leader");
-    internal static RpcException BadLeaderTransferee => CreateError(StatusCode.FailedPrecondition, "bad leader transferee");
+    internal static RpcException BadLeaderTransferee =>
+        CreateError(StatusCode.FailedPrecondition, "bad leader transferee");
 
     // etcd also uses the code Unknown for this error.
     internal static RpcException MemberNotEnoughStarted =>
@@ -69,9 +73,12 @@ internal static class EtcdErrors
     internal static RpcException AuthFailed =>
         CreateError(StatusCode.InvalidArgument, "authentication failed, invalid user ID or password");
     internal static RpcException PermissionNotGiven => CreateError(StatusCode.InvalidArgument, "permission not given");
-    internal static RpcException InvalidAuthManagement => CreateError(StatusCode.InvalidArgument, "invalid auth management");
-    internal static RpcException AuthOldRevision => CreateError(StatusCode.InvalidArgument, "revision of auth store is old");
-    internal static RpcException RootUserNotExist => CreateError(StatusCode.FailedPrecondition, "root user does not exist");
+    internal static RpcException InvalidAuthManagement =>
+        CreateError(StatusCode.InvalidArgument, "invalid auth management");
+    internal static RpcException AuthOldRevision =>
+        CreateError(StatusCode.InvalidArgument, "revision of auth store is old");
+    internal static RpcException RootUserNotExist =>
+        CreateError(StatusCode.FailedPrecondition, "root user does not exist");
     internal static RpcException RootRoleNotExist =>
         CreateError(StatusCode.FailedPrecondition, "root user does not have root role");
     internal static RpcException UserExists => CreateError(StatusCode.FailedPrecondition, "user name already exists");
@@ -136,7 +143,9 @@ internal static class EtcdErrors
     internal const string WatchDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
     internal const string WatchEmptyRange = "mvcc: watcher range is empty";
 
-    /// <summary>Formats an error as a watch cancel reason. The text uses Go's format, because clients parse it.</summary>
+    /// <summary>
+    /// Formats an error as a watch cancel reason. The text uses Go's format, because clients parse it.
+    /// </summary>
     internal static string WatchRefused(RpcException error) =>
         $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
@@ -148,7 +157,10 @@ internal static class EtcdErrors
     /// version.
     /// </summary>
     internal static RpcException NotForLearner(bool atLeast36) =>
-        CreateError(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner");
+        CreateError(
+            atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable,
+            "rpc not supported for learner"
+        );
 
     /// <summary>
     /// Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.
@@ -184,7 +196,10 @@ internal static class EtcdErrors
             KvErrorCode.FutureRevision => FutureRevision,
             KvErrorCode.LeaseNotFound => LeaseNotFound,
             KvErrorCode.LeaseExists => LeaseExists,
-            KvErrorCode.TooCostly => CreateError(StatusCode.InvalidArgument, "txn request scans too many keys; split it"),
+            KvErrorCode.TooCostly => CreateError(
+                StatusCode.InvalidArgument,
+                "txn request scans too many keys; split it"
+            ),
             KvErrorCode.RequestTooLarge => RequestTooLarge,
             KvErrorCode.ClientSessionExpired => RequestTimedOut,
             KvErrorCode.RequestForgotten => CreateError(StatusCode.Aborted, "request is no longer remembered"),
@@ -249,5 +264,6 @@ internal static class EtcdErrors
 
     private static RpcException Plain(string text) => new(new Status(StatusCode.Unknown, text));
 
-    private static RpcException CreateError(StatusCode code, string text) => new(new Status(code, "etcdserver: " + text));
+    private static RpcException CreateError(StatusCode code, string text) =>
+        new(new Status(code, "etcdserver: " + text));
 }

@@ -16,7 +16,11 @@ internal static class Probes
 {
     internal const string NoState = "this member has not caught up with its cluster yet";
 
-    private static readonly Check[] Live = [new("serializable_read", CheckSerializableReadAsync), new("apply", CheckApplyAsync)];
+    private static readonly Check[] Live =
+    [
+        new("serializable_read", CheckSerializableReadAsync),
+        new("apply", CheckApplyAsync),
+    ];
 
     private static readonly Check[] Ready =
     [
@@ -122,8 +126,11 @@ internal static class Probes
         return Task.FromResult(store.View.HasAlarm(AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null);
     }
 
-    private static Task<string?> CheckApplyAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
-        Task.FromResult(store.Status.StuckSlot is { } slot ? $"applying slot {slot} is stuck; see the log" : null);
+    private static Task<string?> CheckApplyAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken disconnected
+    ) => Task.FromResult(store.Status.StuckSlot is { } slot ? $"applying slot {slot} is stuck; see the log" : null);
 
     private static Task<string?> CheckNonLearnerAsync(
         IKvStore store,
@@ -131,7 +138,11 @@ internal static class Probes
         CancellationToken disconnected
     ) => Task.FromResult(store.Status.IsNonVoting ? "local node is learner" : null);
 
-    private static Task<string?> CheckVoteAsync(IKvStore store, EtcdApiOptions options, CancellationToken disconnected) =>
+    private static Task<string?> CheckVoteAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken disconnected
+    ) =>
         Task.FromResult(
             store.Status.LacksVote
                 ? "this member's vote does not count until it has recovered possibly lost journal records from "

@@ -17,7 +17,11 @@ internal static class CommandTable
         new("cert", "FILE", "TLS client certificate (env PAXOSCTL_CERT)."),
         new("key", "FILE", "Private key of the client certificate (env PAXOSCTL_KEY)."),
         new("timeout", "SECONDS", "Request timeout (default 10)."),
-        new("user", "NAME[:PASSWORD]", "User name and password. If you omit the password, paxosctl prompts for it (env PAXOSCTL_USER)."),
+        new(
+            "user",
+            "NAME[:PASSWORD]",
+            "User name and password. If you omit the password, paxosctl prompts for it (env PAXOSCTL_USER)."
+        ),
         new("write-out", "FORMAT", "Output format: table (default) or json.", "w"),
         new("data-dir", "DIR", "Data directory of a stopped node."),
         new("revision-bump", "N", "Amount to add to the restored revision (default 1000000000; 0 for etcd data)."),
@@ -106,7 +110,12 @@ internal static class CommandTable
             Options = ["data-dir", "slot"],
             Online = false,
         },
-        new("log export", ["FILE"], "Back up a stopped node's state as of a log position (--slot).", LogCommands.ExportAsync)
+        new(
+            "log export",
+            ["FILE"],
+            "Back up a stopped node's state as of a log position (--slot).",
+            LogCommands.ExportAsync
+        )
         {
             Options = ["data-dir", "slot"],
             Online = false,

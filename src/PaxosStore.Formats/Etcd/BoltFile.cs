@@ -90,7 +90,8 @@ internal sealed class BoltFile
             }
 
             if (
-                BinaryPrimitives.ReadUInt64LittleEndian(meta[Bolt.MetaBytes..]) != Bolt.ComputeChecksum(meta[..Bolt.MetaBytes])
+                BinaryPrimitives.ReadUInt64LittleEndian(meta[Bolt.MetaBytes..])
+                != Bolt.ComputeChecksum(meta[..Bolt.MetaBytes])
             )
             {
                 continue;

@@ -58,7 +58,11 @@ internal sealed class AuthTokens
             return this;
         }
 
-        return new AuthTokens(_byId.Remove(id), _byDeadline.Remove((token.Deadline, id)), Sum - AuthHash.Compute(id, token));
+        return new AuthTokens(
+            _byId.Remove(id),
+            _byDeadline.Remove((token.Deadline, id)),
+            Sum - AuthHash.Compute(id, token)
+        );
     }
 
     public AuthTokens RemoveForUsers(params HashSet<string> users)

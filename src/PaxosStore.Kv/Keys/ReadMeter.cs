@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Keys;
 
 /// <summary>
-/// Charges a transaction's reads to its budget before the transaction runs. A read is charged only when another read follows, so a
-/// single read is always allowed and has no metering overhead.
+/// Charges a transaction's reads to its budget before the transaction runs. A read is charged only when another read
+/// follows, so a single read is always allowed and has no metering overhead.
 /// </summary>
 /// <param name="before">The state before the transaction.</param>
 /// <param name="history">The history of that state.</param>

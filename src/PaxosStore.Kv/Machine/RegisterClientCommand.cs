@@ -5,7 +5,8 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>Registers an application client that numbers its writes.</summary>
 /// <param name="ClientId">
-/// A random ID that the member generates. Clients cannot choose an ID, so they cannot register an evicted ID again after its cached results are gone.
+/// A random ID that the member generates. Clients cannot choose an ID, so they cannot register an evicted ID again
+/// after its cached results are gone.
 /// </param>
 public sealed record RegisterClientCommand(long ClientId) : KvCommand
 {

@@ -114,8 +114,8 @@ internal sealed class TrimMark
     private long _through = -1;
 
     /// <summary>
-    /// The apply thread raises this revision before trimming the history. Readers check the revision after reading, because a read at an
-    /// earlier revision may be incomplete.
+    /// The apply thread raises this revision before trimming the history. Readers check the revision after reading,
+    /// because a read at an earlier revision may be incomplete.
     /// </summary>
     public long Through
     {

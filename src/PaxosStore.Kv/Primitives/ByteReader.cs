@@ -30,7 +30,9 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         return _span[_position++];
     }
 
-    /// <summary>Skips the next byte if it is <paramref name="expected"/>. Returns whether the byte was skipped.</summary>
+    /// <summary>
+    /// Skips the next byte if it is <paramref name="expected"/>. Returns whether the byte was skipped.
+    /// </summary>
     public bool Skip(byte expected)
     {
         if (_position == _span.Length || _span[_position] != expected)

@@ -96,7 +96,8 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 }
 
 /// <summary>
-/// Ends a session and deletes its ephemeral znodes. Fails with <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or moved to another connection.
+/// Ends a session and deletes its ephemeral znodes. Fails with <see cref="KvErrorCode.SessionNotFound"/> if the session
+/// has ended or moved to another connection.
 /// </summary>
 public sealed record ZnodeCloseCommand(ZnodeSession Session) : KvCommand
 {

@@ -16,7 +16,8 @@ internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> C
 internal sealed record StateInstalled(KvView View);
 
 /// <summary>
-/// The learner has applied a membership change. The change has no effect if an earlier change has the same configuration version.
+/// The learner has applied a membership change. The change has no effect if an earlier change has the same
+/// configuration version.
 /// </summary>
 internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded);
 
@@ -223,7 +224,10 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
         }
 
         var latestConfiguration = Learner.ActiveConfigurations[^1].Configuration;
-        if (!_activeConfigurations.IsDefault && _activeConfigurations[^1].Configuration.Version != latestConfiguration.Version)
+        if (
+            !_activeConfigurations.IsDefault
+            && _activeConfigurations[^1].Configuration.Version != latestConfiguration.Version
+        )
         {
             _log.Configured(latestConfiguration.ToString());
         }
@@ -233,7 +237,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Frees a limited amount of the history that compaction discarded. Runs on each tick, so that an idle store also shrinks.
+    /// Frees a limited amount of the history that compaction discarded. Runs on each tick, so that an idle store also
+    /// shrinks.
     /// </summary>
     private void TrimHistory()
     {
@@ -265,7 +270,8 @@ internal sealed class LearnerActor : UntypedActor, IWithTimers
     }
 
     /// <summary>
-    /// Stops a member that joined with a version too old for the cluster's feature level. Only a new member can fail here, because the level is raised only when all members support it.
+    /// Stops a member that joined with a version too old for the cluster's feature level. Only a new member can fail
+    /// here, because the level is raised only when all members support it.
     /// </summary>
     private void RequireSupportedLevel(KvView view)
     {

@@ -71,7 +71,8 @@ internal sealed class NodeSupervisor : UntypedActor
                 Start(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
-                Task.Run(() => _services.Directory.RecordLastJournalWrite(_node.LastWrite)).PipeTo(Self, failure: StartFailed);
+                Task.Run(() => _services.Directory.RecordLastJournalWrite(_node.LastWrite))
+                    .PipeTo(Self, failure: StartFailed);
                 break;
             case NodeFailure m:
                 _services.Fail(m.Reason);

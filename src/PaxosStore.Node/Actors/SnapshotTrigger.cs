@@ -52,7 +52,10 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
 
         var weight = Math.Max(stateBytes, bytes);
         return !IsRunning
-            && (_logBytes >= Math.Max(minLogBytes, weight / 2) || (_slotsSinceSnapshot >= maxSlots && _logBytes >= weight / 8));
+            && (
+                _logBytes >= Math.Max(minLogBytes, weight / 2)
+                || (_slotsSinceSnapshot >= maxSlots && _logBytes >= weight / 8)
+            );
     }
 
     /// <summary>Records that a snapshot has started.</summary>

@@ -467,7 +467,8 @@ internal sealed class RequestTracker
         OpenSession(now);
     }
 
-    private bool IsPending(PendingWrite write) => _pendingWrites.TryGetValue(write.Number, out var pendingWrite) && pendingWrite == write;
+    private bool IsPending(PendingWrite write) =>
+        _pendingWrites.TryGetValue(write.Number, out var pendingWrite) && pendingWrite == write;
 
     private void RemovePending(PendingWrite write)
     {

@@ -4,8 +4,8 @@ using Akka.Dispatch;
 namespace PaxosStore.Node.Hosting;
 
 /// <summary>
-/// Provides a dedicated thread for actors that do blocking disk I/O, so that they do not block the thread pool. Unlike Akka's
-/// dedicated threads, this thread does not spin while idle.
+/// Provides a dedicated thread for actors that do blocking disk I/O, so that they do not block the thread pool. Unlike
+/// Akka's dedicated threads, this thread does not spin while idle.
 /// </summary>
 /// <param name="id">Name of the dispatcher.</param>
 /// <param name="idleTimeout">The thread ends after this idle time.</param>

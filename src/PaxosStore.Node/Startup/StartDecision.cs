@@ -295,7 +295,8 @@ internal static class StartDecision
         var clusterId = DeriveId($"{founder.Node.ClusterId} {backup.Slot.Number} {backup.Revision} {backup.Term}");
         var members = founder.Start.Configurations[^1].Configuration;
 
-        // A node that loses its directory can find its old SQL journal only if that journal has the founder's journal ID.
+        // A node that loses its directory can find its old SQL journal only if that journal has the founder's journal
+        // ID.
         var journalId = disk.Journal.Exists ? flags.RandomId : founder.Node.JournalId;
         var identity = founder with
         {

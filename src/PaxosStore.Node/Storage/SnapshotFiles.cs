@@ -12,9 +12,9 @@ using PaxosStore.Node.Journal;
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="SnapshotManifest"/>, and the manifest's
-/// length and checksum. A file gets its final name after all of it is durable and has been read back, so a snapshot
-/// exists as a whole or not at all. The methods block while they use the disk.
+/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="SnapshotManifest"/>,
+/// and the manifest's length and checksum. A file gets its final name after all of it is durable and has been read
+/// back, so a snapshot exists as a whole or not at all. The methods block while they use the disk.
 /// </summary>
 internal sealed class SnapshotFiles(string directory, ILogger log)
 {
@@ -102,7 +102,8 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
     private string[] GetPaths(string suffix) =>
         Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
 
-    private string GetFileName(long slot) => Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
+    private string GetFileName(long slot) =>
+        Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
 
     private SnapshotManifest? TryReadManifest(string file)
     {

@@ -46,7 +46,9 @@ internal static class EnvironmentLayer
                 unknown.Add(variable);
             }
             // Other PAXOSSTORE_ variables belong to scripts and tests. Report only probable typing errors.
-            else if (OptionTable.All.FirstOrDefault(o => NameSuggestions.GetEditDistance(name, o.Name) <= 2) is { } near)
+            else if (
+                OptionTable.All.FirstOrDefault(o => NameSuggestions.GetEditDistance(name, o.Name) <= 2) is { } near
+            )
             {
                 nearMisses.Add(
                     $"environment variable {variable} has no effect; did you mean "

@@ -235,10 +235,10 @@ internal static class OptionTable
         History,
         "auto-compaction-retention",
         "LENGTH",
-        "Amount of key history to keep. In periodic mode, give a number of hours (8) or a duration (30m). In revision mode, give a number of "
-            + "revisions. The store keeps less when it nears its quota. 0 disables automatic "
-            + "compaction; use 0 for Kubernetes, which runs its own. With the Consul or ZooKeeper API enabled, the "
-            + "default is 5m, because their clients never compact."
+        "Amount of key history to keep. In periodic mode, give a number of hours (8) or a duration (30m). In "
+            + "revision mode, give a number of revisions. The store keeps less when it nears its quota. 0 disables "
+            + "automatic compaction; use 0 for Kubernetes, which runs its own. With the Consul or ZooKeeper API "
+            + "enabled, the default is 5m, because their clients never compact."
     ) with
     {
         Default = "0",

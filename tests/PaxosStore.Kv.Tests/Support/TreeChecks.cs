@@ -22,7 +22,10 @@ internal static class TreeChecks
         Assert.InRange(left.Height - right.Height, -1, 1);
         Assert.Equal(1 + Math.Max(left.Height, right.Height), node.Height);
         Assert.Equal(left.Live + right.Live + (node.Head.IsTombstone ? 0 : 1), node.Live);
-        Assert.Equal(Math.Max(node.Head.ModRevision, Math.Max(left.MaxModRevision, right.MaxModRevision)), node.MaxModRevision);
+        Assert.Equal(
+            Math.Max(node.Head.ModRevision, Math.Max(left.MaxModRevision, right.MaxModRevision)),
+            node.MaxModRevision
+        );
         return (node.Height, node.Live, node.MaxModRevision);
     }
 }

@@ -77,7 +77,11 @@ public sealed class DisasterScenarios
             await RestoreAsync(fleet, name, [.. backup.Pieces().SelectMany(piece => piece.ToArray())]);
         }
 
-        Assert.Contains("differs from that of the other members", await fleet.FailureAsync("c"), StringComparison.Ordinal);
+        Assert.Contains(
+            "differs from that of the other members",
+            await fleet.FailureAsync("c"),
+            StringComparison.Ordinal
+        );
         Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
     }
 
@@ -298,7 +302,11 @@ public sealed class DisasterScenarios
         // The members compare checksums every 256 slots. After the alarm is raised, they reject writes.
         var refused = await Assert.ThrowsAsync<KvException>(() => fleet.FillAsync("a", "k", 1000));
         Assert.Equal((KvErrorCode.Corrupt, KvOutcome.DidNotHappen), (refused.Code, refused.Outcome));
-        Assert.Contains("differs from that of the other members", await fleet.FailureAsync("c"), StringComparison.Ordinal);
+        Assert.Contains(
+            "differs from that of the other members",
+            await fleet.FailureAsync("c"),
+            StringComparison.Ordinal
+        );
         Assert.Contains(fleet["a"].Store.View.Alarms, alarm => alarm.Kind == AlarmKind.Corrupt);
         Assert.False(fleet["a"].Failed.IsCompleted || fleet["b"].Failed.IsCompleted);
     }

@@ -166,7 +166,10 @@ internal sealed partial class Simulation
     {
         var peers = _nodes
             .Where(n =>
-                n.Up && !n.Paused && n != node && n.Learner.ActiveConfigurations[^1].Configuration.Find(node.Id) is not null
+                n.Up
+                && !n.Paused
+                && n != node
+                && n.Learner.ActiveConfigurations[^1].Configuration.Find(node.Id) is not null
             )
             .ToArray();
         return peers.Length == 0

@@ -383,7 +383,10 @@ internal sealed class Users : IWorkload
 
     private static void CompareChecksums(Facade facade)
     {
-        var damaged = facade.Checksums.FindCorruptSlot(facade.Node.Id, facade.Node.Learner.ActiveConfigurations[^1].Configuration);
+        var damaged = facade.Checksums.FindCorruptSlot(
+            facade.Node.Id,
+            facade.Node.Learner.ActiveConfigurations[^1].Configuration
+        );
         HistoryJudge.Check(damaged is null, "sound state taken for damaged", $"n{facade.Node.Index + 1} at {damaged}");
     }
 

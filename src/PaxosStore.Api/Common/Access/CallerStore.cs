@@ -53,8 +53,8 @@ internal sealed class CallerStore(
     // The ID of the token that the call signed in with, or null if it used no simple token.
     private string? _tokenId;
 
-    // Set if the call renewed leases while authentication was disabled. The call may keep renewing leases after authentication
-    // is enabled, so that the client does not lose its locks. New calls must authenticate.
+    // Set if the call renewed leases while authentication was disabled. The call may keep renewing leases after
+    // authentication is enabled, so that the client does not lose its locks. New calls must authenticate.
     private bool _renewsWithoutAuth;
 
     /// <summary>Gets this member's latest state.</summary>

@@ -40,7 +40,12 @@ internal sealed class TokenRenewer : IDisposable
         lock (_gate)
         {
             // If the batch is full, the token is renewed on its next use. Up to two thirds of its TTL remain.
-            if (_pendingTokens.Count >= MaxBatchSize || !_pendingTokens.Add(id) || _pendingTokens.Count > 1 || _isSending)
+            if (
+                _pendingTokens.Count >= MaxBatchSize
+                || !_pendingTokens.Add(id)
+                || _pendingTokens.Count > 1
+                || _isSending
+            )
             {
                 return;
             }

@@ -16,7 +16,8 @@ internal sealed class JsonShapeException(string message) : Exception(message);
 
 /// <summary>
 /// Parses messages as etcd's gateway does. It accepts proto or camelCase field names, quoted or unquoted numbers, enum
-/// names or numbers, and standard base64 for bytes. It ignores unknown fields and <c>null</c> values. If a field appears more than once, the last value wins.
+/// names or numbers, and standard base64 for bytes. It ignores unknown fields and <c>null</c> values. If a field
+/// appears more than once, the last value wins.
 /// </summary>
 internal static class JsonReader
 {
@@ -156,7 +157,9 @@ internal static class JsonReader
 
             if (text[0] != '-' && !char.IsAsciiDigit(text[0]))
             {
-                throw new JsonShapeException($"invalid character {QuoteFirstChar(text)} looking for beginning of value");
+                throw new JsonShapeException(
+                    $"invalid character {QuoteFirstChar(text)} looking for beginning of value"
+                );
             }
         }
 

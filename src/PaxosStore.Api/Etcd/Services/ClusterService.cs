@@ -58,7 +58,9 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken);
         var status = store.Status;
         var reply = new MemberUpdateResponse { Header = CreateHeader(status) };
-        reply.Members.AddRange(status.Members.Select(m => ToWire(m.Id == request.ID ? m with { PeerUrls = [url] } : m)));
+        reply.Members.AddRange(
+            status.Members.Select(m => ToWire(m.Id == request.ID ? m with { PeerUrls = [url] } : m))
+        );
         return reply;
     }
 

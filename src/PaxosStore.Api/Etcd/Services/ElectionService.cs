@@ -68,7 +68,9 @@ internal sealed class ElectionService(IKvStore store, ReplyHeaders headers, Stre
     {
         var caller = context.Store();
         var view = await caller.ReadAsync(KeyQueue.Oldest(request.Name.Memory), context.CancellationToken);
-        return Oldest(view, request) is { } oldest ? CreateReply(oldest, view.Revision) : throw EtcdErrors.ElectionNoLeader;
+        return Oldest(view, request) is { } oldest
+            ? CreateReply(oldest, view.Revision)
+            : throw EtcdErrors.ElectionNoLeader;
     }
 
     /// <inheritdoc/>

@@ -53,7 +53,11 @@ internal static class ToKv
         new(ConvertRange(request.Key, request.RangeEnd)) { PreviousKvs = request.PrevKv };
 
     internal static TxnOp ConvertOp(TxnRequest request) =>
-        new([.. request.Compare.Select(ConvertCondition)], [.. request.Success.Select(ConvertOp)], [.. request.Failure.Select(ConvertOp)]);
+        new(
+            [.. request.Compare.Select(ConvertCondition)],
+            [.. request.Success.Select(ConvertOp)],
+            [.. request.Failure.Select(ConvertOp)]
+        );
 
     private static KvOp ConvertOp(RequestOp op) =>
         op.RequestCase switch

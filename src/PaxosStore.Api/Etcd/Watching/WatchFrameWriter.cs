@@ -60,7 +60,8 @@ internal static class WatchFrameWriter
     }
 
     /// <summary>Returns the number of bytes that an event adds to a frame.</summary>
-    internal static int GetEventFieldSize(KvEvent item, bool previous) => GetBytesFieldSize(GetEventSize(item, previous));
+    internal static int GetEventFieldSize(KvEvent item, bool previous) =>
+        GetBytesFieldSize(GetEventSize(item, previous));
 
     /// <summary>Writes the frame.</summary>
     internal static void Write(WatchFrame frame, IBufferWriter<byte> target)

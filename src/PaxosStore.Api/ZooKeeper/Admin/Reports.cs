@@ -256,8 +256,9 @@ internal sealed class Reports(
     )
         where TKey : notnull =>
         new(
-            string.Concat(groups.Select(group => $"{heading(group.Key)}\n{FormatLines(group, item => "\t" + line(item))}"))
-                + "\n",
+            string.Concat(
+                groups.Select(group => $"{heading(group.Key)}\n{FormatLines(group, item => "\t" + line(item))}")
+            ) + "\n",
             new() { [name] = groups.ToDictionary(group => group.Key, group => group.ToArray()) }
         );
 
