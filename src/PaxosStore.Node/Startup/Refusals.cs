@@ -56,8 +56,9 @@ internal static class Refusals
     {
         var place = identity.Storage == JournalKind.Sql ? "the database of --storage-connection" : flags.Directory;
         return new StartRefusal(
-            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not hold its "
-                + $"journal, so the member must not vote again. Restore the journal if you can. {ReplaceOrRestore}"
+            $"member {identity.Node.Self} ('{identity.Name}') has voted before, but {place} does not contain the "
+                + $"member's journal, so the member must not vote again. Restore the journal if you can. "
+                + ReplaceOrRestore
         );
     }
 
